@@ -106,10 +106,7 @@ impl TxnStats {
         self.messages += reply.traffic.messages;
         self.all_shard_reads += u64::from(reply.traffic.scatters);
         self.rolled_back += u64::from(reply.command_tag == "ROLLBACK");
-        // Two-phase commit takes four messages per written shard (prepare, vote, commit and
-        // acknowledgement), so more than four imply several shards.
-        self.multi_shard_commits +=
-            u64::from(reply.command_tag == "COMMIT" && reply.traffic.messages > 4);
+        self.multi_shard_commits += u64::from(reply.traffic.prepared_shards > 1);
     }
 }
 

@@ -134,13 +134,13 @@ impl Capabilities for Spec {
         self.timestamp_source != TimestampSource::Oracle
     }
 
-    fn named_servers(&self) -> Vec<&'static str> {
+    fn named_servers(&self) -> Vec<String> {
         let servers = [
             ("coordinator", self.has_coordinator()),
             ("oracle", self.has_oracle()),
             ("c", self.client_coordinates),
         ];
-        servers.into_iter().filter_map(|(name, exists)| exists.then_some(name)).collect()
+        servers.into_iter().filter(|(_, exists)| *exists).map(|(name, _)| name.into()).collect()
     }
 
     fn has_builtin_workload(&self) -> bool {

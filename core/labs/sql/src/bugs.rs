@@ -1,6 +1,5 @@
 //! Planted bugs at the seams between the layers. A scenario enables them to test the checkers.
 
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     HiddenPartialResults,
@@ -16,13 +15,45 @@ pub enum Bug {
 
 /// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
-    (Bug::HiddenPartialResults, "silent-partial-results", "the gateway omits the rows of unresponsive shards without marking the result as partial"),
+    (
+        Bug::HiddenPartialResults,
+        "silent-partial-results",
+        "the gateway omits the rows of unresponsive shards without marking the result as partial",
+    ),
     (Bug::EarlyAck, "shard-ack-before-sync", "a shard acknowledges a write before it is durable"),
-    (Bug::ReadPastPrepared, "read-past-prepared", "a read does not wait for a prepared transaction that may commit below its snapshot"),
-    (Bug::AbortWithoutRecord, "abort-without-record", "an abandoned transaction is rolled back without consulting its record"),
-    (Bug::ReapplyRetransmissions, "reapply-retransmissions", "a shard executes a retransmitted write a second time"),
-    (Bug::CommitBelowReads, "commit-below-reads", "a one-phase commit may take a timestamp below a snapshot that the shard has served"),
-    (Bug::UnclosedFollowerReads, "unclosed-follower-reads", "a follower serves a snapshot above its closed timestamp"),
-    (Bug::MoveDropsLocks, "move-drops-row-locks", "a shard moves to another group without its lock table"),
-    (Bug::SkipFinalCatchUp, "skip-final-catch-up", "resharding omits the writes made between verification and cut-over"),
+    (
+        Bug::ReadPastPrepared,
+        "read-past-prepared",
+        "a read does not wait for a prepared transaction that may commit below its snapshot",
+    ),
+    (
+        Bug::AbortWithoutRecord,
+        "abort-without-record",
+        "an abandoned transaction is rolled back without consulting its record",
+    ),
+    (
+        Bug::ReapplyRetransmissions,
+        "reapply-retransmissions",
+        "a shard executes a retransmitted write a second time",
+    ),
+    (
+        Bug::CommitBelowReads,
+        "commit-below-reads",
+        "a one-phase commit may take a timestamp below a snapshot that the shard has served",
+    ),
+    (
+        Bug::UnclosedFollowerReads,
+        "unclosed-follower-reads",
+        "a follower serves a snapshot above its closed timestamp",
+    ),
+    (
+        Bug::MoveDropsLocks,
+        "move-drops-row-locks",
+        "a shard moves to another group without its lock table",
+    ),
+    (
+        Bug::SkipFinalCatchUp,
+        "skip-final-catch-up",
+        "resharding omits the writes made between verification and cut-over",
+    ),
 ];

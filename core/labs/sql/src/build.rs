@@ -1,21 +1,25 @@
 //! Builds a cluster from a scenario's `sql` statement, and routes the scenario's commands to it.
 
+use crate::command::{self, Command};
+use crate::config::ClusterConfig;
+use crate::{Process, Request, Spec, keywords};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use crate::command::{self, Command};
-use crate::config::ClusterConfig;
-use crate::{Process, Request, Spec, keywords};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks};
+use shardlab_runtime::lab::hooks::{
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo, ScenarioActivity};
 use shardlab_sharding::admin::{self, ShardAdminCommand};
-use shardlab_sharding::build::{ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups};
+use shardlab_sharding::build::{
+    ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
+};
 use shardlab_sharding::configuration::Configuration;
 use shardlab_sharding::topology::FailureDomains;
 use shardlab_sim::NodeCostChange;
@@ -45,27 +49,49 @@ pub(crate) const INFO: LabInfo = LabInfo {
 
 impl Capabilities for Spec {
     /// True makes the cluster a target of the nemesis, since clients can connect at any time.
-    fn has_builtin_workload(&self) -> bool { true }
+    fn has_builtin_workload(&self) -> bool {
+        true
+    }
 
-    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool { false }
+    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
+        false
+    }
 
-    fn reports_client_metric(&self, keyword: &str) -> bool { shardlab_workload::keywords::CLIENT_METRICS.contains(&keyword) }
+    fn reports_client_metric(&self, keyword: &str) -> bool {
+        shardlab_workload::keywords::CLIENT_METRICS.contains(&keyword)
+    }
 
-    fn keyword(&self, _: &CommonConfig) -> &'static str { "sql" }
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
+        "sql"
+    }
 
-    fn has_leader(&self) -> bool { true }
+    fn has_leader(&self) -> bool {
+        true
+    }
 
-    fn named_servers(&self) -> Vec<String> { self.gateway_names().chain(self.controller_names()).collect() }
+    fn named_servers(&self) -> Vec<String> {
+        self.gateway_names().chain(self.controller_names()).collect()
+    }
 
-    fn initial_group_names(&self) -> Vec<String> { (1..=self.groups()).map(|number| format!("g{number}")).collect() }
+    fn initial_group_names(&self) -> Vec<String> {
+        (1..=self.groups()).map(|number| format!("g{number}")).collect()
+    }
 
-    fn is_group(&self, name: &str) -> bool { parse_group_or_controller(name).is_some() }
+    fn is_group(&self, name: &str) -> bool {
+        parse_group_or_controller(name).is_some()
+    }
 
-    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> { Some((self.replicas - 1) / 2) }
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
+        Some((self.replicas - 1) / 2)
+    }
 
-    fn repair_time(&self) -> Option<Duration> { Some(MAX_READMISSION_TIME) }
+    fn repair_time(&self) -> Option<Duration> {
+        Some(MAX_READMISSION_TIME)
+    }
 
-    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool { false }
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
+        false
+    }
 }
 
 impl Spec {
@@ -77,11 +103,14 @@ impl Spec {
         for (index, group) in groups.iter_mut().enumerate() {
             if domains.0.is_empty() {
                 let stride = count.min(machines.len() / replicas);
-                group.machines = (0..replicas).map(|replica| machines[(index + replica * stride) % machines.len()]).collect();
+                group.machines = (0..replicas)
+                    .map(|replica| machines[(index + replica * stride) % machines.len()])
+                    .collect();
             }
             group.founding_node = group.machines.first().copied();
         }
-        let owners = (0..self.shards as usize).map(|shard| Some(groups[shard % count].id)).collect();
+        let owners =
+            (0..self.shards as usize).map(|shard| Some(groups[shard % count].id)).collect();
         Configuration { owners, ..Configuration::initial(groups, self.shards as usize, domains) }
     }
 
@@ -89,8 +118,12 @@ impl Spec {
     fn set_default_costs(&self, node: NodeId, builder: &mut Builder<'_, Process>) {
         let stated = builder.world().cpu_load(node);
         let per_message = stated.is_none().then_some(DEFAULT_MESSAGE_COST);
-        let per_entry = stated.is_none_or(|it| it.per_entry == Duration::ZERO).then_some(self.time_per_row);
-        builder.world().preset_costs(node, NodeCostChange { per_message, per_entry, ..NodeCostChange::default() });
+        let per_entry =
+            stated.is_none_or(|it| it.per_entry == Duration::ZERO).then_some(self.time_per_row);
+        builder.world().preset_costs(
+            node,
+            NodeCostChange { per_message, per_entry, ..NodeCostChange::default() },
+        );
     }
 }
 
@@ -101,19 +134,31 @@ impl Setup for Spec {
     type Command = Command;
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> Rc<ClusterConfig> {
-        let gateways: Rc<[NodeId]> = self.gateway_names().map(|name| builder.register_node(&name, Role::Controller)).collect();
-        let storage_nodes: Rc<[NodeId]> = (1..=self.machines()).map(|number| builder.register_node(&format!("n{number}"), Role::Storage)).collect();
-        let controllers: Rc<[NodeId]> = self.controller_names().map(|name| builder.register_node(&name, Role::Controller)).collect();
+        let gateways: Rc<[NodeId]> = self
+            .gateway_names()
+            .map(|name| builder.register_node(&name, Role::Controller))
+            .collect();
+        let storage_nodes: Rc<[NodeId]> = (1..=self.machines())
+            .map(|number| builder.register_node(&format!("n{number}"), Role::Storage))
+            .collect();
+        let controllers: Rc<[NodeId]> = self
+            .controller_names()
+            .map(|name| builder.register_node(&name, Role::Controller))
+            .collect();
         let clients = builder.register_node(CLIENTS_NODE, Role::Client);
         let nodes = [&gateways[..], &storage_nodes, &controllers, &[clients]].concat();
         let readers = gateways.iter().filter(|_| self.max_staleness.is_some());
         let pairs = readers.flat_map(|gateway| storage_nodes.iter().map(|node| (*gateway, *node)));
         let config = Rc::new(ClusterConfig {
             spec: *self,
-            distances: pairs.map(|(gateway, node)| ((gateway, node), builder.max_round_trip(&[gateway, node]))).collect(),
+            distances: pairs
+                .map(|(gateway, node)| ((gateway, node), builder.max_round_trip(&[gateway, node])))
+                .collect(),
             round_trip: builder.max_round_trip(&nodes),
             layout: ClusterLayout {
-                initial_config: Rc::new(self.initial_configuration(&storage_nodes, failure_domains(builder))),
+                initial_config: Rc::new(
+                    self.initial_configuration(&storage_nodes, failure_domains(builder)),
+                ),
                 round_trip: builder.max_round_trip(&[&storage_nodes[..], &controllers].concat()),
                 controllers,
                 storage_nodes,
@@ -132,11 +177,24 @@ impl Setup for Spec {
         config
     }
 
-    fn coordinator(config: &Rc<ClusterConfig>) -> NodeId { config.gateways[0] }
+    fn coordinator(config: &Rc<ClusterConfig>) -> NodeId {
+        config.gateways[0]
+    }
 
-    fn apply_change(&self, config: &Rc<ClusterConfig>, change: &TopologyChange, builder: &mut Builder<'_, Process>) {
+    fn apply_change(
+        &self,
+        config: &Rc<ClusterConfig>,
+        change: &TopologyChange,
+        builder: &mut Builder<'_, Process>,
+    ) {
         let existing = builder.nodes_with_role(Role::Storage).len();
-        config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), Request::Controller);
+        config.layout.apply_change(
+            change,
+            self.replicas,
+            builder,
+            &|_| Rc::clone(config),
+            Request::Controller,
+        );
         for node in builder.nodes_with_role(Role::Storage).into_iter().skip(existing) {
             self.set_default_costs(node, builder);
         }
@@ -147,12 +205,18 @@ impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let spec = Self::parse_options(reader)?;
         // The SQL engine places rows itself, so the strategy is unused.
-        Ok((spec, CommonConfig { nodes: spec.machines(), ..CommonConfig::new(Strategy::Directory) }))
+        Ok((
+            spec,
+            CommonConfig { nodes: spec.machines(), ..CommonConfig::new(Strategy::Directory) },
+        ))
     }
 }
 
 impl CommandHooks for Spec {
-    fn parse_command(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Command)> {
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, Command)> {
         let command = match keyword {
             "run" => Command::Run(command::parse_command(reader)?),
             "workload" => Command::Workload(TrafficSpec::parse(reader)?.map(Rc::new)),
@@ -172,9 +236,17 @@ impl CommandHooks for Spec {
         }
     }
 
-    fn command_request(command: &Command, config: &mut Rc<ClusterConfig>, cluster: ClusterView<'_, Process>, node: NodeId) -> Option<Request> {
+    fn command_request(
+        command: &Command,
+        config: &mut Rc<ClusterConfig>,
+        cluster: ClusterView<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
         match command {
-            Command::Admin(command) => config.layout.admin_command(command, &cluster, node).map(|(id, command)| Request::Controller(id, command)),
+            Command::Admin(command) => config
+                .layout
+                .admin_command(command, &cluster, node)
+                .map(|(id, command)| Request::Controller(id, command)),
             _ if node != config.clients => None,
             Command::Run(run) => Some(Request::Run(run.clone())),
             Command::Workload(spec) => Some(Request::Workload(spec.clone())),
@@ -188,7 +260,11 @@ impl CommandHooks for Spec {
         }
     }
 
-    fn restores_initial_state(command: &Command, _: &CommonConfig, _: &dyn Fn(&str) -> Vec<String>) -> Option<bool> {
+    fn restores_initial_state(
+        command: &Command,
+        _: &CommonConfig,
+        _: &dyn Fn(&str) -> Vec<String>,
+    ) -> Option<bool> {
         if let Command::Admin(command) = command { command.restores_default() } else { None }
     }
 }

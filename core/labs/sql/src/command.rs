@@ -3,8 +3,6 @@
 //! In `ann: run "select count(*) from orders"`, the client `ann` sends a query. Adjacent string
 //! literals are joined with newlines.
 
-use shardlab_sharding::admin::ShardAdminCommand;
-use shardlab_workload::TrafficSpec;
 use super::inspect::TableView;
 use alloc::format;
 use alloc::rc::Rc;
@@ -12,17 +10,22 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
+use shardlab_sharding::admin::ShardAdminCommand;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS, parse, without_double_quotes};
 use shardlab_sql::plan::Function;
 pub use shardlab_sql::schema_import::{ImportWarning, import_schema, needs_import};
+use shardlab_workload::TrafficSpec;
 
 const MAX_COMPLETIONS: usize = 8;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Command { Run(SqlCommand),
-/// `None` stops the workload.
-Workload(Option<Rc<TrafficSpec>>), Admin(ShardAdminCommand) }
+pub enum Command {
+    Run(SqlCommand),
+    /// `None` stops the workload.
+    Workload(Option<Rc<TrafficSpec>>),
+    Admin(ShardAdminCommand),
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SqlCommand {

@@ -1,10 +1,10 @@
 //! The static configuration that all nodes of a cluster share.
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeMap};
 use crate::Spec;
 use crate::bugs::Bug;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Duration, NodeId};
 use shardlab_sharding::build::ClusterLayout;
 use shardlab_sql::Settings;
@@ -56,7 +56,11 @@ impl ClusterConfig {
 
     pub(crate) fn service_config(&self) -> ServiceConfig {
         let drain_timeout = Duration::millis(500).max(self.round_trips(40));
-        ServiceConfig { gateways: self.gateways.len(), gateway_lease: self.ticks(10), drain_timeout }
+        ServiceConfig {
+            gateways: self.gateways.len(),
+            gateway_lease: self.ticks(10),
+            drain_timeout,
+        }
     }
 
     pub(crate) fn settings(&self) -> Settings {
@@ -66,6 +70,11 @@ impl ClusterConfig {
             reapply_retransmissions: self.has_bug(Bug::ReapplyRetransmissions),
             skip_final_catch_up: self.has_bug(Bug::SkipFinalCatchUp),
         };
-        Settings { shards: self.spec.shards as usize, budget: self.budget, bugs, ..Settings::default() }
+        Settings {
+            shards: self.spec.shards as usize,
+            budget: self.budget,
+            bugs,
+            ..Settings::default()
+        }
     }
 }

@@ -3,12 +3,12 @@
 //! A stage is one step of a distributed query plan. In a round, the gateway sends a set of shard
 //! requests, each tracked by a `RequestSlot`, and waits for their responses.
 
-use shardlab_sql::shard::WireSize;
 use crate::gateway::RequestSlot;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::Serialize;
 use shardlab_base::Duration;
+use shardlab_sql::shard::WireSize;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatementCost {
@@ -47,14 +47,30 @@ pub struct CostEntry {
 }
 
 /// The cost of one shard request, counting both directions.
-struct RequestCost { rows: u64, bytes: u64, rows_scanned: u64, latency: Duration }
+struct RequestCost {
+    rows: u64,
+    bytes: u64,
+    rows_scanned: u64,
+    latency: Duration,
+}
 
 impl RequestCost {
-fn of(slot: &RequestSlot, round_duration: Duration) -> Self {
-let (copies, sent) = (slot.sent_to.len() as u64, slot.call.size);
-let (received, rows_scanned, latency) = slot.reply.as_ref().map_or((WireSize::default(), 0, round_duration), |(reply, latency)| (reply.size, reply.rows_scanned, *latency));
-Self { rows: copies * sent.rows + received.rows, bytes: copies * sent.bytes + received.bytes, rows_scanned, latency }
-}}
+    fn of(slot: &RequestSlot, round_duration: Duration) -> Self {
+        let (copies, sent) = (slot.sent_to.len() as u64, slot.call.size);
+        let (received, rows_scanned, latency) = slot
+            .reply
+            .as_ref()
+            .map_or((WireSize::default(), 0, round_duration), |(reply, latency)| {
+                (reply.size, reply.rows_scanned, *latency)
+            });
+        Self {
+            rows: copies * sent.rows + received.rows,
+            bytes: copies * sent.bytes + received.bytes,
+            rows_scanned,
+            latency,
+        }
+    }
+}
 
 fn entry_mut(entries: &mut Vec<CostEntry>, index: u32) -> &mut CostEntry {
     let position = entries.partition_point(|entry| entry.index < index);
@@ -73,7 +89,8 @@ impl StatementCost {
             while self.stage_shards.len() <= stage {
                 self.stage_shards.push(Vec::new());
             }
-            let RequestCost { bytes, rows_scanned, latency, .. } = RequestCost::of(slot, round_duration);
+            let RequestCost { bytes, rows_scanned, latency, .. } =
+                RequestCost::of(slot, round_duration);
             let shard_entry = entry_mut(&mut self.stage_shards[stage], slot.call.shard.0.into());
             shard_entry.rows += slot.reply.as_ref().map_or(0, |(reply, _)| reply.size.rows);
             shard_entry.bytes += bytes;
@@ -90,7 +107,8 @@ impl StatementCost {
                     (true, Some(stage)) => stage,
                     (false, _) => slot.call.shard.0.into(),
                 };
-                let RequestCost { rows, bytes, rows_scanned, latency } = RequestCost::of(slot, round_duration);
+                let RequestCost { rows, bytes, rows_scanned, latency } =
+                    RequestCost::of(slot, round_duration);
                 let round_entry = entry_mut(&mut round_entries, index);
                 round_entry.messages += 1 + u32::from(slot.reply.is_some());
                 round_entry.rows += rows;

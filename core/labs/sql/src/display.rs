@@ -1,15 +1,10 @@
 //! Formats the SQL lab's messages, timers and trace events.
 
-use alloc::collections::BTreeSet;
-use crate::event::Peer;
-use crate::message::ShardCall;
-use shardlab_sharding::display as sharding;
-use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
-use shardlab_sql::metadata::MetadataRequest;
-use shardlab_sql::txn::Outcome;
-use shardlab_workload::TrafficEvent;
 use super::event::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
+use crate::event::Peer;
+use crate::message::ShardCall;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -17,7 +12,12 @@ use alloc::vec::Vec;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
+use shardlab_sharding::display as sharding;
+use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
+use shardlab_sql::metadata::MetadataRequest;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::txn::Outcome;
+use shardlab_workload::TrafficEvent;
 
 const MAX_SQL_CHARS: usize = 90;
 
@@ -42,124 +42,181 @@ pub fn abbreviate(text: &str) -> String {
 }
 
 pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
-match request {
-ShardRequest::Run { .. } => "read",
-ShardRequest::Probe { .. } => "probe",
-ShardRequest::AwaitLock(_) => "await lock",
-ShardRequest::Changes { .. } => "read changes",
-ShardRequest::Export { .. } => "export",
-ShardRequest::Verify { .. } => "verify",
-ShardRequest::Lock { .. } => "lock",
-ShardRequest::Write { .. } | ShardRequest::Modify(_) => "write",
-ShardRequest::Release => "release",
-ShardRequest::Prepare => "prepare",
-ShardRequest::Commit { .. } | ShardRequest::Finish(Outcome::Committed(_)) => "commit",
-ShardRequest::Finish(Outcome::Aborted) => "abort",
-ShardRequest::Fence(_) => "fence",
-ShardRequest::Import(_) => "import",
-ShardRequest::StageSchema { .. } => "stage schema",
-}}
+    match request {
+        ShardRequest::Run { .. } => "read",
+        ShardRequest::Probe { .. } => "probe",
+        ShardRequest::AwaitLock(_) => "await lock",
+        ShardRequest::Changes { .. } => "read changes",
+        ShardRequest::Export { .. } => "export",
+        ShardRequest::Verify { .. } => "verify",
+        ShardRequest::Lock { .. } => "lock",
+        ShardRequest::Write { .. } | ShardRequest::Modify(_) => "write",
+        ShardRequest::Release => "release",
+        ShardRequest::Prepare => "prepare",
+        ShardRequest::Commit { .. } | ShardRequest::Finish(Outcome::Committed(_)) => "commit",
+        ShardRequest::Finish(Outcome::Aborted) => "abort",
+        ShardRequest::Fence(_) => "fence",
+        ShardRequest::Import(_) => "import",
+        ShardRequest::StageSchema { .. } => "stage schema",
+    }
+}
 
 pub(crate) fn shard_call(call: &ShardCall) -> String {
-let (kind, rows) = (request_kind(&call.request), call.size.rows);
-let action = match &call.request {
-ShardRequest::Run { .. } if rows == 0 => "execute plan fragment".into(),
-ShardRequest::Run { .. } => format!("execute plan fragment with {} of input", pluralize(rows, "row")),
-ShardRequest::Probe { table, .. } => format!("probe {table} for {}", pluralize(rows, "key")),
-ShardRequest::Lock { locks, .. } => format!("acquire {}", pluralize(locks.len(), "lock")),
-ShardRequest::Modify(it) => format!("{} {}", if it.assigned.is_some() { "update" } else { "delete from" }, it.table.name),
-ShardRequest::Commit { one_phase: false, timestamp, .. } => format!("record the commit at {timestamp}"),
-_ if rows > 0 => format!("{kind} {}", pluralize(rows, "row")),
-_ => kind.into(),
-};
-let phase = if call.request.commits_in_one_phase() { " (one-phase commit)" } else { "" };
-match call.is_stale_read() {
-true => format!("follower read of s{} at {}: {action}", call.shard.0, call.context.snapshot),
-false => format!("transaction {} on s{}: {action}{phase}", call.context.txn.id, call.shard.0),
-}}
+    let (kind, rows) = (request_kind(&call.request), call.size.rows);
+    let action = match &call.request {
+        ShardRequest::Run { .. } if rows == 0 => "execute plan fragment".into(),
+        ShardRequest::Run { .. } => {
+            format!("execute plan fragment with {} of input", pluralize(rows, "row"))
+        }
+        ShardRequest::Probe { table, .. } => {
+            format!("probe {table} for {}", pluralize(rows, "key"))
+        }
+        ShardRequest::Lock { locks, .. } => format!("acquire {}", pluralize(locks.len(), "lock")),
+        ShardRequest::Modify(it) => format!(
+            "{} {}",
+            if it.assigned.is_some() { "update" } else { "delete from" },
+            it.table.name
+        ),
+        ShardRequest::Commit { one_phase: false, timestamp, .. } => {
+            format!("record the commit at {timestamp}")
+        }
+        _ if rows > 0 => format!("{kind} {}", pluralize(rows, "row")),
+        _ => kind.into(),
+    };
+    let phase = if call.request.commits_in_one_phase() { " (one-phase commit)" } else { "" };
+    match call.is_stale_read() {
+        true => {
+            format!("follower read of s{} at {}: {action}", call.shard.0, call.context.snapshot)
+        }
+        false => {
+            format!("transaction {} on s{}: {action}{phase}", call.context.txn.id, call.shard.0)
+        }
+    }
+}
 
 fn metadata_request(request: &MetadataRequest) -> &'static str {
-match request {
-MetadataRequest::Timestamp => "get a timestamp",
-MetadataRequest::Begin(_) => "begin a transaction",
-MetadataRequest::Certify { .. } => "certify reads and writes",
-MetadataRequest::SafeSnapshot(_) => "get a safe snapshot",
-MetadataRequest::CommitSerializable(_) => "certify a commit",
-MetadataRequest::Abort(_) => "abort a transaction",
-MetadataRequest::WaitFor { .. } => "update the waits-for graph",
-MetadataRequest::Allocate { .. } => "reserve sequence values",
-MetadataRequest::RegisterPrepared { .. } => "register a prepared transaction",
-MetadataRequest::DecidePrepared { .. } | MetadataRequest::ForgetPrepared(_) => "finish a prepared transaction",
-MetadataRequest::LockSchema(_) | MetadataRequest::ContinueSchemaChange { .. } => "hold the schema lock",
-MetadataRequest::Drain(_) => "drain transactions",
-MetadataRequest::CommitSchema { .. } => "commit the catalog",
-MetadataRequest::CancelSchemaChange => "cancel resharding",
-MetadataRequest::AdvanceFeed { .. } => "get or advance a change feed cursor",
-MetadataRequest::Heartbeat(_) => "gateway heartbeat",
-MetadataRequest::Retention => "get the GC horizon",
-}}
+    match request {
+        MetadataRequest::Timestamp => "get a timestamp",
+        MetadataRequest::Begin(_) => "begin a transaction",
+        MetadataRequest::Certify { .. } => "certify reads and writes",
+        MetadataRequest::SafeSnapshot(_) => "get a safe snapshot",
+        MetadataRequest::CommitSerializable(_) => "certify a commit",
+        MetadataRequest::Abort(_) => "abort a transaction",
+        MetadataRequest::WaitFor { .. } => "update the waits-for graph",
+        MetadataRequest::Allocate { .. } => "reserve sequence values",
+        MetadataRequest::RegisterPrepared { .. } => "register a prepared transaction",
+        MetadataRequest::DecidePrepared { .. } | MetadataRequest::ForgetPrepared(_) => {
+            "finish a prepared transaction"
+        }
+        MetadataRequest::LockSchema(_) | MetadataRequest::ContinueSchemaChange { .. } => {
+            "hold the schema lock"
+        }
+        MetadataRequest::Drain(_) => "drain transactions",
+        MetadataRequest::CommitSchema { .. } => "commit the catalog",
+        MetadataRequest::CancelSchemaChange => "cancel resharding",
+        MetadataRequest::AdvanceFeed { .. } => "get or advance a change feed cursor",
+        MetadataRequest::Heartbeat(_) => "gateway heartbeat",
+        MetadataRequest::Retention => "get the GC horizon",
+    }
+}
 
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
-match message {
-Message::Sharding(message) => sharding::message(message, nodes),
-Message::Statement(request) => format!("{}: {}", request.client, abbreviate(&request.text)),
-Message::Result { outcome, .. } => format!("{}: {}", outcome.client, describe_outcome(outcome)),
-Message::Shard(_, call) => shard_call(call),
-Message::ShardReply(reply) => match (&reply.response, reply.response.outcome()) {
-(_, Some(Outcome::Committed(timestamp))) => format!("committed at {timestamp}"),
-(_, Some(Outcome::Aborted)) => "aborted".into(),
-(ShardResponse::Failed(error), _) => error.to_string(),
-(ShardResponse::Blocked(_), _) => "queued for a lock".into(),
-(ShardResponse::Conflict, _) => "conflict".into(),
-(ShardResponse::Done | ShardResponse::Receipt(_) | ShardResponse::Locks(_), _) => "done".into(),
-_ => format!("{} returned, {} scanned", pluralize(reply.size.rows, "row"), pluralize(reply.rows_scanned, "row")),
-},
-Message::Metadata(calls) => {
-let kinds: BTreeSet<&str> = calls.iter().flat_map(|it| &*it.requests).map(metadata_request).collect();
-Vec::from_iter(kinds).join(", ")
+    match message {
+        Message::Sharding(message) => sharding::message(message, nodes),
+        Message::Statement(request) => format!("{}: {}", request.client, abbreviate(&request.text)),
+        Message::Result { outcome, .. } => {
+            format!("{}: {}", outcome.client, describe_outcome(outcome))
+        }
+        Message::Shard(_, call) => shard_call(call),
+        Message::ShardReply(reply) => match (&reply.response, reply.response.outcome()) {
+            (_, Some(Outcome::Committed(timestamp))) => format!("committed at {timestamp}"),
+            (_, Some(Outcome::Aborted)) => "aborted".into(),
+            (ShardResponse::Failed(error), _) => error.to_string(),
+            (ShardResponse::Blocked(_), _) => "queued for a lock".into(),
+            (ShardResponse::Conflict, _) => "conflict".into(),
+            (ShardResponse::Done | ShardResponse::Receipt(_) | ShardResponse::Locks(_), _) => {
+                "done".into()
+            }
+            _ => format!(
+                "{} returned, {} scanned",
+                pluralize(reply.size.rows, "row"),
+                pluralize(reply.rows_scanned, "row")
+            ),
+        },
+        Message::Metadata(calls) => {
+            let kinds: BTreeSet<&str> =
+                calls.iter().flat_map(|it| &*it.requests).map(metadata_request).collect();
+            Vec::from_iter(kinds).join(", ")
+        }
+        Message::MetadataReplies(batch) => {
+            let latest =
+                batch.replies.iter().flat_map(|(_, replies)| replies).map(|it| it.now).max();
+            format!("timestamp {}", latest.unwrap_or_default())
+        }
+        Message::Abandoned(txns) => {
+            format!("resolve {}", pluralize(txns.len(), "abandoned transaction"))
+        }
+        Message::ReportNow(_) => "report open transactions".into(),
+        Message::Work { rows, .. } => format!("process {}", pluralize(*rows, "row")),
+        Message::Cancel(_) => "cancel hedged read".into(),
+        Message::Ping(_)
+        | Message::Pong(_)
+        | Message::NotLeader { .. }
+        | Message::NotServed { .. } => message.kind().into(),
+    }
 }
-Message::MetadataReplies(batch) => {
-let latest = batch.replies.iter().flat_map(|(_, replies)| replies).map(|it| it.now).max();
-format!("timestamp {}", latest.unwrap_or_default())
-}
-Message::Abandoned(txns) => format!("resolve {}", pluralize(txns.len(), "abandoned transaction")),
-Message::ReportNow(_) => "report open transactions".into(),
-Message::Work { rows, .. } => format!("process {}", pluralize(*rows, "row")),
-Message::Cancel(_) => "cancel hedged read".into(),
-Message::Ping(_) | Message::Pong(_) | Message::NotLeader { .. } | Message::NotServed { .. } => message.kind().into(),
-}}
 
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Sharding(timer) => sharding::timer(timer), Timer::Tick => "heartbeat", Timer::Task(_) => "retry or statement timeout", Timer::Workload => "next transaction",
+        Timer::Sharding(timer) => sharding::timer(timer),
+        Timer::Tick => "heartbeat",
+        Timer::Task(_) => "retry or statement timeout",
+        Timer::Workload => "next transaction",
     }
 }
 
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::Workload(spec) => spec.as_ref().map_or_else(|| "stop the workload".into(), |spec| format!("start the workload: {}", spec.summary())), Request::Controller(_, command) => sharding::controller_command(command), Request::Run(command) => format!("{}: {}", command.client, abbreviate(&command.text)),
+        Request::Workload(spec) => spec.as_ref().map_or_else(
+            || "stop the workload".into(),
+            |spec| format!("start the workload: {}", spec.summary()),
+        ),
+        Request::Controller(_, command) => sharding::controller_command(command),
+        Request::Run(command) => format!("{}: {}", command.client, abbreviate(&command.text)),
     }
 }
 
 fn no_response(peers: &[Peer]) -> String {
-let name = |peer: &Peer| match peer { Peer::Shard(shard) => format!("s{}", shard.0), Peer::Controller => "the controller".into(), Peer::Gateway => "the gateway".into() };
-match &peers.iter().map(name).collect::<Vec<String>>()[..] {
-[first @ .., last] if !first.is_empty() => format!("{} and {last} are unresponsive", first.join(", ")),
-names => format!("{} is unresponsive", names.concat()),
-}}
+    let name = |peer: &Peer| match peer {
+        Peer::Shard(shard) => format!("s{}", shard.0),
+        Peer::Controller => "the controller".into(),
+        Peer::Gateway => "the gateway".into(),
+    };
+    match &peers.iter().map(name).collect::<Vec<String>>()[..] {
+        [first @ .., last] if !first.is_empty() => {
+            format!("{} and {last} are unresponsive", first.join(", "))
+        }
+        names => format!("{} is unresponsive", names.concat()),
+    }
+}
 
 #[must_use]
 pub fn describe_progress(progress: &ReshardProgress) -> String {
-let copied = pluralize(progress.copied_rows, "row");
-match progress.phase {
-ReshardPhase::Copy => format!("copying: {} scanned, {copied} copied", pluralize(progress.scanned_rows, "row")),
-ReshardPhase::CatchUp => format!("catching up: {} replayed", pluralize(progress.replayed_changes, "change")),
-ReshardPhase::Verify => format!("verifying {copied}"),
-ReshardPhase::CutOver => "cutting over".into(),
-}}
+    let copied = pluralize(progress.copied_rows, "row");
+    match progress.phase {
+        ReshardPhase::Copy => {
+            format!("copying: {} scanned, {copied} copied", pluralize(progress.scanned_rows, "row"))
+        }
+        ReshardPhase::CatchUp => {
+            format!("catching up: {} replayed", pluralize(progress.replayed_changes, "change"))
+        }
+        ReshardPhase::Verify => format!("verifying {copied}"),
+        ReshardPhase::CutOver => "cutting over".into(),
+    }
+}
 
 #[must_use]
 pub fn describe_outcome(outcome: &StatementOutcome) -> String {
@@ -181,7 +238,8 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
         StatementResult::TimedOut(nodes) if nodes.is_empty() => {
             String::from("timed out in the queue")
         }
-        StatementResult::TimedOut(peers) => format!("timed out: {}", no_response(peers)), StatementResult::Unknown(peers) => format!("outcome unknown: {}", no_response(peers)),
+        StatementResult::TimedOut(peers) => format!("timed out: {}", no_response(peers)),
+        StatementResult::Unknown(peers) => format!("outcome unknown: {}", no_response(peers)),
     }
 }
 
@@ -191,15 +249,15 @@ fn join_names(clients: &[Rc<str>]) -> String {
 
 #[must_use]
 pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
-let routine = |kind, text| EventDescription::new(TimelineLane::Network, kind, text);
-let operation = |kind, text| EventDescription::new(TimelineLane::Operation, kind, text);
-match event { SqlEvent::Sharding(event) => sharding::event(event, nodes), SqlEvent::Started { client, text } => {
-            EventDescription::new(
-                TimelineLane::Network,
-                "statement-started",
-                format!("starts a statement for {client}: {}", abbreviate(text)),
-            )
-        }
+    let routine = |kind, text| EventDescription::new(TimelineLane::Network, kind, text);
+    let operation = |kind, text| EventDescription::new(TimelineLane::Operation, kind, text);
+    match event {
+        SqlEvent::Sharding(event) => sharding::event(event, nodes),
+        SqlEvent::Started { client, text } => EventDescription::new(
+            TimelineLane::Network,
+            "statement-started",
+            format!("starts a statement for {client}: {}", abbreviate(text)),
+        ),
         SqlEvent::Completed(outcome) => {
             let kind = match outcome.result {
                 StatementResult::Done(_) | StatementResult::Partial { .. } => "statement-completed",
@@ -225,10 +283,21 @@ match event { SqlEvent::Sharding(event) => sharding::event(event, nodes), SqlEve
             EventDescription::new(TimelineLane::Operation, "blocked", text)
         }
         SqlEvent::Workload(event) => operation("workload", event.describe()),
-SqlEvent::Acknowledged(trace) => routine("acknowledged", format!("learns that transaction {} committed", trace.txn.unwrap_or_default())),
-SqlEvent::Deadlock(client) => operation("deadlock", format!("aborts the transaction of {client} to break a deadlock")),
-SqlEvent::Resolving(shard, txn) => operation("resolving", format!("resolves transaction {} of {}, abandoned on s{}", txn.id, txn.client, shard.0)),
-SqlEvent::Resharding { text, progress } => operation("resharding", format!("{} ({})", describe_progress(progress), abbreviate(text))),
+        SqlEvent::Acknowledged(trace) => routine(
+            "acknowledged",
+            format!("learns that transaction {} committed", trace.txn.unwrap_or_default()),
+        ),
+        SqlEvent::Deadlock(client) => {
+            operation("deadlock", format!("aborts the transaction of {client} to break a deadlock"))
+        }
+        SqlEvent::Resolving(shard, txn) => operation(
+            "resolving",
+            format!("resolves transaction {} of {}, abandoned on s{}", txn.id, txn.client, shard.0),
+        ),
+        SqlEvent::Resharding { text, progress } => operation(
+            "resharding",
+            format!("{} ({})", describe_progress(progress), abbreviate(text)),
+        ),
     }
 }
 
@@ -237,8 +306,15 @@ SqlEvent::Resharding { text, progress } => operation("resharding", format!("{} (
 pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     match event {
         SqlEvent::Sharding(event) => sharding::trigger(event, node),
-SqlEvent::Resharding { progress, .. } => (progress.phase == ReshardPhase::CutOver).then_some(("cut-over", node)),
-SqlEvent::Started { .. } | SqlEvent::Workload(_) | SqlEvent::Acknowledged(_) | SqlEvent::Blocked { .. } | SqlEvent::Deadlock(_) | SqlEvent::Resolving(..) => None,
+        SqlEvent::Resharding { progress, .. } => {
+            (progress.phase == ReshardPhase::CutOver).then_some(("cut-over", node))
+        }
+        SqlEvent::Started { .. }
+        | SqlEvent::Workload(_)
+        | SqlEvent::Acknowledged(_)
+        | SqlEvent::Blocked { .. }
+        | SqlEvent::Deadlock(_)
+        | SqlEvent::Resolving(..) => None,
         SqlEvent::Completed(outcome) => match outcome.result {
             StatementResult::Done(_) | StatementResult::Partial { .. } => {
                 Some(("statement-completed", node))
@@ -253,15 +329,25 @@ SqlEvent::Started { .. } | SqlEvent::Workload(_) | SqlEvent::Acknowledged(_) | S
 
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
-let is_notable = match event {
-SqlEvent::Sharding(event) => return sharding::marker(event),
-SqlEvent::Completed(outcome) => !matches!(outcome.result, StatementResult::Done(_)),
-SqlEvent::Workload(event) => matches!(event, TrafficEvent::Started { .. } | TrafficEvent::SetupFailed { .. } | TrafficEvent::WrongResult { .. }),
-SqlEvent::Resharding { progress, .. } => progress.scanned_rows == 0 || progress.phase == ReshardPhase::CutOver,
-SqlEvent::Blocked { .. } => true,
-SqlEvent::Started { .. } | SqlEvent::Acknowledged(_) | SqlEvent::Deadlock(_) | SqlEvent::Resolving(..) => false,
-};
-if is_notable { TimelineMarker::LabelledWithNode } else { TimelineMarker::Hidden }
+    let is_notable = match event {
+        SqlEvent::Sharding(event) => return sharding::marker(event),
+        SqlEvent::Completed(outcome) => !matches!(outcome.result, StatementResult::Done(_)),
+        SqlEvent::Workload(event) => matches!(
+            event,
+            TrafficEvent::Started { .. }
+                | TrafficEvent::SetupFailed { .. }
+                | TrafficEvent::WrongResult { .. }
+        ),
+        SqlEvent::Resharding { progress, .. } => {
+            progress.scanned_rows == 0 || progress.phase == ReshardPhase::CutOver
+        }
+        SqlEvent::Blocked { .. } => true,
+        SqlEvent::Started { .. }
+        | SqlEvent::Acknowledged(_)
+        | SqlEvent::Deadlock(_)
+        | SqlEvent::Resolving(..) => false,
+    };
+    if is_notable { TimelineMarker::LabelledWithNode } else { TimelineMarker::Hidden }
 }
 
 #[must_use]

@@ -4,16 +4,16 @@
 //! has no network or clock, and its `ExecutionBudget` reports progress and can cancel it. The UI
 //! can thus learn what a statement costs before adding it to the scenario.
 
-use shardlab_sharding::configuration::ShardId;
-use shardlab_sql::metadata::Metadata;
 use super::inspect::{metadata, running_gateways, shard_store};
 use super::{Process, display};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{ExecutionBudget, Role, Time};
+use shardlab_base::{ExecutionBudget, Time};
 use shardlab_runtime::lab::LabView;
+use shardlab_sharding::configuration::ShardId;
 pub use shardlab_sql::limits::DEFAULT_WORK_LIMIT;
+use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::parse;
 use shardlab_sql::{Cluster, Dialect, Progress, Reply, SqlResult};
 
@@ -26,12 +26,16 @@ pub fn run_on_copy(
     budget: &'static ExecutionBudget,
 ) -> Option<SqlResult<Reply>> {
     // A client that is new or busy gets an unused session.
-let connected = running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));
-let (gateway, session) = connected.or(running_gateways(view).next().zip(Some(u32::MAX)))?;
-let engine = gateway.engine().clone();
-let metadata = metadata(view).cloned().unwrap_or_else(|| Metadata::new(engine.settings.shards).into());
-let shards = (0..metadata.required_shards as u16).map(|id| shard_store(view, ShardId(id)).cloned()).collect::<Option<_>>()?;
-let (mut copy, mut last_result) = (Cluster::from_parts(engine, metadata, shards), None);
+    let connected =
+        running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));
+    let (gateway, session) = connected.or(running_gateways(view).next().zip(Some(u32::MAX)))?;
+    let engine = gateway.engine().clone();
+    let metadata =
+        metadata(view).cloned().unwrap_or_else(|| Metadata::new(engine.settings.shards).into());
+    let shards = (0..metadata.required_shards as u16)
+        .map(|id| shard_store(view, ShardId(id)).cloned())
+        .collect::<Option<_>>()?;
+    let (mut copy, mut last_result) = (Cluster::from_parts(engine, metadata, shards), None);
     copy.set_budget(Some(budget));
     for (statement, _) in parse(sql, Dialect::Postgres).ok()? {
         let Progress::Done(result) = copy.start(session, &statement) else { return None };

@@ -1,9 +1,9 @@
 //! Trace events, and the outcomes of statements.
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
 use crate::cost::StatementCost;
 use crate::service::SqlService;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
@@ -20,19 +20,29 @@ pub enum SqlEvent {
     /// Elections, migrations, and each log entry that a replica applies.
     Sharding(ShardingEvent<SqlService>),
     /// A scripted client queued a statement.
-    Started { client: Rc<str>, text: Rc<str> },
+    Started {
+        client: Rc<str>,
+        text: Rc<str>,
+    },
     /// A scripted statement, or a resharding that the cluster started itself, has ended.
     Completed(Rc<StatementOutcome>),
     Workload(TrafficEvent),
     /// A workload client was told that its transaction committed.
     Acknowledged(Rc<TxnTrace>),
     /// A scripted statement waits for a lock behind these clients, or for a schema change.
-    Blocked { client: Rc<str>, text: Rc<str>, blockers: Rc<[Rc<str>]> },
+    Blocked {
+        client: Rc<str>,
+        text: Rc<str>,
+        blockers: Rc<[Rc<str>]>,
+    },
     /// The deadlock detector chose this client's transaction as the victim.
     Deadlock(Rc<str>),
     /// A gateway began to resolve another gateway's transaction on this shard.
     Resolving(ShardId, TxnRef),
-    Resharding { text: Rc<str>, progress: ReshardProgress },
+    Resharding {
+        text: Rc<str>,
+        progress: ReshardProgress,
+    },
 }
 
 tagged!(SqlEvent {
@@ -64,7 +74,9 @@ impl Hash for StatementOutcome {
             StatementResult::Error(error) => (1_u8, error.state.code()).hash(state),
             StatementResult::TimedOut(peers) => (2_u8, peers).hash(state),
             StatementResult::Unknown(peers) => (3_u8, peers).hash(state),
-            StatementResult::Partial { reply, unresponsive } => (4_u8, &reply.rows, unresponsive).hash(state),
+            StatementResult::Partial { reply, unresponsive } => {
+                (4_u8, &reply.rows, unresponsive).hash(state)
+            }
         }
     }
 }
@@ -88,7 +100,10 @@ pub enum StatementResult {
     /// Timed out or lost its connection while committing, so it may have taken effect.
     Unknown(Vec<Peer>),
     /// The result lacks the rows of these shards.
-    Partial { reply: Reply, unresponsive: Vec<Peer> },
+    Partial {
+        reply: Reply,
+        unresponsive: Vec<Peer>,
+    },
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -114,7 +129,17 @@ impl StatementOutcome {
     /// An outcome without measurements.
     pub(crate) fn new(client: Rc<str>, text: Rc<str>, result: StatementResult) -> Self {
         let (trace, cost, hedge_stats) = Default::default();
-        Self { client, text, latency: Duration::ZERO, result, in_block: false, trace, cost, hedge_stats, plan: None }
+        Self {
+            client,
+            text,
+            latency: Duration::ZERO,
+            result,
+            in_block: false,
+            trace,
+            cost,
+            hedge_stats,
+            plan: None,
+        }
     }
 
     /// The result as a database driver would report it.
@@ -123,7 +148,9 @@ impl StatementOutcome {
         match &self.result {
             StatementResult::Done(reply) => Ok(reply.clone()),
             StatementResult::Error(error) => Err(error.clone()),
-            StatementResult::TimedOut(_) | StatementResult::Partial { .. } => error(SqlState::QueryCanceled),
+            StatementResult::TimedOut(_) | StatementResult::Partial { .. } => {
+                error(SqlState::QueryCanceled)
+            }
             StatementResult::Unknown(_) => error(SqlState::StatementCompletionUnknown),
         }
     }

@@ -1,5 +1,6 @@
 //! View models of a SQL cluster. A *partition* is the part of one table that one shard stores.
 
+use super::Process;
 use crate::config::ClusterConfig;
 use crate::gateway::Gateway;
 use crate::machine::Durable;
@@ -7,7 +8,6 @@ use crate::server::SqlServer;
 use shardlab_sharding::configuration::{CONTROLLER, ShardId};
 use shardlab_sharding::display::group_name;
 use shardlab_sql::metadata::Metadata;
-use super::Process;
 
 use alloc::format;
 use alloc::rc::Rc;
@@ -39,16 +39,33 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
                 (String::from("Background"), pluralize(waiting, "task")),
             ])
         }
-        Process::Clients(clients) => Vec::from([(String::from("Queued"), pluralize(clients.queued_statements(), "statement"))]),
-Process::Server(server) => server.replicas().flat_map(|(group, replica)| {
-let role = (group_name(group), format!("{:?} in term {}", replica.node().role(), replica.node().term().0));
-[role].into_iter().chain(replica.state().store.shards().map(|(id, shard)| (format!("s{}", id.0), describe_tables(&shard.data))))
-}).collect(),
+        Process::Clients(clients) => Vec::from([(
+            String::from("Queued"),
+            pluralize(clients.queued_statements(), "statement"),
+        )]),
+        Process::Server(server) => {
+            server
+                .replicas()
+                .flat_map(|(group, replica)| {
+                    let role = (
+                        group_name(group),
+                        format!("{:?} in term {}", replica.node().role(), replica.node().term().0),
+                    );
+                    [role].into_iter().chain(
+                        replica.state().store.shards().map(|(id, shard)| {
+                            (format!("s{}", id.0), describe_tables(&shard.data))
+                        }),
+                    )
+                })
+                .collect()
+        }
     }
 }
 
 #[must_use]
-pub fn describe_disk(_: &Rc<ClusterConfig>, durable: &Durable) -> Option<String> { (!durable.groups.is_empty()).then(|| pluralize(durable.groups.len(), "Raft log")) }
+pub fn describe_disk(_: &Rc<ClusterConfig>, durable: &Durable) -> Option<String> {
+    (!durable.groups.is_empty()).then(|| pluralize(durable.groups.len(), "Raft log"))
+}
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SqlClusterView {
@@ -93,30 +110,53 @@ pub struct TableView {
     pub total_rows: u64,
 }
 
-fn server(view: LabView<'_, Process>, node: NodeId) -> Option<&SqlServer> { if let Process::Server(server) = view.cluster.machine(node)? { Some(server) } else { None } }
+fn server(view: LabView<'_, Process>, node: NodeId) -> Option<&SqlServer> {
+    if let Process::Server(server) = view.cluster.machine(node)? { Some(server) } else { None }
+}
 
 pub(crate) fn running_gateways(view: LabView<'_, Process>) -> impl Iterator<Item = &Gateway> {
-view.cluster.nodes().filter_map(move |node| if let Process::Gateway(gateway) = view.cluster.machine(node)? { Some(&**gateway) } else { None })
+    view.cluster.nodes().filter_map(move |node| {
+        if let Process::Gateway(gateway) = view.cluster.machine(node)? {
+            Some(&**gateway)
+        } else {
+            None
+        }
+    })
 }
 
 /// The most advanced copy of a shard on a running node.
 #[must_use]
 pub fn shard_store(view: LabView<'_, Process>, shard: ShardId) -> Option<&ShardStore> {
-let replicas = view.cluster.nodes().filter_map(|node| server(view, node)).flat_map(SqlServer::replicas).map(|(_, replica)| replica);
-let latest = replicas.filter(|it| it.state().store.serves(shard)).max_by_key(|it| (it.state().store.epoch(), it.node().applied_index()))?;
-latest.state().store.served_shard(shard)
+    let replicas = view
+        .cluster
+        .nodes()
+        .filter_map(|node| server(view, node))
+        .flat_map(SqlServer::replicas)
+        .map(|(_, replica)| replica);
+    let latest = replicas
+        .filter(|it| it.state().store.serves(shard))
+        .max_by_key(|it| (it.state().store.epoch(), it.node().applied_index()))?;
+    latest.state().store.served_shard(shard)
 }
 
 /// The latest metadata on a running controller; `None` before the first schema change.
 #[must_use]
 pub fn metadata(view: LabView<'_, Process>) -> Option<&Rc<Metadata>> {
-view.cluster.nodes().filter_map(|node| server(view, node)?.store(CONTROLLER)?.state.metadata.as_ref()).max_by_key(|it| it.revision)
+    view.cluster
+        .nodes()
+        .filter_map(|node| server(view, node)?.store(CONTROLLER)?.state.metadata.as_ref())
+        .max_by_key(|it| it.revision)
 }
 
 /// Rows and bytes of a table on one node.
 fn table_size(view: LabView<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
-    let shards = server(view, node).into_iter().flat_map(SqlServer::replicas).flat_map(|(_, it)| it.state().store.shards());
-shards.filter_map(|(_, it)| it.data.partition(table)).fold((0, 0), |(rows, bytes), it| (rows + it.len() as u64, bytes + it.bytes))
+    let shards = server(view, node)
+        .into_iter()
+        .flat_map(SqlServer::replicas)
+        .flat_map(|(_, it)| it.state().store.shards());
+    shards
+        .filter_map(|(_, it)| it.data.partition(table))
+        .fold((0, 0), |(rows, bytes), it| (rows + it.len() as u64, bytes + it.bytes))
 }
 
 fn describe_open_transaction((client, blockers): &(Rc<str>, Vec<Rc<str>>)) -> String {
@@ -198,7 +238,8 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     let shard = |node: &NodeId| {
         let machine = view.cluster.machine(*node);
         let pending_reads = match machine {
-            Some(Process::Server(server)) => server.handler.pending_requests(), _ => 0,
+            Some(Process::Server(server)) => server.handler.pending_requests(),
+            _ => 0,
         };
         SqlShardView { name: name(*node), is_up: machine.is_some(), pending_reads }
     };

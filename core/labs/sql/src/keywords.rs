@@ -2,26 +2,33 @@
 //!
 //! A `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
 
-use shardlab_workload::keywords as workload;
 use shardlab_base::text::KeywordDoc;
+use shardlab_workload::keywords as workload;
 
 /// Keywords that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] = &[("sql", "a distributed SQL database: gateways, transactions and shards replicated by Raft")];
+pub const STATEMENTS: &[KeywordDoc] =
+    &[("sql", "a distributed SQL database: gateways, transactions and shards replicated by Raft")];
 
 pub const EXAMPLES: &[KeywordDoc] = &[("sql", "sql      a: 4 shards, row 1us")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
     ("shards", "initial number of logical shards: 4 shards"),
-("replicas", "replicas per Raft group: 3 replicas"),
-("groups", "number of Raft groups that hold the shards, by default one per shard: 2 groups"),
-("machines", "number of storage nodes, by default one per replica: 4 machines"),
-("gateways", "number of stateless nodes that plan and coordinate statements: 2 gateways"),
-("controllers", "replicas of the catalog, shard map and timestamp oracle: 3 controllers"),
-("election", "range of the Raft election timeout: election 1s..2s"),
-("heartbeat", "interval between Raft heartbeats: heartbeat 100ms"),
-("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
-("follower-reads", "autocommit queries read the nearest replica, at most this stale: follower-reads 1s"),
-("index-refresh", "interval at which asynchronous indexes apply their change feeds: index-refresh 2s"),
+    ("replicas", "replicas per Raft group: 3 replicas"),
+    ("groups", "number of Raft groups that hold the shards, by default one per shard: 2 groups"),
+    ("machines", "number of storage nodes, by default one per replica: 4 machines"),
+    ("gateways", "number of stateless nodes that plan and coordinate statements: 2 gateways"),
+    ("controllers", "replicas of the catalog, shard map and timestamp oracle: 3 controllers"),
+    ("election", "range of the Raft election timeout: election 1s..2s"),
+    ("heartbeat", "interval between Raft heartbeats: heartbeat 100ms"),
+    ("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
+    (
+        "follower-reads",
+        "autocommit queries read the nearest replica, at most this stale: follower-reads 1s",
+    ),
+    (
+        "index-refresh",
+        "interval at which asynchronous indexes apply their change feeds: index-refresh 2s",
+    ),
     (
         "hedge",
         "delay or latency percentile after which a follower read is also sent to another replica: hedge \
@@ -32,19 +39,24 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("timeout", "statement timeout: timeout 1s"),
 ];
 
-pub const COMMANDS: &[KeywordDoc] =
-    &[workload::COMMAND, ("run", "a client sends SQL to a gateway: ann: run \"select count(*) from orders\"")];
+pub const COMMANDS: &[KeywordDoc] = &[
+    workload::COMMAND,
+    ("run", "a client sends SQL to a gateway: ann: run \"select count(*) from orders\""),
+];
 
 /// Events that `when` can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
     ("statement-completed", "a SQL statement returns a result"),
     ("statement-timed-out", "a SQL statement times out"),
-("shard-prepared", "a SQL shard prepares a transaction"),
-("commit-recorded", "a two-phase commit reaches its commit point at the primary shard"),
-("cut-over", "resharding has verified its copy and begins to cut over"),
+    ("shard-prepared", "a SQL shard prepares a transaction"),
+    ("commit-recorded", "a two-phase commit reaches its commit point at the primary shard"),
+    ("cut-over", "resharding has verified its copy and begins to cut over"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[workload::METRICS[4], workload::METRICS[5], workload::METRICS[6],
+pub const METRICS: &[KeywordDoc] = &[
+    workload::METRICS[4],
+    workload::METRICS[5],
+    workload::METRICS[6],
     ("shards-touched", "shards contacted by the last statement, overall or per client"),
     ("rows-moved", "rows transferred by the last statement, overall or per client"),
     ("bytes-moved", "bytes transferred by the last statement, overall or per client"),
@@ -61,11 +73,12 @@ pub const METRICS: &[KeywordDoc] = &[workload::METRICS[4], workload::METRICS[5],
 
 pub const DURATION_METRICS: &[&str] = &["query-time", "longest-commit-gap"];
 
-
-
 pub const CORRECT_RESULTS: &str = "correct-results";
 
-pub const INVARIANTS: &[KeywordDoc] =
-    &[workload::INVARIANTS[0], workload::INVARIANTS[1], (CORRECT_RESULTS, "every result matches that of a single-node reference database")];
+pub const INVARIANTS: &[KeywordDoc] = &[
+    workload::INVARIANTS[0],
+    workload::INVARIANTS[1],
+    (CORRECT_RESULTS, "every result matches that of a single-node reference database"),
+];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect correct-results";

@@ -1,13 +1,13 @@
 //! The `Machine` implementation, which dispatches to a server, a gateway or the clients.
 
-use alloc::boxed::Box;
-use alloc::rc::Rc;
 use crate::clients::Clients;
 use crate::config::ClusterConfig;
 use crate::gateway::Gateway;
 use crate::server::{self, SqlServer};
 use crate::service::SqlService;
 use crate::{Message, Request, SqlEvent, Timer};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
 use shardlab_base::Rng;
 use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft::host::{self, Host};
@@ -53,24 +53,40 @@ impl Machine for Process {
         }
     }
 
-    fn apply_write(durable: &mut Durable, write: Self::Write) { write.apply(durable); }
+    fn apply_write(durable: &mut Durable, write: Self::Write) {
+        write.apply(durable);
+    }
 
-    fn tear_write(write: Self::Write, rng: &mut Rng) -> Option<Self::Write> { Host::<App>::tear_write(write, rng) }
+    fn tear_write(write: Self::Write, rng: &mut Rng) -> Option<Self::Write> {
+        Host::<App>::tear_write(write, rng)
+    }
 
-    fn wiped_disk(_: &Self::Config) -> Durable { Durable::blank() }
+    fn wiped_disk(_: &Self::Config) -> Durable {
+        Durable::blank()
+    }
 
-    fn corrupt(durable: &mut Durable, rng: &mut Rng) -> bool { Host::<App>::corrupt(durable, rng) }
+    fn corrupt(durable: &mut Durable, rng: &mut Rng) -> bool {
+        Host::<App>::corrupt(durable, rng)
+    }
 
-    fn disk_bytes(durable: &Durable) -> u64 { durable.bytes() }
+    fn disk_bytes(durable: &Durable) -> u64 {
+        durable.bytes()
+    }
 
-    fn message_bytes(message: &Message) -> u64 { message.bytes() }
+    fn message_bytes(message: &Message) -> u64 {
+        message.bytes()
+    }
 
-    fn message_entries(message: &Message) -> u64 { message.entry_count() }
+    fn message_entries(message: &Message) -> u64 {
+        message.entry_count()
+    }
 
     fn summarize_for_trace(message: &Message, digest: u64) -> Option<Message> {
         let Message::Sharding(message) = message else { return None };
         message.summarize_for_trace(digest).map(Message::Sharding)
     }
 
-    fn write_bytes(write: &Self::Write) -> u64 { write.bytes() }
+    fn write_bytes(write: &Self::Write) -> u64 {
+        write.bytes()
+    }
 }

@@ -1,11 +1,11 @@
 //! Messages, timers and requests. Their `Hash` implementations feed the trace hash.
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeSet};
 use crate::command::SqlCommand;
 use crate::event::StatementOutcome;
 use crate::service::SqlService;
+use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
 use shardlab_base::{MessageClass, NodeId, Time};
@@ -25,16 +25,26 @@ pub enum Message {
     Sharding(ShardingMessage<SqlService>),
 
     Statement(Rc<StatementRequest>),
-    Result { connection: u32, seq: u64, outcome: Rc<StatementOutcome> },
+    Result {
+        connection: u32,
+        seq: u64,
+        outcome: Rc<StatementOutcome>,
+    },
     Ping(Rc<Ping>),
     /// A gateway's epoch, which grows whenever it forgets its connections.
     Pong(u64),
 
     Shard(GroupId, Rc<ShardCall>),
     ShardReply(Rc<ShardReply>),
-    NotLeader { id: CallId, leader: Option<NodeId> },
+    NotLeader {
+        id: CallId,
+        leader: Option<NodeId>,
+    },
     /// The group does not serve the shard; `holder` probably does.
-    NotServed { id: CallId, holder: Option<Rc<ReplicaGroup>> },
+    NotServed {
+        id: CallId,
+        holder: Option<Rc<ReplicaGroup>>,
+    },
     /// Cancels a hedged read that another replica has answered.
     Cancel(CallId),
     /// Asks a gateway to resolve transactions that their own gateways have abandoned.
@@ -46,7 +56,10 @@ pub enum Message {
     ReportNow(Timestamp),
 
     /// A node's message to itself, which is charged the CPU time for processing rows.
-    Work { id: u64, rows: u64 },
+    Work {
+        id: u64,
+        rows: u64,
+    },
 }
 
 tagged!(Message {
@@ -144,7 +157,9 @@ pub struct MetadataReplies {
 
 impl Hash for MetadataReplies {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.replies.iter().for_each(|(id, replies)| (id, replies.last().map(|it| it.now)).hash(state));
+        self.replies
+            .iter()
+            .for_each(|(id, replies)| (id, replies.last().map(|it| it.now)).hash(state));
     }
 }
 
@@ -173,7 +188,9 @@ impl Message {
     pub fn entry_count(&self) -> u64 {
         match self {
             Self::Sharding(message) => message.entry_count(),
-            Self::Metadata(calls) => calls.iter().flat_map(|it| &*it.requests).map(|it| it.item_count() as u64).sum(),
+            Self::Metadata(calls) => {
+                calls.iter().flat_map(|it| &*it.requests).map(|it| it.item_count() as u64).sum()
+            }
             Self::MetadataReplies(batch) => batch.replies.len() as u64,
             Self::Abandoned(txns) => txns.len() as u64,
             Self::Work { rows, .. } => *rows,
@@ -208,11 +225,18 @@ impl Message {
             Self::Sharding(message) => message.class(),
             Self::Shard(_, call) if !call.request.is_read() => MessageClass::Data,
             Self::Statement(_) | Self::Shard(..) => MessageClass::Request,
-            Self::ShardReply(reply) if matches!(reply.response, ShardResponse::Failed(_)) => MessageClass::Reject,
+            Self::ShardReply(reply) if matches!(reply.response, ShardResponse::Failed(_)) => {
+                MessageClass::Reject
+            }
             Self::Result { .. } | Self::ShardReply(_) => MessageClass::Response,
             Self::NotLeader { .. } | Self::NotServed { .. } => MessageClass::Reject,
-            Self::Abandoned(_) | Self::Metadata(_) | Self::MetadataReplies(_) | Self::ReportNow(_) => MessageClass::Control,
-            Self::Ping(_) | Self::Pong(_) | Self::Cancel(_) | Self::Work { .. } => MessageClass::Heartbeat,
+            Self::Abandoned(_)
+            | Self::Metadata(_)
+            | Self::MetadataReplies(_)
+            | Self::ReportNow(_) => MessageClass::Control,
+            Self::Ping(_) | Self::Pong(_) | Self::Cancel(_) | Self::Work { .. } => {
+                MessageClass::Heartbeat
+            }
         }
     }
 }

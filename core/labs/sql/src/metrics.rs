@@ -6,7 +6,6 @@
 //! nodes. A *query* is a statement that returned a result set. A `keyword` is a metric's name in a
 //! scenario; `keywords::METRICS` describes them.
 
-use shardlab_workload::TrafficMetrics;
 use super::event::{SqlEvent, StatementOutcome, StatementResult};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -15,6 +14,7 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{CommonMetrics, Histogram};
 use shardlab_sql::Value;
+use shardlab_workload::TrafficMetrics;
 
 const MAX_HISTORY: usize = 64;
 
@@ -31,7 +31,8 @@ pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
     stats_by_client: Vec<(Rc<str>, StatementStats)>,
-    total: StatementStats, pub workload: TrafficMetrics,
+    total: StatementStats,
+    pub workload: TrafficMetrics,
     first_timeout_seq: Option<u32>,
 }
 
@@ -148,7 +149,10 @@ impl MetricsCollector for SqlMetrics {
         event: &SqlEvent,
         common: &mut CommonMetrics,
     ) {
-        if let SqlEvent::Workload(event) = event { self.workload.observe(at, event); } let SqlEvent::Completed(outcome) = event else { return };
+        if let SqlEvent::Workload(event) = event {
+            self.workload.observe(at, event);
+        }
+        let SqlEvent::Completed(outcome) = event else { return };
         let bucket = common.series.bucket_mut(at);
         match outcome.result {
             StatementResult::Done(_) | StatementResult::Partial { .. } => {
@@ -168,7 +172,13 @@ impl MetricsCollector for SqlMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let values = clusters.clone().filter_map(|metrics| metrics.workload.get(keyword, now).filter(|_| metrics.workload.has_started()).or_else(|| metrics.total.metric(keyword, now)));
+        let values = clusters.clone().filter_map(|metrics| {
+            metrics
+                .workload
+                .get(keyword, now)
+                .filter(|_| metrics.workload.has_started())
+                .or_else(|| metrics.total.metric(keyword, now))
+        });
         values.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
     }
 
@@ -176,15 +186,15 @@ impl MetricsCollector for SqlMetrics {
     fn attempt_outcome(event: &SqlEvent) -> Option<AttemptOutcome> {
         match event {
             SqlEvent::Completed(outcome) => match outcome.result {
-                StatementResult::Done(_) | StatementResult::Partial { .. }
-                     =>
-                {
+                StatementResult::Done(_) | StatementResult::Partial { .. } => {
                     Some(AttemptOutcome::Succeeded(outcome.latency))
                 }
                 StatementResult::TimedOut(_) | StatementResult::Unknown(_) => {
                     Some(AttemptOutcome::Failed)
                 }
-                StatementResult::Error(_) => None }, _ => None,
+                StatementResult::Error(_) => None,
+            },
+            _ => None,
         }
     }
 

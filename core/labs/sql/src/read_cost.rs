@@ -5,6 +5,7 @@ use super::{Message, Process, SqlEvent};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 
 impl ReadAttribution<SqlEvent> for Process {
-    fn message_role(_: &Message) -> MessageRole { MessageRole::Other
+    fn message_role(_: &Message) -> MessageRole {
+        MessageRole::Other
     }
 }

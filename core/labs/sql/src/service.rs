@@ -1,11 +1,11 @@
 //! The replicated state machine: SQL shards in the data groups, and metadata in the controller group.
 
+use crate::display;
+use crate::message::ShardCall;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use crate::display;
-use crate::message::ShardCall;
 use core::hash::{Hash, Hasher};
 use shardlab_base::description::TimelineLane;
 use shardlab_base::hash::StableHasher;
@@ -17,7 +17,9 @@ use shardlab_sharding::app::{ApplyResult, ReplicaState};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::store::GroupStore;
 use shardlab_sql::metadata::Metadata;
-use shardlab_sql::shard::{Effects, ShardRequest, ShardResponse, ShardStore, TransferBatch, TransferCursor, TxnState};
+use shardlab_sql::shard::{
+    Effects, ShardRequest, ShardResponse, ShardStore, TransferBatch, TransferCursor, TxnState,
+};
 use shardlab_sql::txn::{GcHorizon, Outcome, Timestamp};
 
 /// The simulated log size of a command without rows.
@@ -38,9 +40,16 @@ pub struct GroupState {
 #[derive(Clone, Debug)]
 pub enum LogCommand {
     /// `floor` is the highest timestamp that the leader has seen. Later commits exceed it.
-    Shard { call: Rc<ShardCall>, floor: Timestamp },
+    Shard {
+        call: Rc<ShardCall>,
+        floor: Timestamp,
+    },
     /// Closes a timestamp on all of the group's shards, and collects the garbage of some.
-    Maintain { closed: Timestamp, horizon: Rc<GcHorizon>, shards: Rc<[ShardId]> },
+    Maintain {
+        closed: Timestamp,
+        horizon: Rc<GcHorizon>,
+        shards: Rc<[ShardId]>,
+    },
     SetMetadata(Rc<Metadata>),
 }
 
@@ -62,7 +71,9 @@ impl Hash for LogCommand {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
             Self::Shard { call, floor } => (0_u8, call, floor).hash(state),
-            Self::Maintain { closed, horizon, shards } => (1_u8, closed, horizon, shards).hash(state),
+            Self::Maintain { closed, horizon, shards } => {
+                (1_u8, closed, horizon, shards).hash(state)
+            }
             Self::SetMetadata(metadata) => (2_u8, metadata.revision).hash(state),
         }
     }
@@ -71,7 +82,10 @@ impl Hash for LogCommand {
 impl Hash for LogOutput {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
-            Self::Shard(applied) => (0_u8, applied.call.id, applied.effects.ended, applied.effects.changes.len()).hash(state),
+            Self::Shard(applied) => {
+                (0_u8, applied.call.id, applied.effects.ended, applied.effects.changes.len())
+                    .hash(state)
+            }
             Self::Maintained { collected_versions } => (1_u8, collected_versions).hash(state),
             Self::Metadata(metadata) => (2_u8, metadata.revision).hash(state),
         }
@@ -91,14 +105,25 @@ impl PartialEq for LogOutput {
 }
 
 /// `None` if the shard has left the group or the command has to wait. The leader then retries it.
-fn apply_call(store: &mut GroupStore<SqlService>, call: &Rc<ShardCall>, floor: Timestamp) -> Option<LogOutput> {
-    let shard = store.served_shard_mut(call.shard).filter(|it| !it.must_wait(&call.context, &call.request))?;
+fn apply_call(
+    store: &mut GroupStore<SqlService>,
+    call: &Rc<ShardCall>,
+    floor: Timestamp,
+) -> Option<LogOutput> {
+    let shard = store
+        .served_shard_mut(call.shard)
+        .filter(|it| !it.must_wait(&call.context, &call.request))?;
     shard.close(floor);
     let (response, effects) = shard.apply(&call.context, &call.request);
     Some(LogOutput::Shard(Rc::new(AppliedCall { call: Rc::clone(call), response, effects })))
 }
 
-fn maintain(store: &mut GroupStore<SqlService>, closed: Timestamp, horizon: &GcHorizon, shards: &[ShardId]) -> LogOutput {
+fn maintain(
+    store: &mut GroupStore<SqlService>,
+    closed: Timestamp,
+    horizon: &GcHorizon,
+    shards: &[ShardId],
+) -> LogOutput {
     let mut collected_versions = 0;
     for id in store.served().collect::<Vec<_>>() {
         let Some(shard) = store.served_shard_mut(id) else { continue };
@@ -120,11 +145,17 @@ impl Service for SqlService {
     type Command = LogCommand;
     type Output = LogOutput;
 
-    fn apply(replica: &mut ReplicaState<Self>, _: Index, command: &LogCommand) -> ApplyResult<Self> {
+    fn apply(
+        replica: &mut ReplicaState<Self>,
+        _: Index,
+        command: &LogCommand,
+    ) -> ApplyResult<Self> {
         let store = &mut replica.store;
         let output = match command {
             LogCommand::Shard { call, floor } => apply_call(store, call, *floor),
-            LogCommand::Maintain { closed, horizon, shards } => Some(maintain(store, *closed, horizon, shards)),
+            LogCommand::Maintain { closed, horizon, shards } => {
+                Some(maintain(store, *closed, horizon, shards))
+            }
             LogCommand::SetMetadata(metadata) => {
                 store.state.metadata = Some(Rc::clone(metadata));
                 Some(LogOutput::Metadata(Rc::clone(metadata)))
@@ -134,40 +165,67 @@ impl Service for SqlService {
     }
 
     fn command_bytes(command: &LogCommand) -> u64 {
-        COMMAND_BYTES + match command {
-            LogCommand::Shard { call, .. } => call.size.bytes,
-            LogCommand::Maintain { .. } => 0,
-            LogCommand::SetMetadata(metadata) => TABLE_DEFINITION_BYTES * metadata.catalog.tables.len() as u64,
-        }
+        COMMAND_BYTES
+            + match command {
+                LogCommand::Shard { call, .. } => call.size.bytes,
+                LogCommand::Maintain { .. } => 0,
+                LogCommand::SetMetadata(metadata) => {
+                    TABLE_DEFINITION_BYTES * metadata.catalog.tables.len() as u64
+                }
+            }
     }
 
     fn state_digest(state: &GroupState) -> u64 {
         state.metadata.as_ref().map_or(0, |it| it.revision)
     }
 
-    fn shard_bytes(shard: &ShardStore) -> u64 { shard.bytes() }
+    fn shard_bytes(shard: &ShardStore) -> u64 {
+        shard.bytes()
+    }
 
-    fn shard_digest(shard: &ShardStore) -> u64 { shard.digest() }
+    fn shard_digest(shard: &ShardStore) -> u64 {
+        shard.digest()
+    }
 
-    fn item_count(shard: &ShardStore) -> u64 { shard.row_count() }
+    fn item_count(shard: &ShardStore) -> u64 {
+        shard.row_count()
+    }
 
-    fn checksum(shard: &ShardStore) -> u64 { shard.checksum() }
+    fn checksum(shard: &ShardStore) -> u64 {
+        shard.checksum()
+    }
 
-    fn next_batch(shard: &ShardStore, cursor: &TransferCursor, max_bytes: u64) -> Option<(TransferBatch, TransferCursor)> {
+    fn next_batch(
+        shard: &ShardStore,
+        cursor: &TransferCursor,
+        max_bytes: u64,
+    ) -> Option<(TransferBatch, TransferCursor)> {
         shard.next_transfer_batch(cursor, max_bytes)
     }
 
-    fn completed_rounds(cursor: &TransferCursor) -> u32 { cursor.round }
+    fn completed_rounds(cursor: &TransferCursor) -> u32 {
+        cursor.round
+    }
 
-    fn is_caught_up(shard: &ShardStore, cursor: &TransferCursor) -> bool { shard.is_transferred(cursor) }
+    fn is_caught_up(shard: &ShardStore, cursor: &TransferCursor) -> bool {
+        shard.is_transferred(cursor)
+    }
 
-    fn ingest(copy: &mut ShardStore, batch: &TransferBatch, _: &GroupState) { copy.ingest(batch); }
+    fn ingest(copy: &mut ShardStore, batch: &TransferBatch, _: &GroupState) {
+        copy.ingest(batch);
+    }
 
-    fn is_batch_empty(batch: &TransferBatch) -> bool { batch.is_empty() }
+    fn is_batch_empty(batch: &TransferBatch) -> bool {
+        batch.is_empty()
+    }
 
-    fn batch_bytes(batch: &TransferBatch) -> u64 { batch.bytes() }
+    fn batch_bytes(batch: &TransferBatch) -> u64 {
+        batch.bytes()
+    }
 
-    fn batch_items(batch: &TransferBatch) -> u64 { (batch.row_count() + batch.change_count()) as u64 }
+    fn batch_items(batch: &TransferBatch) -> u64 {
+        (batch.row_count() + batch.change_count()) as u64
+    }
 
     fn freeze(shard: &Rc<ShardStore>, state: &GroupState) -> Rc<ShardStore> {
         let mut frozen = Rc::clone(shard);
@@ -177,14 +235,24 @@ impl Service for SqlService {
         frozen
     }
 
-    fn handoff(shard: &ShardStore) -> TxnState { shard.txn_state().clone() }
+    fn handoff(shard: &ShardStore) -> TxnState {
+        shard.txn_state().clone()
+    }
 
-    fn apply_handoff(copy: &mut ShardStore, handoff: &TxnState) { copy.set_txn_state(handoff.clone()); }
+    fn apply_handoff(copy: &mut ShardStore, handoff: &TxnState) {
+        copy.set_txn_state(handoff.clone());
+    }
 
-    fn handoff_bytes(handoff: &TxnState) -> u64 { handoff.bytes() }
+    fn handoff_bytes(handoff: &TxnState) -> u64 {
+        handoff.bytes()
+    }
 
     fn describe_batch(batch: &TransferBatch) -> String {
-        format!("{} and {}", pluralize(batch.row_count(), "row"), pluralize(batch.change_count(), "change"))
+        format!(
+            "{} and {}",
+            pluralize(batch.row_count(), "row"),
+            pluralize(batch.change_count(), "change")
+        )
     }
 
     fn describe_cursor(cursor: &TransferCursor) -> String {
@@ -194,8 +262,13 @@ impl Service for SqlService {
     fn describe_output(_: GroupId, output: &LogOutput) -> (TimelineLane, &'static str, String) {
         let text = match output {
             LogOutput::Shard(applied) => format!("applies {}", display::shard_call(&applied.call)),
-            LogOutput::Maintained { collected_versions } => format!("closes a timestamp and collects {}", pluralize(*collected_versions, "old version")),
-            LogOutput::Metadata(metadata) => format!("stores revision {} of the metadata", metadata.revision),
+            LogOutput::Maintained { collected_versions } => format!(
+                "closes a timestamp and collects {}",
+                pluralize(*collected_versions, "old version")
+            ),
+            LogOutput::Metadata(metadata) => {
+                format!("stores revision {} of the metadata", metadata.revision)
+            }
         };
         (TimelineLane::Network, "applied", text)
     }
@@ -204,7 +277,9 @@ impl Service for SqlService {
         let LogOutput::Shard(applied) = output else { return None };
         match (&applied.call.request, applied.effects.ended) {
             (ShardRequest::Prepare, _) => Some("shard-prepared"),
-            (ShardRequest::Commit { one_phase: false, .. }, Some(Outcome::Committed(_))) => Some("commit-recorded"),
+            (ShardRequest::Commit { one_phase: false, .. }, Some(Outcome::Committed(_))) => {
+                Some("commit-recorded")
+            }
             _ => None,
         }
     }

@@ -66,11 +66,6 @@ impl Default for Spec {
     }
 }
 
-/// The first node of a role has the role's name, and the others are numbered from 2.
-fn role_names(role: &str, count: u32) -> impl Iterator<Item = String> {
-    (1..=count).map(move |number| if number == 1 { role.into() } else { format!("{role}{number}") })
-}
-
 impl Spec {
     /// The initial number of Raft groups: by default one per shard, or per machine if fewer.
     #[must_use]
@@ -85,11 +80,13 @@ impl Spec {
     }
 
     pub(crate) fn gateway_names(&self) -> impl Iterator<Item = String> {
-        role_names("gateway", self.gateways)
+        let others = (2..=self.gateways).map(|number| format!("gateway{number}"));
+        [String::from("gateway")].into_iter().chain(others)
     }
 
     pub(crate) fn controller_names(&self) -> impl Iterator<Item = String> {
-        role_names("controller", self.controllers.unwrap_or(if self.replicas == 1 { 1 } else { 3 }))
+        let count = self.controllers.unwrap_or(if self.replicas == 1 { 1 } else { 3 });
+        (1..=count).map(|number| format!("controller{number}"))
     }
 
     pub(crate) fn parse_options(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
@@ -107,10 +104,18 @@ impl Spec {
 
     fn validate(&self) -> Result<(), String> {
         Err(match () {
-            () if self.hedge.is_some() && self.replicas == 1 => "`hedge` requires more than one replica; add `3 replicas`".into(),
-            () if self.groups() > self.shards => format!("{0} groups need at least {0} shards", self.groups()),
-            () if self.machines() < self.replicas => format!("{0} replicas need at least {0} machines", self.replicas),
-            () if self.machines() > MAX_MACHINES => format!("a cluster can have at most {MAX_MACHINES} machines"),
+            () if self.hedge.is_some() && self.replicas == 1 => {
+                "`hedge` requires more than one replica; add `3 replicas`".into()
+            }
+            () if self.groups() > self.shards => {
+                format!("{0} groups need at least {0} shards", self.groups())
+            }
+            () if self.machines() < self.replicas => {
+                format!("{0} replicas need at least {0} machines", self.replicas)
+            }
+            () if self.machines() > MAX_MACHINES => {
+                format!("a cluster can have at most {MAX_MACHINES} machines")
+            }
             () => return Ok(()),
         })
     }
@@ -135,7 +140,7 @@ impl Spec {
             self.index_refresh = parse_interval(reader, "a refresh interval")?;
         } else if reader.accept("snapshot") {
             reader.accept("every");
-            self.max_log_bytes = reader.bytes("a log size")?;
+            self.max_log_bytes = reader.bytes("a log size", 1 << 30)?;
         } else {
             self.parse_count(reader)?;
         }
@@ -143,7 +148,8 @@ impl Spec {
     }
 
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let count = reader.count("a count, as in `4 shards`,", 1, limits::MAX_SHARDS as u64)? as u32;
+        let count =
+            reader.count("a count, as in `4 shards`,", 1, limits::MAX_SHARDS as u64)? as u32;
         let noun = reader.peek_text();
         let (field, max) = match noun.strip_suffix('s').unwrap_or(noun) {
             "shard" => (&mut self.shards, limits::MAX_SHARDS as u32),
@@ -152,17 +158,27 @@ impl Spec {
             "group" => (self.groups.insert(count), MAX_GROUPS),
             "machine" => (self.machines.insert(count), MAX_MACHINES),
             "controller" => (self.controllers.insert(count), MAX_REPLICAS),
-            _ => return reader.expected_next("`shards`, `replicas`, `gateways`, `groups`, `machines` or `controllers`"),
+            _ => {
+                return reader.expected_next(
+                    "`shards`, `replicas`, `gateways`, `groups`, `machines` or `controllers`",
+                );
+            }
         };
         *field = count;
         reader.next_token();
-        if count > max { reader.fail(format!("expected at most {max} {noun}, found {count}")) } else { Ok(()) }
+        if count > max {
+            reader.fail(format!("expected at most {max} {noun}, found {count}"))
+        } else {
+            Ok(())
+        }
     }
 }
 
 fn parse_interval(reader: &mut Reader<'_, '_>, description: &str) -> ParseResult<Duration> {
     match reader.duration(description)? {
-        interval if interval < Duration::millis(1) => reader.expected(&format!("{description} of at least 1ms")),
+        interval if interval < Duration::millis(1) => {
+            reader.expected(&format!("{description} of at least 1ms"))
+        }
         interval => Ok(interval),
     }
 }

@@ -4,16 +4,16 @@
 //! cost of one stage or shard: its `index` is a stage in `StatementCost::stages`, and a shard in
 //! the other lists. A slow read is *hedged* by sending it to a second replica too.
 
-use crate::event::Peer;
-use shardlab_sharding::configuration::ShardId;
 use super::cost::{CostEntry, StatementCost};
 use super::display;
 use super::event::StatementResult;
+use crate::event::Peer;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::{Duration, Time};
+use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::distributed_planner::{ExplainNode as Plan, JoinStrategy};
 use shardlab_sql::{Dialect, Value, csv};
 
@@ -39,7 +39,7 @@ impl CompletionStatus {
             StatementResult::Done(_) => Self::Succeeded,
             StatementResult::Partial { .. } => Self::Partial,
             StatementResult::Error(_) => Self::Failed,
-            
+
             StatementResult::TimedOut(_) | StatementResult::Unknown(_) => Self::TimedOut,
         }
     }
@@ -147,7 +147,7 @@ impl StatementView {
             flatten_plan(tree, 0, cost, &mut plan);
         }
         let slowest = cost.slowest().map(|entry| entry.index);
-        
+
         let shard_view = |index: u32| ShardCostView {
             name: format!("s{index}"),
             cost: cost.shards.iter().find(|entry| entry.index == index).copied(),

@@ -8,8 +8,8 @@
 
 use crate::Process;
 use crate::dry_run::run_on_copy;
-use crate::inspect::{self, SqlClusterView};
 use crate::event::{SqlEvent, StatementOutcome};
+use crate::inspect::{self, SqlClusterView};
 use crate::metrics::CompletedStatement;
 use crate::statement_view::{self, CompletionStatus, StatementView};
 use alloc::string::{String, ToString};

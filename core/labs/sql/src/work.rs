@@ -3,9 +3,9 @@
 //! The simulator charges for messages, so the node sends itself `Message::Work`. Long work is sliced
 //! to let heartbeats and other requests interleave, as they would under a preemptive scheduler.
 
-use alloc::collections::{BTreeMap};
 use crate::Message;
 use crate::machine::ProcessContext;
+use alloc::collections::BTreeMap;
 use shardlab_base::Duration;
 
 const TIME_SLICE: Duration = Duration::millis(2);
@@ -28,7 +28,12 @@ impl<T> WorkQueue<T> {
     }
 
     /// Returns `result` if it need not wait.
-    pub(crate) fn charge(&mut self, rows: u64, result: T, ctx: &mut ProcessContext<'_>) -> Option<T> {
+    pub(crate) fn charge(
+        &mut self,
+        rows: u64,
+        result: T,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Option<T> {
         self.uncharged_rows += rows;
         if self.uncharged_rows.saturating_mul(self.time_per_row.0) < MIN_WORK.0 {
             return Some(result);

@@ -350,7 +350,7 @@ pub trait Capabilities {
 
     /// Short names of the servers other than `n1`, `n2`, ..., such as a coordinator. The nemesis
     /// targets them, but never destroys their disks, and they pay the default `node` costs.
-    fn named_servers(&self) -> Vec<&'static str> {
+    fn named_servers(&self) -> Vec<String> {
         Vec::new()
     }
 

@@ -632,6 +632,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
         let named_nodes = spec.lab_spec.lab().named_nodes.iter().map(|name| String::from(*name));
         let local_names = local_names
             .chain(named_nodes)
+            .chain(spec.lab_spec.capabilities().named_servers())
             .chain(spec.lab_spec.capabilities().initial_group_names());
         for name in local_names.chain(unqualified.iter().cloned()) {
             if has_multiple_clusters && !name.contains('.') {

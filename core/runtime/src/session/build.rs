@@ -116,7 +116,12 @@ pub(super) fn is_server(run: &Run, scenario: &Scenario, node: NodeId) -> bool {
     let Some(entry) = run.nodes.get(node) else { return false };
     matches!(entry.role, Role::Storage | Role::Replica | Role::Controller)
         || scenario.cluster(entry.cluster).is_some_and(|cluster| {
-            cluster.lab_spec.capabilities().named_servers().contains(&&*entry.short_name)
+            cluster
+                .lab_spec
+                .capabilities()
+                .named_servers()
+                .iter()
+                .any(|it| **it == *entry.short_name)
         })
 }
 

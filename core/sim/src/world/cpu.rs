@@ -34,8 +34,9 @@ pub struct CpuLoad {
     pub busy_time: Duration,
     /// Service time per message.
     pub per_message: Duration,
-/// Additional service time per item in a message.
-pub per_entry: Duration }
+    /// Additional service time per item in a message.
+    pub per_entry: Duration,
+}
 
 #[derive(Clone, Debug)]
 struct QueuedMessage<M: Machine> {
@@ -109,7 +110,8 @@ impl<M: Machine> World<M> {
             queue_len,
             peak_queue_len: cpu.peak_queue_len,
             busy_time: cpu.busy_time + elapsed,
-            per_message: cpu.per_message, per_entry: cpu.per_entry,
+            per_message: cpu.per_message,
+            per_entry: cpu.per_entry,
         })
     }
 

@@ -172,7 +172,8 @@ impl Gateway {
         txn.notifications =
             is_known_to_service.then_some(MetadataRequest::Abort(id)).into_iter().collect();
         if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
-            let state = resolve(&txn); self.spawn(txn, state);
+            let state = resolve(&txn);
+            self.spawn(txn, state);
         } else if is_known_to_service || !txn.participants.all.is_empty() {
             let requests = finish_requests(&txn, Outcome::Aborted, None);
             self.spawn(txn, JobState::send(requests, JobState::Exit));
@@ -180,17 +181,18 @@ impl Gateway {
     }
 
     /// A background job that ends another gateway's abandoned transaction on `shard`.
-    #[must_use] pub fn resolver(&self, shard: usize, txn: &TxnRef) -> Job {
+    #[must_use]
+    pub fn resolver(&self, shard: usize, txn: &TxnRef) -> Job {
         let ignores_record = self.settings.bugs.abort_without_record;
         let stub = Transaction {
             id: Some(txn.id),
             primary: if ignores_record { Some(shard) } else { txn.primary },
             is_schema_change: txn.primary.is_none(),
             participants: Participants { all: [shard].into(), ..Participants::default() },
-            ..Transaction::default() }; Job::background(Rc::clone(&txn.client), resolve(&stub), stub)
+            ..Transaction::default()
+        };
+        Job::background(Rc::clone(&txn.client), resolve(&stub), stub)
     }
-
-
 
     pub(super) fn advance_cleanup(
         &mut self,
@@ -218,12 +220,13 @@ impl Gateway {
     }
 }
 
-    /// Aborts the transaction at its record unless it has committed there, and spreads the outcome.
-    fn resolve(txn: &Transaction) -> JobState {
-        let next = JobState::Cleanup(Cleanup::Resolving);
-        match txn.primary {
-            Some(primary) => {
-                JobState::send(vec![(primary, ShardRequest::Finish(Outcome::Aborted))], next)
-            }
-            None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next), }
+/// Aborts the transaction at its record unless it has committed there, and spreads the outcome.
+fn resolve(txn: &Transaction) -> JobState {
+    let next = JobState::Cleanup(Cleanup::Resolving);
+    match txn.primary {
+        Some(primary) => {
+            JobState::send(vec![(primary, ShardRequest::Finish(Outcome::Aborted))], next)
+        }
+        None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next),
     }
+}

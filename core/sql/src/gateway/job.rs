@@ -100,9 +100,14 @@ impl Job {
         }
     }
 
-    pub(super) fn background(client: Rc<str>, state: JobState, txn: Transaction) -> Self { Self::in_state(Owner::Background(Box::new(Session { client, txn, ..Session::default() })), state) }
+    pub(super) fn background(client: Rc<str>, state: JobState, txn: Transaction) -> Self {
+        Self::in_state(
+            Owner::Background(Box::new(Session { client, txn, ..Session::default() })),
+            state,
+        )
+    }
 
-fn in_state(owner: Owner, state: JobState) -> Self {
+    fn in_state(owner: Owner, state: JobState) -> Self {
         Self {
             state,
             owner,
@@ -132,10 +137,12 @@ fn in_state(owner: Owner, state: JobState) -> Self {
     }
 
     /// Whether the outstanding requests belong to a SELECT that takes no locks.
-#[must_use]
-pub fn is_plain_query(&self) -> bool { matches!(self.state, JobState::Read(_, Continuation::Return(_))) }
+    #[must_use]
+    pub fn is_plain_query(&self) -> bool {
+        matches!(self.state, JobState::Read(_, Continuation::Return(_)))
+    }
 
-/// The progress of a resharding statement.
+    /// The progress of a resharding statement.
     #[must_use]
     pub fn progress(&self) -> Option<ReshardProgress> {
         self.progress
@@ -394,7 +401,11 @@ pub fn is_plain_query(&self) -> bool { matches!(self.state, JobState::Read(_, Co
 impl Gateway {
     /// Queues a background job on behalf of `txn`.
     pub(super) fn spawn(&mut self, txn: Transaction, state: JobState) {
-        self.background_jobs.push_back(Job::background(Rc::clone(&self.session.client), state, txn));
+        self.background_jobs.push_back(Job::background(
+            Rc::clone(&self.session.client),
+            state,
+            txn,
+        ));
     }
 
     /// A schema change waits for open transactions, unless their gateway's lease has expired.

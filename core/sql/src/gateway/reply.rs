@@ -28,15 +28,16 @@ pub struct Traffic {
     pub bytes: u64,
     /// Whether the plan reads from every shard of a multi-shard cluster.
     pub scatters: bool,
-    /// Whether the commit had a prepare phase.
-    pub two_phase: bool,
+    /// The shards in the prepare phase; zero for a one-phase commit.
+    pub prepared_shards: usize,
 }
 
 impl Traffic {
     /// Counts one round of requests, each paired with its shard index.
     pub fn record_requests(&mut self, requests: &[(usize, ShardRequest)]) {
         self.rounds += u64::from(!requests.is_empty());
-        self.two_phase |= matches!(requests.first(), Some((_, ShardRequest::Prepare)));
+        self.prepared_shards +=
+            requests.iter().filter(|(_, it)| matches!(it, ShardRequest::Prepare)).count();
         requests.iter().for_each(|(_, request)| self.record_message(request.size()));
     }
 

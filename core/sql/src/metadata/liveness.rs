@@ -21,7 +21,8 @@ impl MetadataService {
         self.expire_txns(now);
         MetadataResponse::Gossip {
             estimates: Rc::clone(&self.estimates),
-            decided: self.decided_prepared(), is_worker: self.current_reports(now).next().is_some_and(|it| Rc::ptr_eq(it, report)),
+            decided: self.decided_prepared(),
+            is_worker: self.current_reports(now).next().is_some_and(|it| Rc::ptr_eq(it, report)),
         }
     }
 

@@ -126,8 +126,8 @@ pub enum MetadataResponse {
         estimates: Rc<Estimates>,
         /// Prepared transactions that are decided but unfinished, and whether each commits.
         decided: Vec<(String, bool)>,
-/// The gateway is the first live one, which does the cluster's background work.
-is_worker: bool,
+        /// The gateway is the first live one, which does the cluster's background work.
+        is_worker: bool,
     },
     Retention {
         live: LiveTxns,

@@ -4,7 +4,6 @@
 //! were applied, which both repairs that scan and transfers the old versions. `TxnState` follows at
 //! cut-over.
 
-use core::hash::{Hash, Hasher};
 use super::partition::row_id;
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{Change, SchemaOp, ShardStore, TxnState};
@@ -13,6 +12,7 @@ use crate::txn::Timestamp;
 use crate::value::Row;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
 use shardlab_base::hash::StableHasher;
 
 /// The progress of a copy. The source derives the next batch from the cursor alone.
@@ -40,7 +40,11 @@ pub struct TransferBatch {
     scan_seq: u64,
 }
 
-impl Hash for TransferBatch { fn hash<H: Hasher>(&self, state: &mut H) { (self.schema.is_some(), self.rows.len(), self.changes.len()).hash(state); } }
+impl Hash for TransferBatch {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.schema.is_some(), self.rows.len(), self.changes.len()).hash(state);
+    }
+}
 
 impl TransferBatch {
     /// The number of rows from the initial scan.
@@ -93,11 +97,13 @@ impl ShardStore {
         }
         batch.scan_seq = cursor.scan_seq;
         if let Some(position) = cursor.scan_position.take() {
-                cursor.scan_position = self.scan_into(&mut batch, &position, max_bytes);
-                cursor.round += u32::from(cursor.scan_position.is_none());
-            }
-            if cursor.scan_position.is_none() && batch.rows.is_empty() { cursor.sent_seq = self.changes_into(&mut batch, cursor.sent_seq, max_bytes);
-                cursor.round += u32::from(cursor.sent_seq == state.last_seq); }
+            cursor.scan_position = self.scan_into(&mut batch, &position, max_bytes);
+            cursor.round += u32::from(cursor.scan_position.is_none());
+        }
+        if cursor.scan_position.is_none() && batch.rows.is_empty() {
+            cursor.sent_seq = self.changes_into(&mut batch, cursor.sent_seq, max_bytes);
+            cursor.round += u32::from(cursor.sent_seq == state.last_seq);
+        }
         Some((batch, cursor))
     }
 

@@ -4,7 +4,7 @@
 //! runs the setup script. `reply` and `rows` run SQL in session 0, where it must succeed. By
 //! default, a table is sharded by its primary key.
 //!
-//! The *gateway* plans statements and sends requests to the shards, which are named `n1`, `n2` and
+//! The *gateway* plans statements and sends requests to the shards, which are named `s0`, `s1` and
 //! so on. A *global* index is sharded by the indexed column, so a lookup reads one index shard and
 //! then the row's shard. An `async` one is updated only by `refresh index`.
 
@@ -45,9 +45,8 @@ fn global_index_avoids_scatter_and_adds_a_write() {
         (request_count(&mut shop, no_match), rows(&mut shop, no_match)),
         (1, vec!["0".into()])
     );
-    // The ID and the email are checked for uniqueness, then the row and its index entry are
-    // written.
-    assert_eq!(request_count(&mut shop, "insert into users values (401, 'x', 1)"), 4);
+    // Two shards each lock a key, probe for it, write and prepare. One then records the commit.
+    assert_eq!(request_count(&mut shop, "insert into users values (401, 'x', 1)"), 9);
     // These fail on a duplicate email, on duplicate ages, and on a name that the index has taken.
     assert!(shop.run("insert into users values (402, 'x', 1)").is_err());
     assert!(shop.run("create unique index by_age on users (age) global").is_err());
@@ -170,7 +169,7 @@ fn explain_analyze_reports_actual_rows_per_shard() {
     let query = "select id from users where age between 15 and 21 and email <> '\"\\\n'";
     let text = rows(&mut shop, &format!("explain analyze {query}"));
     assert!(
-        text[0].ends_with("from n2, n3 (2 of 4); actual: 56 rows, 40 from n2, 16 from n3"),
+        text[0].ends_with("from s1, s2 (2 of 4); actual: 56 rows, 40 from s1, 16 from s2"),
         "{text:?}"
     );
     let json = rows(&mut shop, &format!("explain (analyze, format json) {query}")).concat();
@@ -178,7 +177,7 @@ fn explain_analyze_reports_actual_rows_per_shard() {
     assert_eq!(json["rows"], 56);
     assert_eq!(
         json["plan"][0]["actual"][1],
-        serde_json::json!({"shard": "n3", "rows": 16, "bytes": 224})
+        serde_json::json!({"shard": "s2", "rows": 16, "bytes": 224})
     );
 }
 

@@ -5,14 +5,14 @@ mod status;
 
 pub use status::TRANSACTION_LOST;
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeMap, VecDeque};
 use crate::command::SqlCommand;
 use crate::config::ClusterConfig;
 use crate::event::{StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::{Message, Process, Request, SqlEvent, Timer};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use pool::{ClientId, Pool};
 use shardlab_base::Time;
 use shardlab_base::machine::Input;
@@ -58,11 +58,19 @@ impl Clients {
     pub(crate) fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
         match input {
             Input::Request { request: Request::Run(command), .. } => self.run(&command, ctx),
-            Input::Request { request: Request::Workload(spec), .. } => self.set_workload(spec.as_deref(), ctx),
-            Input::Message { message: Message::Result { connection, seq, outcome }, .. } => self.pool.on_result(connection, seq, outcome, ctx.now),
-            Input::Message { from, message: Message::Pong(epoch) } => self.pool.on_pong(from, epoch, ctx),
+            Input::Request { request: Request::Workload(spec), .. } => {
+                self.set_workload(spec.as_deref(), ctx)
+            }
+            Input::Message { message: Message::Result { connection, seq, outcome }, .. } => {
+                self.pool.on_result(connection, seq, outcome, ctx.now)
+            }
+            Input::Message { from, message: Message::Pong(epoch) } => {
+                self.pool.on_pong(from, epoch, ctx)
+            }
             Input::Timer(Timer::Tick) => self.pool.on_tick(ctx),
-            Input::Timer(Timer::Workload) => self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng)),
+            Input::Timer(Timer::Workload) => {
+                self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng))
+            }
             _ => {}
         }
         while let Some((client, outcome)) = self.pool.take_completed() {
@@ -86,12 +94,21 @@ impl Clients {
 
     fn run(&mut self, command: &SqlCommand, ctx: &mut ProcessContext<'_>) {
         let script = self.scripts.entry(Rc::clone(&command.client)).or_default();
-        for (position, (statement, span)) in parse(&command.text, Dialect::Postgres).unwrap_or_default().iter().enumerate() {
+        for (position, (statement, span)) in
+            parse(&command.text, Dialect::Postgres).unwrap_or_default().iter().enumerate()
+        {
             script.queue.push_back(QueuedStatement {
-                text: command.text.get(span.start as usize..span.end as usize).unwrap_or_default().into(),
+                text: command
+                    .text
+                    .get(span.start as usize..span.end as usize)
+                    .unwrap_or_default()
+                    .into(),
                 submitted_at: (position == 0).then_some(ctx.now),
                 in_block: script.status.in_txn_block,
-                is_rollback: matches!(statement, Statement::Transaction(TransactionControl::Rollback)),
+                is_rollback: matches!(
+                    statement,
+                    Statement::Transaction(TransactionControl::Rollback)
+                ),
             });
             script.status.record_sent(statement);
         }
@@ -99,14 +116,21 @@ impl Clients {
     }
 
     fn start_next(&mut self, name: &Rc<str>, ctx: &mut ProcessContext<'_>) {
-        let Some(script) = self.scripts.get_mut(name).filter(|script| !script.is_running) else { return };
+        let Some(script) = self.scripts.get_mut(name).filter(|script| !script.is_running) else {
+            return;
+        };
         let Some(next) = script.queue.pop_front() else { return };
         script.is_running = true;
-        let (client, since) = (ClientId::Scripted(Rc::clone(name)), next.submitted_at.unwrap_or(ctx.now));
+        let (client, since) =
+            (ClientId::Scripted(Rc::clone(name)), next.submitted_at.unwrap_or(ctx.now));
         ctx.trace(SqlEvent::Started { client: Rc::clone(name), text: Rc::clone(&next.text) });
         let refusal = match (next.in_block, self.pool.in_block(&client)) {
-            (true, false) if !next.is_rollback => Some(StatementResult::Error(status::transaction_lost())),
-            (false, false) if ctx.now.since(since) > self.config.statement_timeout() => Some(StatementResult::TimedOut(Vec::new())),
+            (true, false) if !next.is_rollback => {
+                Some(StatementResult::Error(status::transaction_lost()))
+            }
+            (false, false) if ctx.now.since(since) > self.config.statement_timeout() => {
+                Some(StatementResult::TimedOut(Vec::new()))
+            }
             _ => None,
         };
         self.pool.enqueue(&client, next.text, since);
@@ -116,7 +140,12 @@ impl Clients {
         }
     }
 
-    fn on_scripted_result(&mut self, name: &Rc<str>, outcome: StatementOutcome, ctx: &mut ProcessContext<'_>) {
+    fn on_scripted_result(
+        &mut self,
+        name: &Rc<str>,
+        outcome: StatementOutcome,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let Some(script) = self.scripts.get_mut(name) else { return };
         script.is_running = false;
         if outcome.result.reply().is_none() {
@@ -127,24 +156,40 @@ impl Clients {
     }
 
     fn set_workload(&mut self, spec: Option<&TrafficSpec>, ctx: &mut ProcessContext<'_>) {
-        let (shards, has_stale_reads) = (self.config.spec.shards, self.config.spec.max_staleness.is_some());
+        let (shards, has_stale_reads) =
+            (self.config.spec.shards, self.config.spec.max_staleness.is_some());
         match (&mut self.workload, spec.cloned()) {
             (Some(workload), Some(spec)) => workload.replace(spec, shards),
             (Some(workload), None) => workload.stop(),
-            (None, spec) => self.workload = spec.map(|spec| Traffic::new(spec, shards, ctx.now).with_stale_reads(has_stale_reads)),
+            (None, spec) => {
+                self.workload = spec.map(|spec| {
+                    Traffic::new(spec, shards, ctx.now).with_stale_reads(has_stale_reads)
+                })
+            }
         }
         self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng));
     }
 
-    fn on_workload_result(&mut self, client: u32, outcome: &StatementOutcome, ctx: &mut ProcessContext<'_>) {
+    fn on_workload_result(
+        &mut self,
+        client: u32,
+        outcome: &StatementOutcome,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let result = outcome.to_sql_result();
         if result.is_ok() && outcome.trace.commit.is_some() {
             ctx.trace(SqlEvent::Acknowledged(Rc::new(outcome.trace.clone())));
         }
-        self.drive_workload(ctx, |workload, ctx| workload.on_result(client, &result, ctx.now, ctx.rng));
+        self.drive_workload(ctx, |workload, ctx| {
+            workload.on_result(client, &result, ctx.now, ctx.rng)
+        });
     }
 
-    fn drive_workload(&mut self, ctx: &mut ProcessContext<'_>, step: impl FnOnce(&mut Traffic, &mut ProcessContext<'_>) -> Vec<Action>) {
+    fn drive_workload(
+        &mut self,
+        ctx: &mut ProcessContext<'_>,
+        step: impl FnOnce(&mut Traffic, &mut ProcessContext<'_>) -> Vec<Action>,
+    ) {
         let Some(workload) = &mut self.workload else { return };
         for action in step(workload, ctx) {
             match action {

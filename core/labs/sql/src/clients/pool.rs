@@ -3,17 +3,17 @@
 //! A connection breaks when its gateway falls silent or changes its epoch. A statement that was
 //! sent on it is never repeated on another one.
 
-use alloc::format;
-use alloc::rc::Rc;
-use alloc::vec;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeMap, VecDeque};
 use super::status::{may_commit, transaction_lost};
 use crate::config::ClusterConfig;
 use crate::event::{Peer, StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::{Ping, StatementRequest};
 use crate::{Message, Timer};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 
 /// A gateway is considered down after this many ticks of silence.
@@ -105,7 +105,8 @@ impl Pool {
             Session { name, number, connection: None, statement: None }
         });
         self.last_seq += 1;
-        session.statement = Some(PendingStatement { text, seq: self.last_seq, submitted_at, sent_at: None });
+        session.statement =
+            Some(PendingStatement { text, seq: self.last_seq, submitted_at, sent_at: None });
     }
 
     fn is_up(&self, gateway: usize, now: Time) -> bool {
@@ -126,33 +127,58 @@ impl Pool {
     /// gateway that has recovered.
     fn connect(&mut self, client: &ClientId, now: Time) -> Option<Connection> {
         let session = self.sessions.get(client)?;
-        let (gateway, is_sent) = (self.choose_gateway(session.number, now), session.statement.as_ref()?.sent_at.is_some());
+        let (gateway, is_sent) = (
+            self.choose_gateway(session.number, now),
+            session.statement.as_ref()?.sent_at.is_some(),
+        );
         if let Some(connection) = session.connection {
-            if is_sent || connection.in_block || matches!(client, ClientId::Scripted(_)) || Some(connection.gateway) == gateway {
+            if is_sent
+                || connection.in_block
+                || matches!(client, ClientId::Scripted(_))
+                || Some(connection.gateway) == gateway
+            {
                 return Some(connection);
             }
             self.disconnect(client);
         }
         let gateway = gateway?;
-        let connection = Connection { id: self.next_connection, gateway, epoch: self.gateways[gateway].epoch?, in_block: false };
+        let connection = Connection {
+            id: self.next_connection,
+            gateway,
+            epoch: self.gateways[gateway].epoch?,
+            in_block: false,
+        };
         self.next_connection += 1;
         self.owners.insert(connection.id, client.clone());
         Some(*self.sessions.get_mut(client)?.connection.insert(connection))
     }
 
     fn disconnect(&mut self, client: &ClientId) {
-        if let Some(connection) = self.sessions.get_mut(client).and_then(|it| it.connection.take()) {
+        if let Some(connection) = self.sessions.get_mut(client).and_then(|it| it.connection.take())
+        {
             self.owners.remove(&connection.id);
         }
     }
 
     /// Sends or retransmits the client's statement, if a gateway is available.
     pub(super) fn send(&mut self, client: &ClientId, ctx: &mut ProcessContext<'_>) {
-        let Some(Connection { id, gateway, epoch, .. }) = self.connect(client, ctx.now) else { return };
-        let Some(Session { name, statement: Some(statement), .. }) = self.sessions.get_mut(client) else { return };
+        let Some(Connection { id, gateway, epoch, .. }) = self.connect(client, ctx.now) else {
+            return;
+        };
+        let Some(Session { name, statement: Some(statement), .. }) = self.sessions.get_mut(client)
+        else {
+            return;
+        };
         statement.sent_at = Some(ctx.now);
         let is_scripted = matches!(client, ClientId::Scripted(_));
-        let request = StatementRequest { epoch, connection: id, seq: statement.seq, client: name.clone(), text: statement.text.clone(), is_scripted };
+        let request = StatementRequest {
+            epoch,
+            connection: id,
+            seq: statement.seq,
+            client: name.clone(),
+            text: statement.text.clone(),
+            is_scripted,
+        };
         ctx.send(self.config.gateways[gateway], Message::Statement(Rc::new(request)));
     }
 
@@ -160,23 +186,44 @@ impl Pool {
         let Some(session) = self.sessions.get_mut(client) else { return };
         let Some(statement) = session.statement.take() else { return };
         let outcome = StatementOutcome::new(session.name.clone(), statement.text, result);
-        self.completed.push_back((client.clone(), StatementOutcome { latency: now.since(statement.submitted_at), ..outcome }));
+        self.completed.push_back((
+            client.clone(),
+            StatementOutcome { latency: now.since(statement.submitted_at), ..outcome },
+        ));
     }
 
-    pub(super) fn on_result(&mut self, connection: u32, seq: u64, outcome: Rc<StatementOutcome>, now: Time) {
+    pub(super) fn on_result(
+        &mut self,
+        connection: u32,
+        seq: u64,
+        outcome: Rc<StatementOutcome>,
+        now: Time,
+    ) {
         let Some(client) = self.owners.get(&connection) else { return };
-        let Some(Session { connection: Some(connection), statement, .. }) = self.sessions.get_mut(client) else { return };
+        let Some(Session { connection: Some(connection), statement, .. }) =
+            self.sessions.get_mut(client)
+        else {
+            return;
+        };
         let Some(statement) = statement.take_if(|it| it.seq == seq) else { return };
         connection.in_block = outcome.in_block;
         self.gateways[connection.gateway].last_heard = now;
         let latency = now.since(statement.submitted_at);
-        self.completed.push_back((client.clone(), StatementOutcome { latency, ..Rc::unwrap_or_clone(outcome) }));
+        self.completed.push_back((
+            client.clone(),
+            StatementOutcome { latency, ..Rc::unwrap_or_clone(outcome) },
+        ));
     }
 
     pub(super) fn on_pong(&mut self, from: NodeId, epoch: u64, ctx: &mut ProcessContext<'_>) {
-        let Some(index) = self.config.gateways.iter().position(|node| *node == from) else { return };
+        let Some(index) = self.config.gateways.iter().position(|node| *node == from) else {
+            return;
+        };
         let is_news = Some(epoch) > self.gateways[index].epoch || !self.is_up(index, ctx.now);
-        self.gateways[index] = GatewayStatus { epoch: self.gateways[index].epoch.max(Some(epoch)), last_heard: ctx.now };
+        self.gateways[index] = GatewayStatus {
+            epoch: self.gateways[index].epoch.max(Some(epoch)),
+            last_heard: ctx.now,
+        };
         if is_news {
             self.check_sessions(ctx);
         }
@@ -186,8 +233,16 @@ impl Pool {
         ctx.set_timer(Timer::Tick, self.config.tick());
         self.check_sessions(ctx);
         let open = self.owners.keys().copied().collect();
-        let ping = Rc::new(Ping { booted_at: self.booted_at, sent_at: ctx.now, next_connection: self.next_connection, open });
-        self.config.gateways.iter().for_each(|gateway| ctx.send(*gateway, Message::Ping(Rc::clone(&ping))));
+        let ping = Rc::new(Ping {
+            booted_at: self.booted_at,
+            sent_at: ctx.now,
+            next_connection: self.next_connection,
+            open,
+        });
+        self.config
+            .gateways
+            .iter()
+            .for_each(|gateway| ctx.send(*gateway, Message::Ping(Rc::clone(&ping))));
     }
 
     fn check_sessions(&mut self, ctx: &mut ProcessContext<'_>) {
@@ -198,16 +253,29 @@ impl Pool {
 
     fn check_session(&mut self, client: &ClientId, ctx: &mut ProcessContext<'_>) {
         let Session { connection, statement, .. } = self.sessions[client].clone();
-        let broken = connection.filter(|it| !self.is_up(it.gateway, ctx.now) || Some(it.epoch) != self.gateways[it.gateway].epoch);
+        let broken = connection.filter(|it| {
+            !self.is_up(it.gateway, ctx.now) || Some(it.epoch) != self.gateways[it.gateway].epoch
+        });
         if broken.is_some() {
             self.disconnect(client);
         }
         let Some(statement) = statement else { return };
         let result = match (broken, statement.sent_at) {
-            (Some(connection), _) if may_commit(&statement.text, connection.in_block) => StatementResult::Unknown(vec![Peer::Gateway]),
-            (Some(connection), _) if connection.in_block => StatementResult::Error(transaction_lost()),
-            (None, Some(sent_at)) if ctx.now.since(sent_at) < self.config.retransmit_timeout() => return,
-            (None, sent_at) if sent_at.is_some() || ctx.now.since(statement.submitted_at) < self.config.statement_timeout() => return self.send(client, ctx),
+            (Some(connection), _) if may_commit(&statement.text, connection.in_block) => {
+                StatementResult::Unknown(vec![Peer::Gateway])
+            }
+            (Some(connection), _) if connection.in_block => {
+                StatementResult::Error(transaction_lost())
+            }
+            (None, Some(sent_at)) if ctx.now.since(sent_at) < self.config.retransmit_timeout() => {
+                return;
+            }
+            (None, sent_at)
+                if sent_at.is_some()
+                    || ctx.now.since(statement.submitted_at) < self.config.statement_timeout() =>
+            {
+                return self.send(client, ctx);
+            }
             _ => StatementResult::TimedOut(vec![Peer::Gateway]),
         };
         self.fail(client, result, ctx.now);

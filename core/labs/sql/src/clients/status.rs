@@ -3,12 +3,10 @@
 //! A script does not react to errors. If its transaction is lost, the remaining statements of the
 //! block must fail instead of running in autocommit mode.
 
-use shardlab_sql::{SqlError, SqlState};
-use alloc::collections::BTreeMap;
-use alloc::rc::Rc;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
+use shardlab_sql::{SqlError, SqlState};
 
 /// The error for a statement whose transaction block is unknown to the gateway.
 pub const TRANSACTION_LOST: &str =
@@ -56,13 +54,19 @@ fn ends_txn_block(statement: &Statement) -> bool {
 
 /// Whether the statement may have committed something if its connection broke.
 pub(super) fn may_commit(text: &str, in_block: bool) -> bool {
-use TransactionControl::{Commit, FinishPrepared, Prepare};
-parse(text, Dialect::Postgres).unwrap_or_default().iter().any(|(statement, _)| match statement {
-Statement::Transaction(control) => matches!(control, Commit | Prepare(_) | FinishPrepared { .. }),
-Statement::Query(_) | Statement::Explain(..) | Statement::Set { .. } => false,
-_ => !in_block,
-})}
+    use TransactionControl::{Commit, FinishPrepared, Prepare};
+    parse(text, Dialect::Postgres).unwrap_or_default().iter().any(
+        |(statement, _)| match statement {
+            Statement::Transaction(control) => {
+                matches!(control, Commit | Prepare(_) | FinishPrepared { .. })
+            }
+            Statement::Query(_) | Statement::Explain(..) | Statement::Set { .. } => false,
+            _ => !in_block,
+        },
+    )
+}
 
 pub(super) fn transaction_lost() -> SqlError {
-SqlError::new(SqlState::ConnectionFailure, TRANSACTION_LOST).hint("the connection to the gateway broke or BEGIN never ran; roll back and retry")
+    SqlError::new(SqlState::ConnectionFailure, TRANSACTION_LOST)
+        .hint("the connection to the gateway broke or BEGIN never ran; roll back and retry")
 }

@@ -3,15 +3,15 @@
 //! **Invariant:** a statement runs at most once, and never in a session other than the one that ran
 //! the connection's earlier statements.
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeMap};
 use super::Gateway;
 use super::task::Origin;
 use crate::Message;
 use crate::event::{StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::{Ping, StatementRequest};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql::gateway::Job;
 use shardlab_sql::parse::parse;
@@ -45,20 +45,30 @@ impl Ping {
 
 pub(super) fn new_job(request: &StatementRequest) -> SqlResult<Job> {
     let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
-    let [(statement, _)] = statements.map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;
+    let [(statement, _)] = statements
+        .map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;
     Ok(Job::new(request.connection, Rc::new(statement)))
 }
 
 impl Gateway {
-    pub(super) fn on_statement(&mut self, request: Rc<StatementRequest>, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn on_statement(
+        &mut self,
+        request: Rc<StatementRequest>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let (connections, id) = (&mut self.connections, request.connection);
         if request.epoch != connections.epoch || connections.last_ping.has_closed(id) {
             return ctx.send(self.config.clients, Message::Pong(connections.epoch));
         }
         connections.last_heard = ctx.now;
         match connections.open.get(&id) {
-            Some(Connection { request: last, outcome: Some(outcome) }) if last.seq == request.seq => {
-                return ctx.send(self.config.clients, Message::Result { connection: id, seq: last.seq, outcome: Rc::clone(outcome) });
+            Some(Connection { request: last, outcome: Some(outcome) })
+                if last.seq == request.seq =>
+            {
+                return ctx.send(
+                    self.config.clients,
+                    Message::Result { connection: id, seq: last.seq, outcome: Rc::clone(outcome) },
+                );
             }
             Some(connection) if connection.request.seq >= request.seq => return,
             Some(_) => {}
@@ -70,16 +80,33 @@ impl Gateway {
             Ok(job) => self.start_task(job, Origin::Client(request), ctx),
             Err(error) => {
                 self.engine.fail_session(id);
-                self.reply(id, StatementOutcome::new(request.client.clone(), request.text.clone(), StatementResult::Error(error)), ctx);
+                self.reply(
+                    id,
+                    StatementOutcome::new(
+                        request.client.clone(),
+                        request.text.clone(),
+                        StatementResult::Error(error),
+                    ),
+                    ctx,
+                );
             }
         }
     }
 
-    pub(super) fn reply(&mut self, id: u32, outcome: StatementOutcome, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn reply(
+        &mut self,
+        id: u32,
+        outcome: StatementOutcome,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let Some(connection) = self.connections.open.get_mut(&id) else { return };
-        let outcome = Rc::new(StatementOutcome { in_block: self.engine.in_transaction_block(id), ..outcome });
+        let outcome =
+            Rc::new(StatementOutcome { in_block: self.engine.in_transaction_block(id), ..outcome });
         connection.outcome = Some(Rc::clone(&outcome));
-        ctx.send(self.config.clients, Message::Result { connection: id, seq: connection.request.seq, outcome });
+        ctx.send(
+            self.config.clients,
+            Message::Result { connection: id, seq: connection.request.seq, outcome },
+        );
     }
 
     pub(super) fn on_ping(&mut self, ping: Rc<Ping>, ctx: &mut ProcessContext<'_>) {
@@ -96,7 +123,9 @@ impl Gateway {
     }
 
     pub(super) fn expire_connections(&mut self, ctx: &mut ProcessContext<'_>) {
-        if !self.connections.open.is_empty() && ctx.now.since(self.connections.last_heard) > self.config.ticks(IDLE_TICKS) {
+        if !self.connections.open.is_empty()
+            && ctx.now.since(self.connections.last_heard) > self.config.ticks(IDLE_TICKS)
+        {
             self.reset_connections(ctx);
         }
     }
@@ -108,7 +137,10 @@ impl Gateway {
     }
 
     fn close_connections(&mut self, is_closed: impl Fn(u32) -> bool, ctx: &mut ProcessContext<'_>) {
-        let orphans = self.tasks.extract_if(.., |_, task| matches!(&task.origin, Origin::Client(it) if is_closed(it.connection)));
+        let orphans = self.tasks.extract_if(
+            ..,
+            |_, task| matches!(&task.origin, Origin::Client(it) if is_closed(it.connection)),
+        );
         for (id, mut task) in orphans {
             ctx.cancel_timer(crate::Timer::Task(id));
             task.job.cancel(&mut self.engine);
@@ -121,7 +153,8 @@ impl Gateway {
     /// The session of a client that has no running statement.
     pub(crate) fn idle_session(&self, client: &str) -> Option<u32> {
         let mut open = self.connections.open.iter();
-        open.rfind(|(_, it)| *it.request.client == *client && it.outcome.is_some()).map(|(id, _)| *id)
+        open.rfind(|(_, it)| *it.request.client == *client && it.outcome.is_some())
+            .map(|(id, _)| *id)
     }
 
     /// The scripted clients that are in a transaction or waiting for one, each with its blockers.
@@ -129,9 +162,13 @@ impl Gateway {
     pub fn clients_with_blockers(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
         let scripted = self.connections.open.iter().filter(|(_, it)| it.request.is_scripted);
         let describe = |(id, connection): (&u32, &Connection)| {
-            let task = self.tasks.values().find(|task| task.origin.statement().is_some_and(|it| it.connection == *id));
+            let task = self
+                .tasks
+                .values()
+                .find(|task| task.origin.statement().is_some_and(|it| it.connection == *id));
             let blockers = task.and_then(|task| task.blockers.as_deref()).unwrap_or_default();
-            (!blockers.is_empty() || self.engine.in_transaction_block(*id)).then(|| (Rc::clone(&connection.request.client), blockers.to_vec()))
+            (!blockers.is_empty() || self.engine.in_transaction_block(*id))
+                .then(|| (Rc::clone(&connection.request.client), blockers.to_vec()))
         };
         scripted.filter_map(describe).collect()
     }

@@ -3,10 +3,6 @@
 //! The metadata service names one live gateway as the *worker*. Its duties are ordinary statements,
 //! which remain safe if two gateways briefly both act as the worker.
 
-use alloc::format;
-use alloc::rc::Rc;
-use alloc::string::String;
-use alloc::collections::{BTreeMap, VecDeque};
 use super::Gateway;
 use super::connections::new_job;
 use super::task::Origin;
@@ -14,6 +10,10 @@ use crate::SqlEvent;
 use crate::event::{StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::{CallId, MetadataCall, StatementRequest};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::SqlState;
@@ -52,19 +52,41 @@ impl Gateway {
             heartbeats.pop_front();
         }
         heartbeats.push_back((id.task, ctx.now));
-        self.router.send_metadata(&[MetadataCall { id, requests: [self.engine.heartbeat()].into() }].into(), ctx);
+        self.router.send_metadata(
+            &[MetadataCall { id, requests: [self.engine.heartbeat()].into() }].into(),
+            ctx,
+        );
     }
 
-    pub(super) fn on_heartbeat_reply(&mut self, id: CallId, replies: &[MetadataReply], ctx: &mut ProcessContext<'_>) {
-        let [reply @ MetadataReply { response: Ok(MetadataResponse::Gossip { decided, is_worker, .. }), .. }] = replies else { return };
-        let Some(&(_, sent_at)) = self.duties.heartbeats.iter().find(|(task, _)| *task == id.task) else { return };
+    pub(super) fn on_heartbeat_reply(
+        &mut self,
+        id: CallId,
+        replies: &[MetadataReply],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let [
+            reply @ MetadataReply {
+                response: Ok(MetadataResponse::Gossip { decided, is_worker, .. }),
+                ..
+            },
+        ] = replies
+        else {
+            return;
+        };
+        let Some(&(_, sent_at)) = self.duties.heartbeats.iter().find(|(task, _)| *task == id.task)
+        else {
+            return;
+        };
         self.duties.heartbeats.retain(|(task, _)| *task > id.task);
         self.duties.timestamps.extend(self.config.spec.max_staleness.map(|_| (sent_at, reply.now)));
         self.engine.observe(reply);
         let needed = if *is_worker { self.needed_statements(decided) } else { BTreeMap::new() };
         self.duties.due.retain(|text, _| needed.contains_key(text));
         for (text, interval) in needed {
-            let is_running = self.tasks.values().any(|task| matches!(&task.origin, Origin::Duty(it) if *it.text == text));
+            let is_running = self
+                .tasks
+                .values()
+                .any(|task| matches!(&task.origin, Origin::Duty(it) if *it.text == text));
             let due = self.duties.due.entry(text.clone()).or_insert(sent_at + interval);
             if *due <= sent_at && !is_running {
                 *due = sent_at + interval;
@@ -77,7 +99,9 @@ impl Gateway {
     pub(super) fn update_stale_snapshot(&mut self, now: Time) {
         let Some(bound) = self.config.spec.max_staleness else { return };
         let (timestamps, lag) = (&mut self.duties.timestamps, self.config.ticks(CLOSED_LAG_TICKS));
-        let is_older = |sample: Option<&(Time, Timestamp)>, age| sample.is_some_and(|(at, _)| now.since(*at) > age);
+        let is_older = |sample: Option<&(Time, Timestamp)>, age| {
+            sample.is_some_and(|(at, _)| now.since(*at) > age)
+        };
         while is_older(timestamps.front(), bound) || is_older(timestamps.get(1), lag) {
             timestamps.pop_front();
         }
@@ -88,12 +112,18 @@ impl Gateway {
     fn needed_statements(&self, decided: &[(String, bool)]) -> BTreeMap<String, Duration> {
         let (catalog, mut needed) = (self.engine.catalog(), BTreeMap::new());
         for (name, _) in catalog.feeds.iter().filter(|(_, feed)| feed.is_for_index) {
-            needed.insert(format!("refresh index \"{}\"", name.replace('"', "\"\"")), self.config.spec.index_refresh);
+            needed.insert(
+                format!("refresh index \"{}\"", name.replace('"', "\"\"")),
+                self.config.spec.index_refresh,
+            );
         }
         // The gateway that received the decision has this long to finish by itself.
         for (name, commit) in decided {
             let verb = if *commit { "commit" } else { "rollback" };
-            needed.insert(format!("{verb} prepared '{}'", name.replace('\'', "''")), self.config.statement_timeout());
+            needed.insert(
+                format!("{verb} prepared '{}'", name.replace('\'', "''")),
+                self.config.statement_timeout(),
+            );
         }
         // A new group would stay empty if there were no logical shard to spare.
         let groups = self.router.ready_groups();
@@ -107,27 +137,48 @@ impl Gateway {
         // Clients number their sessions upwards, and duties downwards.
         self.duties.started += 1;
         let connection = u32::MAX - self.duties.started;
-        let request = StatementRequest { epoch: 0, connection, seq: 0, client: SYSTEM_CLIENT.into(), text: text.into(), is_scripted: text == ADD_SHARD };
+        let request = StatementRequest {
+            epoch: 0,
+            connection,
+            seq: 0,
+            client: SYSTEM_CLIENT.into(),
+            text: text.into(),
+            is_scripted: text == ADD_SHARD,
+        };
         if let Ok(job) = new_job(&request) {
             self.engine.open_session(connection, Rc::clone(&request.client));
             self.start_task(job, Origin::Duty(Rc::new(request)), ctx);
         }
     }
 
-    pub(super) fn finish_duty(&mut self, request: &StatementRequest, outcome: StatementOutcome, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn finish_duty(
+        &mut self,
+        request: &StatementRequest,
+        outcome: StatementOutcome,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         self.engine.close_session(request.connection);
         if *request.text == *ADD_SHARD {
-            if matches!(&outcome.result, StatementResult::Error(error) if error.state == SqlState::QueryCanceled) {
+            if matches!(&outcome.result, StatementResult::Error(error) if error.state == SqlState::QueryCanceled)
+            {
                 self.duties.cancelled_at_groups = self.router.ready_groups();
             }
             ctx.trace(SqlEvent::Completed(Rc::new(outcome)));
         }
     }
 
-    pub(super) fn resolve_abandoned(&mut self, txns: &[(ShardId, TxnRef)], ctx: &mut ProcessContext<'_>) {
+    pub(super) fn resolve_abandoned(
+        &mut self,
+        txns: &[(ShardId, TxnRef)],
+        ctx: &mut ProcessContext<'_>,
+    ) {
         for (shard, txn) in txns {
             let key = (*shard, txn.id);
-            if !self.tasks.values().any(|task| matches!(task.origin, Origin::Resolver(other) if other == key)) {
+            if !self
+                .tasks
+                .values()
+                .any(|task| matches!(task.origin, Origin::Resolver(other) if other == key))
+            {
                 ctx.trace(SqlEvent::Resolving(*shard, txn.clone()));
                 let job = self.engine.resolver(shard.index(), txn);
                 self.start_task(job, Origin::Resolver(key), ctx);

@@ -8,14 +8,14 @@ mod task;
 
 pub(crate) use round::RequestSlot;
 
-use alloc::boxed::Box;
-use alloc::rc::Rc;
-use alloc::collections::{BTreeMap};
 use crate::config::ClusterConfig;
 use crate::machine::ProcessContext;
 use crate::message::MetadataReplies;
 use crate::work::WorkQueue;
 use crate::{Message, Process, Timer};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Input;
 use shardlab_sql::gateway::{Gateway as Engine, ReshardProgress};
@@ -36,7 +36,11 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    pub(crate) fn boot(config: &Rc<ClusterConfig>, index: usize, ctx: &mut ProcessContext<'_>) -> Self {
+    pub(crate) fn boot(
+        config: &Rc<ClusterConfig>,
+        index: usize,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Self {
         // The monotonic clock keeps running across restarts.
         let incarnation = ctx.now.0 + 1;
         let mut gateway = Self {
@@ -71,9 +75,19 @@ impl Gateway {
         match message {
             Message::Statement(request) => self.on_statement(request, ctx),
             Message::Ping(ping) => self.on_ping(ping, ctx),
-            Message::ShardReply(reply) => self.update_round(reply.id, ctx, |round, router, ctx| round.on_reply(from, reply, router, ctx)),
-            Message::NotLeader { id, leader } => self.update_round(id, ctx, |round, router, ctx| round.on_not_leader(id, leader, router, ctx)),
-            Message::NotServed { id, holder } => self.update_round(id, ctx, |round, router, ctx| round.on_not_served(id, holder.as_deref(), router, ctx)),
+            Message::ShardReply(reply) => self.update_round(reply.id, ctx, |round, router, ctx| {
+                round.on_reply(from, reply, router, ctx)
+            }),
+            Message::NotLeader { id, leader } => {
+                self.update_round(id, ctx, |round, router, ctx| {
+                    round.on_not_leader(id, leader, router, ctx)
+                })
+            }
+            Message::NotServed { id, holder } => {
+                self.update_round(id, ctx, |round, router, ctx| {
+                    round.on_not_served(id, holder.as_deref(), router, ctx)
+                })
+            }
             Message::MetadataReplies(batch) => self.on_metadata_replies(from, &batch, ctx),
             Message::ReportNow(timestamp) => {
                 self.engine.observe_timestamp(timestamp);
@@ -89,7 +103,12 @@ impl Gateway {
         }
     }
 
-    fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies, ctx: &mut ProcessContext<'_>) {
+    fn on_metadata_replies(
+        &mut self,
+        from: NodeId,
+        batch: &MetadataReplies,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         self.router.on_metadata_replies(from, batch);
         for (id, replies) in &batch.replies {
             self.on_heartbeat_reply(*id, replies, ctx);
@@ -116,13 +135,16 @@ impl Gateway {
     /// The number of running statements, and of background tasks.
     #[must_use]
     pub fn task_counts(&self) -> (usize, usize) {
-        let statements = self.tasks.values().filter(|task| matches!(task.origin, Origin::Client(_))).count();
+        let statements =
+            self.tasks.values().filter(|task| matches!(task.origin, Origin::Client(_))).count();
         (statements, self.tasks.len() - statements)
     }
 
     /// The statement and progress of the resharding that this gateway runs, if any.
     #[must_use]
     pub fn resharding(&self) -> Option<(&str, ReshardProgress)> {
-        self.tasks.values().find_map(|task| Some((&*task.origin.statement()?.text, task.job.progress()?)))
+        self.tasks
+            .values()
+            .find_map(|task| Some((&*task.origin.statement()?.text, task.job.progress()?)))
     }
 }

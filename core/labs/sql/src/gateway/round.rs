@@ -1,13 +1,13 @@
 //! One round of a job's requests: routing, redirects, retransmission and hedging.
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeSet};
 use super::router::Router;
 use crate::Message;
 use crate::event::Peer;
 use crate::machine::ProcessContext;
 use crate::message::{CallId, MetadataCall, ShardCall, ShardReply};
+use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
@@ -59,7 +59,9 @@ enum Attempt {
 
 impl RequestSlot {
     fn send(&mut self, attempt: Attempt, router: &Router, ctx: &mut ProcessContext<'_>) {
-        if attempt == Attempt::Broadcast && matches!(self.call.request, ShardRequest::Run { any_shard: true, .. }) {
+        if attempt == Attempt::Broadcast
+            && matches!(self.call.request, ShardRequest::Run { any_shard: true, .. })
+        {
             let call = Rc::make_mut(&mut self.call);
             call.shard = ShardId((call.shard.0 + 1) % call.context.settings.shards as u16);
         }
@@ -75,39 +77,74 @@ impl RequestSlot {
         }
         self.was_broadcast = attempt == Attempt::Broadcast;
         self.hedge_won = self.hedge_won.or((attempt == Attempt::Hedge).then_some(false));
-        let percent = if matches!(self.call.request, ShardRequest::AwaitLock(_)) { LOCK_WAIT_PERCENT } else { 100 };
+        let percent = if matches!(self.call.request, ShardRequest::AwaitLock(_)) {
+            LOCK_WAIT_PERCENT
+        } else {
+            100
+        };
         self.next = Some(match router.hedge_delay().filter(|_| attempt == Attempt::Nearest) {
             Some(delay) => (Attempt::Hedge, ctx.now + delay),
-            None => (Attempt::Broadcast, ctx.now + router.config.retransmit_timeout().scaled(percent)),
+            None => {
+                (Attempt::Broadcast, ctx.now + router.config.retransmit_timeout().scaled(percent))
+            }
         });
     }
 
     /// Schedules another attempt after a rejection: at once the first time, then ever later.
     fn redirect(&mut self, attempt: Attempt, router: &Router, now: Time) {
-        let (delay, limit) = (Duration(REDIRECT_BACKOFF.0 * u64::from(self.rejections)), router.config.retransmit_timeout().scaled(25));
+        let (delay, limit) = (
+            Duration(REDIRECT_BACKOFF.0 * u64::from(self.rejections)),
+            router.config.retransmit_timeout().scaled(25),
+        );
         self.rejections += 1;
         // Hints can lead in a circle, so a long chase includes the configured owner.
-        self.next = Some((if delay > limit { Attempt::Broadcast } else { attempt }, now + delay.min(limit)));
+        self.next = Some((
+            if delay > limit { Attempt::Broadcast } else { attempt },
+            now + delay.min(limit),
+        ));
     }
 }
 
 impl PendingRound {
     /// Sends a round, except for its requests to `skipped` shards.
-    pub(super) fn start(id: CallId, round: Round, stages: &[usize], skipped: &[Peer], router: &mut Router, ctx: &mut ProcessContext<'_>) -> Self {
+    pub(super) fn start(
+        id: CallId,
+        round: Round,
+        stages: &[usize],
+        skipped: &[Peer],
+        router: &mut Router,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Self {
         let context = Rc::new(round.context);
         let start_slot = |(index, (shard, request)): (usize, (usize, ShardRequest))| {
             let (id, shard) = (CallId { slot: index as u32, ..id }, ShardId(shard as u16));
-            let call = Rc::new(ShardCall { id, shard, context: Rc::clone(&context), size: request.size(), request });
+            let call = Rc::new(ShardCall {
+                id,
+                shard,
+                context: Rc::clone(&context),
+                size: request.size(),
+                request,
+            });
             let attempt = if call.is_stale_read() { Attempt::Nearest } else { Attempt::Leader };
             let stage = stages.get(index).map(|stage| *stage as u32);
-            let mut slot = RequestSlot { call, stage, reply: None, hedge_won: None, sent_to: Vec::new(), next: None, was_broadcast: false, rejections: 0 };
+            let mut slot = RequestSlot {
+                call,
+                stage,
+                reply: None,
+                hedge_won: None,
+                sent_to: Vec::new(),
+                next: None,
+                was_broadcast: false,
+                rejections: 0,
+            };
             if !skipped.contains(&Peer::Shard(shard)) {
                 slot.send(attempt, router, ctx);
             }
             slot
         };
         let slots = round.shards.into_iter().enumerate().map(start_slot).collect();
-        let call = (!round.metadata.is_empty()).then(|| MetadataCall { id, requests: round.metadata.into() });
+        let call = (!round.metadata.is_empty())
+            .then(|| MetadataCall { id, requests: round.metadata.into() });
         router.queued_metadata.extend(call.clone());
         let metadata_call = call.map(|call| (call, ctx.now + router.config.retransmit_timeout()));
         Self { started_at: ctx.now, slots, metadata_call, metadata_replies: Vec::new() }
@@ -137,7 +174,13 @@ impl PendingRound {
         self.slots.get_mut(id.slot as usize).filter(|slot| slot.next.is_some())
     }
 
-    pub(super) fn on_reply(&mut self, from: NodeId, reply: Rc<ShardReply>, router: &mut Router, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn on_reply(
+        &mut self,
+        from: NodeId,
+        reply: Rc<ShardReply>,
+        router: &mut Router,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let latency = ctx.now.since(self.started_at);
         let Some(slot) = self.unanswered(reply.id) else { return };
         if slot.call.is_stale_read() {
@@ -147,20 +190,39 @@ impl PendingRound {
         }
         if let Some(won) = &mut slot.hedge_won {
             *won = slot.sent_to.first().is_some_and(|(_, first)| *first != from);
-            slot.sent_to.iter().filter(|(_, node)| *node != from).for_each(|(_, node)| ctx.send(*node, Message::Cancel(reply.id)));
+            slot.sent_to
+                .iter()
+                .filter(|(_, node)| *node != from)
+                .for_each(|(_, node)| ctx.send(*node, Message::Cancel(reply.id)));
         }
         (slot.reply, slot.next) = (Some((reply, latency)), None);
     }
 
-    pub(super) fn on_not_leader(&mut self, id: CallId, leader: Option<NodeId>, router: &mut Router, ctx: &ProcessContext<'_>) {
+    pub(super) fn on_not_leader(
+        &mut self,
+        id: CallId,
+        leader: Option<NodeId>,
+        router: &mut Router,
+        ctx: &ProcessContext<'_>,
+    ) {
         let Some(slot) = self.unanswered(id).filter(|slot| !slot.was_broadcast) else { return };
         if let Some(((group, _), leader)) = slot.sent_to.last().zip(leader) {
             router.set_leader(slot.call.shard, *group, leader);
         }
-        slot.redirect(if leader.is_some() { Attempt::Leader } else { Attempt::Broadcast }, router, ctx.now);
+        slot.redirect(
+            if leader.is_some() { Attempt::Leader } else { Attempt::Broadcast },
+            router,
+            ctx.now,
+        );
     }
 
-    pub(super) fn on_not_served(&mut self, id: CallId, holder: Option<&ReplicaGroup>, router: &mut Router, ctx: &ProcessContext<'_>) {
+    pub(super) fn on_not_served(
+        &mut self,
+        id: CallId,
+        holder: Option<&ReplicaGroup>,
+        router: &mut Router,
+        ctx: &ProcessContext<'_>,
+    ) {
         let Some(slot) = self.unanswered(id) else { return };
         router.set_holder(slot.call.shard, holder);
         slot.redirect(Attempt::Leader, router, ctx.now);
@@ -173,14 +235,26 @@ impl PendingRound {
     }
 
     pub(super) fn unresponsive(&self) -> Vec<Peer> {
-        let shards = self.slots.iter().filter(|slot| slot.next.is_some()).map(|slot| Peer::Shard(slot.call.shard));
-        let peers: BTreeSet<Peer> = shards.chain(self.metadata_call.as_ref().map(|_| Peer::Controller)).collect();
+        let shards = self
+            .slots
+            .iter()
+            .filter(|slot| slot.next.is_some())
+            .map(|slot| Peer::Shard(slot.call.shard));
+        let peers: BTreeSet<Peer> =
+            shards.chain(self.metadata_call.as_ref().map(|_| Peer::Controller)).collect();
         peers.into_iter().collect()
     }
 
     /// A shard that has not answered contributes no rows.
     pub(super) fn into_responses(self) -> Responses {
-        let response = |slot: RequestSlot| slot.reply.map_or(ShardResponse::Rows(Vec::new()), |(reply, _)| Rc::unwrap_or_clone(reply).response);
-        Responses { shards: self.slots.into_iter().map(response).collect(), metadata: self.metadata_replies }
+        let response = |slot: RequestSlot| {
+            slot.reply.map_or(ShardResponse::Rows(Vec::new()), |(reply, _)| {
+                Rc::unwrap_or_clone(reply).response
+            })
+        };
+        Responses {
+            shards: self.slots.into_iter().map(response).collect(),
+            metadata: self.metadata_replies,
+        }
     }
 }

@@ -1,13 +1,13 @@
 //! A gateway's cached knowledge of where shards and leaders are, and its batches of metadata calls.
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeMap};
 use crate::Message;
 use crate::config::ClusterConfig;
 use crate::machine::ProcessContext;
 use crate::message::{CallId, MetadataCall, MetadataReplies, ShardCall};
 use crate::spec::HedgePolicy;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::metric::Histogram;
@@ -78,27 +78,44 @@ impl Router {
     }
 
     /// The shard's replica with this rank by distance from `gateway`. Ties rotate between tasks.
-    pub(super) fn nearby_replica(&self, gateway: NodeId, call: &ShardCall, rank: usize) -> Option<(GroupId, NodeId)> {
+    pub(super) fn nearby_replica(
+        &self,
+        gateway: NodeId,
+        call: &ShardCall,
+        rank: usize,
+    ) -> Option<(GroupId, NodeId)> {
         let group = self.holder(call.shard)?;
         let mut nodes = self.replicas.get(&group)?.to_vec();
         let rotation = (call.id.task + u64::from(call.shard.0)) % nodes.len() as u64;
         nodes.rotate_left(rotation as usize);
-        nodes.sort_by_key(|node| self.config.distances.get(&(gateway, *node)).unwrap_or(&self.config.round_trip));
+        nodes.sort_by_key(|node| {
+            self.config.distances.get(&(gateway, *node)).unwrap_or(&self.config.round_trip)
+        });
         Some((group, *nodes.get(rank)?))
     }
 
     /// Every replica that may serve the shard.
     pub(super) fn candidates(&self, shard: ShardId) -> impl Iterator<Item = (GroupId, NodeId)> {
         let holder = self.holder(shard);
-        let groups = holder.into_iter().chain(self.configuration.owner(shard).filter(|it| Some(*it) != holder));
-        groups.flat_map(|group| self.replicas.get(&group).into_iter().flat_map(|it| it.iter()).map(move |node| (group, *node)))
+        let groups = holder
+            .into_iter()
+            .chain(self.configuration.owner(shard).filter(|it| Some(*it) != holder));
+        groups.flat_map(|group| {
+            self.replicas
+                .get(&group)
+                .into_iter()
+                .flat_map(|it| it.iter())
+                .map(move |node| (group, *node))
+        })
     }
 
     /// The delay before a follower read is also sent to another replica.
     pub(super) fn hedge_delay(&self) -> Option<Duration> {
         match self.config.spec.hedge? {
             HedgePolicy::After(delay) => Some(delay),
-            HedgePolicy::Quantile(permille) => (self.read_latencies.sample_count() >= MIN_LATENCY_SAMPLES).then(|| self.read_latencies.quantile(permille.into())),
+            HedgePolicy::Quantile(permille) => (self.read_latencies.sample_count()
+                >= MIN_LATENCY_SAMPLES)
+                .then(|| self.read_latencies.quantile(permille.into())),
         }
     }
 
@@ -108,7 +125,8 @@ impl Router {
 
     pub(super) fn flush_metadata(&mut self, ctx: &mut ProcessContext<'_>) {
         let Some(first) = self.queued_metadata.first() else { return };
-        self.batches.retain(|(_, sent_at)| ctx.now.since(*sent_at) < self.config.retransmit_timeout());
+        self.batches
+            .retain(|(_, sent_at)| ctx.now.since(*sent_at) < self.config.retransmit_timeout());
         if self.batches.len() < MAX_BATCHES_IN_FLIGHT {
             self.batches.push((first.id, ctx.now));
             let calls = core::mem::take(&mut self.queued_metadata).into();
@@ -118,7 +136,9 @@ impl Router {
 
     pub(super) fn send_metadata(&self, calls: &Rc<[MetadataCall]>, ctx: &mut ProcessContext<'_>) {
         let controllers = self.config.layout.controllers.iter();
-        for node in controllers.filter(|node| self.controller_leader.is_none_or(|leader| leader == **node)) {
+        for node in
+            controllers.filter(|node| self.controller_leader.is_none_or(|leader| leader == **node))
+        {
             ctx.send(*node, Message::Metadata(Rc::clone(calls)));
         }
     }
@@ -128,7 +148,8 @@ impl Router {
         self.batches.retain(|(first, _)| batch.replies.first().is_none_or(|(id, _)| id != first));
         if batch.configuration.epoch > self.configuration.epoch {
             self.configuration = Rc::clone(&batch.configuration);
-            self.replicas.extend(self.configuration.groups.iter().map(|it| (it.id, it.machines.clone())));
+            self.replicas
+                .extend(self.configuration.groups.iter().map(|it| (it.id, it.machines.clone())));
         }
     }
 }

@@ -2,9 +2,6 @@
 //!
 //! Waiting for a lock or a schema change restarts the timeout, which only detects silent nodes.
 
-use alloc::boxed::Box;
-use alloc::rc::Rc;
-use alloc::vec::Vec;
 use super::Gateway;
 use super::round::{LOCK_WAIT_PERCENT, PendingRound};
 use super::router::Router;
@@ -14,6 +11,9 @@ use crate::event::{HedgeStats, Peer, StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::{CallId, StatementRequest};
 use crate::{SqlEvent, Timer};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::gateway::{Job, JobStep, ReshardPhase, Responses, Round};
@@ -75,15 +75,27 @@ impl Task {
     fn record_round(&mut self, round: &PendingRound, now: Time) {
         if self.origin.scripted().is_some() && !round.slots.is_empty() {
             self.cost.add_round(&round.slots, now.since(round.started_at));
-            self.hedge_stats.reads += round.slots.iter().filter(|it| it.call.request.is_read()).count() as u32;
-            self.hedge_stats.hedges.extend(round.slots.iter().filter_map(|it| Some((u32::from(it.call.shard.0), it.hedge_won?))));
+            self.hedge_stats.reads +=
+                round.slots.iter().filter(|it| it.call.request.is_read()).count() as u32;
+            self.hedge_stats.hedges.extend(
+                round
+                    .slots
+                    .iter()
+                    .filter_map(|it| Some((u32::from(it.call.shard.0), it.hedge_won?))),
+            );
         }
     }
 
     fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {
-        if let Some(request) = self.origin.scripted().filter(|_| self.blockers.as_ref() != Some(&blockers)) {
+        if let Some(request) =
+            self.origin.scripted().filter(|_| self.blockers.as_ref() != Some(&blockers))
+        {
             self.blockers = Some(Rc::clone(&blockers));
-            ctx.trace(SqlEvent::Blocked { client: request.client.clone(), text: request.text.clone(), blockers });
+            ctx.trace(SqlEvent::Blocked {
+                client: request.client.clone(),
+                text: request.text.clone(),
+                blockers,
+            });
         }
     }
 }
@@ -107,20 +119,39 @@ impl Gateway {
     }
 
     /// Feeds the job the responses to its last round, if it had one.
-    fn step_task(&mut self, mut task: Box<Task>, round: Option<PendingRound>, ctx: &mut ProcessContext<'_>) {
+    fn step_task(
+        &mut self,
+        mut task: Box<Task>,
+        round: Option<PendingRound>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         round.iter().for_each(|round| task.record_round(round, ctx.now));
-        let received_rows: u64 = round.iter().flat_map(|it| &it.slots).flat_map(|it| &it.reply).map(|(reply, _)| reply.size.rows).sum();
+        let received_rows: u64 = round
+            .iter()
+            .flat_map(|it| &it.slots)
+            .flat_map(|it| &it.reply)
+            .map(|(reply, _)| reply.size.rows)
+            .sum();
         self.engine.settings.keep_explain_trees = task.origin.scripted().is_some();
         let old_progress = task.job.progress();
-        let step = task.job.step(&mut self.engine, round.map_or_else(Responses::default, PendingRound::into_responses));
+        let step = task.job.step(
+            &mut self.engine,
+            round.map_or_else(Responses::default, PendingRound::into_responses),
+        );
         if let Some((progress, request)) = task.job.progress().zip(task.origin.statement()) {
-            let patience = if progress.phase == ReshardPhase::CutOver { 0 } else { RESHARD_PATIENCE_TICKS };
-            task.deadline = ctx.now + self.config.statement_timeout().max(self.config.ticks(patience));
+            let patience =
+                if progress.phase == ReshardPhase::CutOver { 0 } else { RESHARD_PATIENCE_TICKS };
+            task.deadline =
+                ctx.now + self.config.statement_timeout().max(self.config.ticks(patience));
             if Some(progress) != old_progress {
                 ctx.trace(SqlEvent::Resharding { text: request.text.clone(), progress });
             }
         }
-        if self.work.charge(received_rows + task.job.take_rows_processed(), task.id.task, ctx).is_some() {
+        if self
+            .work
+            .charge(received_rows + task.job.take_rows_processed(), task.id.task, ctx)
+            .is_some()
+        {
             return self.perform(task, step, ctx);
         }
         ctx.cancel_timer(Timer::Task(task.id.task));
@@ -129,17 +160,30 @@ impl Gateway {
     }
 
     pub(super) fn on_computed(&mut self, id: u64, ctx: &mut ProcessContext<'_>) {
-        if let Some(mut task) = self.tasks.remove(&id) && let State::Computing(step) = core::mem::take(&mut task.state) {
+        if let Some(mut task) = self.tasks.remove(&id)
+            && let State::Computing(step) = core::mem::take(&mut task.state)
+        {
             self.perform(task, *step, ctx);
         }
     }
 
-    fn perform(&mut self, mut task: Box<Task>, step: SqlResult<JobStep>, ctx: &mut ProcessContext<'_>) {
+    fn perform(
+        &mut self,
+        mut task: Box<Task>,
+        step: SqlResult<JobStep>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let result = match step {
             Ok(JobStep::Send(round)) => return self.send_round(task, round, ctx),
             Ok(JobStep::Sleep) => return self.sleep(task, ctx),
-            Ok(JobStep::Done(reply)) if task.skipped.is_empty() || self.config.has_bug(Bug::HiddenPartialResults) => StatementResult::Done(reply),
-            Ok(JobStep::Done(reply)) => StatementResult::Partial { reply, unresponsive: core::mem::take(&mut task.skipped) },
+            Ok(JobStep::Done(reply))
+                if task.skipped.is_empty() || self.config.has_bug(Bug::HiddenPartialResults) =>
+            {
+                StatementResult::Done(reply)
+            }
+            Ok(JobStep::Done(reply)) => {
+                StatementResult::Partial { reply, unresponsive: core::mem::take(&mut task.skipped) }
+            }
             Err(error) => StatementResult::Error(error),
         };
         self.finish_task(*task, result, ctx);
@@ -159,25 +203,47 @@ impl Gateway {
 
     fn send_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
         if let [(_, ShardRequest::AwaitLock(blockers))] = &round.shards[..] {
-            task.deadline = ctx.now + self.config.retransmit_timeout().scaled(LOCK_WAIT_PERCENT) + self.config.statement_timeout();
+            task.deadline = ctx.now
+                + self.config.retransmit_timeout().scaled(LOCK_WAIT_PERCENT)
+                + self.config.statement_timeout();
             task.report_blocked(blockers.iter().map(|it| Rc::clone(&it.client)).collect(), ctx);
         }
         task.id.round += 1;
-        let round = PendingRound::start(task.id, round, &task.job.request_stages(), &task.skipped, &mut self.router, ctx);
+        let round = PendingRound::start(
+            task.id,
+            round,
+            &task.job.request_stages(),
+            &task.skipped,
+            &mut self.router,
+            ctx,
+        );
         self.await_round(task, round, ctx);
     }
 
-    fn await_round(&mut self, mut task: Box<Task>, round: PendingRound, ctx: &mut ProcessContext<'_>) {
-        let Some(next_attempt) = round.next_attempt() else { return self.step_task(task, Some(round), ctx) };
+    fn await_round(
+        &mut self,
+        mut task: Box<Task>,
+        round: PendingRound,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(next_attempt) = round.next_attempt() else {
+            return self.step_task(task, Some(round), ctx);
+        };
         ctx.set_timer(Timer::Task(task.id.task), next_attempt.min(task.deadline).since(ctx.now));
         task.state = State::Awaiting(round);
         self.tasks.insert(task.id.task, task);
     }
 
     /// Applies a response to the round that awaits it, if there still is one.
-    pub(super) fn update_round(&mut self, id: CallId, ctx: &mut ProcessContext<'_>, update: impl FnOnce(&mut PendingRound, &mut Router, &mut ProcessContext<'_>)) {
-        if self.tasks.get(&id.task).is_some_and(|task| task.id.round == id.round && matches!(task.state, State::Awaiting(_)))
-            && let Some(mut task) = self.tasks.remove(&id.task)
+    pub(super) fn update_round(
+        &mut self,
+        id: CallId,
+        ctx: &mut ProcessContext<'_>,
+        update: impl FnOnce(&mut PendingRound, &mut Router, &mut ProcessContext<'_>),
+    ) {
+        if self.tasks.get(&id.task).is_some_and(|task| {
+            task.id.round == id.round && matches!(task.state, State::Awaiting(_))
+        }) && let Some(mut task) = self.tasks.remove(&id.task)
             && let State::Awaiting(mut round) = core::mem::take(&mut task.state)
         {
             update(&mut round, &mut self.router, ctx);
@@ -200,8 +266,12 @@ impl Gateway {
 
     fn time_out(&mut self, mut task: Box<Task>, round: PendingRound, ctx: &mut ProcessContext<'_>) {
         let unresponsive = round.unresponsive();
-        let allows_partial = self.config.spec.allow_partial || self.config.has_bug(Bug::HiddenPartialResults);
-        let is_autocommit = task.origin.statement().is_some_and(|it| !self.engine.in_transaction_block(it.connection));
+        let allows_partial =
+            self.config.spec.allow_partial || self.config.has_bug(Bug::HiddenPartialResults);
+        let is_autocommit = task
+            .origin
+            .statement()
+            .is_some_and(|it| !self.engine.in_transaction_block(it.connection));
         if allows_partial && is_autocommit && task.job.is_plain_query() {
             task.skipped.extend(unresponsive);
             task.deadline = ctx.now + self.config.statement_timeout();
@@ -218,7 +288,8 @@ impl Gateway {
     fn finish_task(&mut self, task: Task, result: StatementResult, ctx: &mut ProcessContext<'_>) {
         ctx.cancel_timer(Timer::Task(task.id.task));
         let Some(request) = task.origin.statement() else { return };
-        if matches!(&result, StatementResult::Error(error) if error.state == SqlState::DeadlockDetected) {
+        if matches!(&result, StatementResult::Error(error) if error.state == SqlState::DeadlockDetected)
+        {
             ctx.trace(SqlEvent::Deadlock(request.client.clone()));
         }
         let outcome = StatementOutcome {

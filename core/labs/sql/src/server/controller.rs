@@ -3,13 +3,13 @@
 //! The leader serves requests under its lease, so timestamps need no consensus round. When a request
 //! changes the replicated state, replies are held back until that revision is committed.
 
-use alloc::rc::Rc;
-use alloc::collections::{VecDeque};
 use super::{SqlServer, Token};
 use crate::Message;
 use crate::machine::ProcessContext;
 use crate::message::{MetadataCall, MetadataReplies};
 use crate::service::LogCommand;
+use alloc::collections::VecDeque;
+use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_base::hash::StableHasher;
 use shardlab_raft::Term;
@@ -43,7 +43,12 @@ fn configuration(server: &SqlServer) -> &Rc<Configuration> {
 }
 
 /// Followers stay silent. A caller that gets no reply sends to all controllers.
-pub(super) fn on_calls(server: &mut SqlServer, from: NodeId, calls: Rc<[MetadataCall]>, ctx: &mut ProcessContext<'_>) {
+pub(super) fn on_calls(
+    server: &mut SqlServer,
+    from: NodeId,
+    calls: Rc<[MetadataCall]>,
+    ctx: &mut ProcessContext<'_>,
+) {
     if let Some(term) = server.leader_term(CONTROLLER) {
         server.read(CONTROLLER, /* lease */ true, Token::Metadata { from, term, calls }, ctx);
     }
@@ -55,24 +60,43 @@ pub(super) fn resign_if_deposed(server: &mut SqlServer) {
 }
 
 /// Handles calls once leadership in `term` is confirmed.
-pub(super) fn serve(server: &mut SqlServer, from: NodeId, term: Term, calls: &[MetadataCall], ctx: &mut ProcessContext<'_>) {
+pub(super) fn serve(
+    server: &mut SqlServer,
+    from: NodeId,
+    term: Term,
+    calls: &[MetadataCall],
+    ctx: &mut ProcessContext<'_>,
+) {
     resign_if_deposed(server);
     if server.leader_term(CONTROLLER) != Some(term) {
         return;
     }
-    let (committed, configuration) = (committed_metadata(server).cloned(), Rc::clone(configuration(server)));
+    let (committed, configuration) =
+        (committed_metadata(server).cloned(), Rc::clone(configuration(server)));
     let config = &server.handler.config;
     let MetadataLeader { service, held, .. } = server.handler.metadata.get_or_insert_with(|| {
-        let metadata = committed.unwrap_or_else(|| Rc::new(Metadata::new(config.spec.shards as usize)));
+        let metadata =
+            committed.unwrap_or_else(|| Rc::new(Metadata::new(config.spec.shards as usize)));
         let proposed_revision = metadata.revision;
         let service = MetadataService::new(config.service_config(), metadata, term.0, ctx.now);
         MetadataLeader { term, service, proposed_revision, held: VecDeque::new() }
     });
-    let handle = |call: &MetadataCall| (call.id, call.requests.iter().map(|it| service.handle(it, ctx.now)).collect());
-    let replies = Rc::new(MetadataReplies { replies: calls.iter().map(handle).collect(), configuration });
+    let handle = |call: &MetadataCall| {
+        (call.id, call.requests.iter().map(|it| service.handle(it, ctx.now)).collect())
+    };
+    let replies =
+        Rc::new(MetadataReplies { replies: calls.iter().map(handle).collect(), configuration });
     held.push_back((service.durable().revision, from, replies));
-    if service.awaits_reports() && calls.iter().flat_map(|it| &*it.requests).any(|it| matches!(it, MetadataRequest::Drain(_))) {
-        config.gateways.iter().for_each(|gateway| ctx.send(*gateway, Message::ReportNow(service.clock())));
+    if service.awaits_reports()
+        && calls
+            .iter()
+            .flat_map(|it| &*it.requests)
+            .any(|it| matches!(it, MetadataRequest::Drain(_)))
+    {
+        config
+            .gateways
+            .iter()
+            .for_each(|gateway| ctx.send(*gateway, Message::ReportNow(service.clock())));
     }
     replicate(server, ctx);
 }
@@ -82,7 +106,9 @@ fn replicate(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     resign_if_deposed(server);
     let committed = committed_metadata(server).map_or(0, |it| it.revision);
     let Some(leader) = &mut server.handler.metadata else { return };
-    while let Some((_, to, replies)) = leader.held.pop_front_if(|(revision, ..)| *revision <= committed) {
+    while let Some((_, to, replies)) =
+        leader.held.pop_front_if(|(revision, ..)| *revision <= committed)
+    {
         ctx.send(to, Message::MetadataReplies(replies));
     }
     let metadata = Rc::clone(leader.service.durable());
@@ -95,7 +121,9 @@ fn replicate(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
 /// Runs after each applied entry and each poll interval.
 pub(super) fn reconcile(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
     replicate(server, ctx);
-    if server.leader_term(CONTROLLER).is_some() && let Some(command) = missing_shard(server).or_else(|| drain_step(server)) {
+    if server.leader_term(CONTROLLER).is_some()
+        && let Some(command) = missing_shard(server).or_else(|| drain_step(server))
+    {
         let command = ControllerCommand::IfEpoch(configuration(server).epoch, Rc::new(command));
         server.on_command(StableHasher::of(&command), Rc::new(command), ctx);
     }
@@ -103,18 +131,33 @@ pub(super) fn reconcile(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
 
 fn missing_shard(server: &SqlServer) -> Option<ControllerCommand> {
     let existing = configuration(server).owners.len();
-    (committed_metadata(server)?.required_shards > existing).then_some(ControllerCommand::AddShard(ShardId(existing as u16)))
+    (committed_metadata(server)?.required_shards > existing)
+        .then_some(ControllerCommand::AddShard(ShardId(existing as u16)))
 }
 
 /// Moves a replica from a drained machine to the one that best spreads its group and the load.
 fn drain_step(server: &SqlServer) -> Option<ControllerCommand> {
-    let (Configuration { groups, topology, .. }, state) = (&**configuration(server), server.replica(CONTROLLER)?.state());
+    let (Configuration { groups, topology, .. }, state) =
+        (&**configuration(server), server.replica(CONTROLLER)?.state());
     let replica_count = |node| groups.iter().filter(|group| group.machines.contains(&node)).count();
     groups.iter().find_map(|group| {
         let from = *group.machines.iter().find(|node| topology.is_marked_for_drain(**node))?;
-        let machines = server.handler.config.layout.storage_nodes.iter().copied().chain(state.controller.machines());
-        let candidates = machines.filter(|node| !group.machines.contains(node) && !topology.is_marked_for_drain(*node));
-        let to = candidates.min_by_key(|to| (topology.failure_domains.colocation_after_move(&group.machines, from, *to), replica_count(*to)))?;
+        let machines = server
+            .handler
+            .config
+            .layout
+            .storage_nodes
+            .iter()
+            .copied()
+            .chain(state.controller.machines());
+        let candidates = machines
+            .filter(|node| !group.machines.contains(node) && !topology.is_marked_for_drain(*node));
+        let to = candidates.min_by_key(|to| {
+            (
+                topology.failure_domains.colocation_after_move(&group.machines, from, *to),
+                replica_count(*to),
+            )
+        })?;
         Some(ControllerCommand::MoveReplica(group.id, [from, to], MoveCause::NodeDraining))
     })
 }

@@ -4,13 +4,13 @@ mod controller;
 mod maintenance;
 mod shard;
 
-use alloc::rc::Rc;
 use crate::bugs::Bug;
 use crate::config::ClusterConfig;
 use crate::machine::{Durable, ProcessContext};
 use crate::message::MetadataCall;
 use crate::service::{GroupState, LogOutput, SqlService};
 use crate::{Message, Process, Request, SqlEvent, Timer};
+use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Input;
 use shardlab_raft::host::{self, GroupId};
@@ -46,13 +46,21 @@ pub enum Token {
     None,
 }
 
-pub(crate) fn boot(config: &Rc<ClusterConfig>, durable: &Durable, ctx: &mut ProcessContext<'_>) -> SqlServer {
+pub(crate) fn boot(
+    config: &Rc<ClusterConfig>,
+    durable: &Durable,
+    ctx: &mut ProcessContext<'_>,
+) -> SqlServer {
     let mut raft = config.spec.timing.config(config.layout.round_trip);
     let (min_election_timeout, _) = raft.election_timeout;
     raft.lease = Some(min_election_timeout.scaled(LEASE_PERCENT));
-    let host = host::Config { raft, max_log_bytes: config.spec.max_log_bytes, ..host::Config::default() };
+    let host =
+        host::Config { raft, max_log_bytes: config.spec.max_log_bytes, ..host::Config::default() };
     let server_config = ServerConfig {
-        initial_state: GroupState { metadata: None, move_drops_locks: config.has_bug(Bug::MoveDropsLocks) },
+        initial_state: GroupState {
+            metadata: None,
+            move_drops_locks: config.has_bug(Bug::MoveDropsLocks),
+        },
         poll_interval: config.tick(),
         verify_checksums: true,
         group_per_shard: true,
@@ -60,7 +68,12 @@ pub(crate) fn boot(config: &Rc<ClusterConfig>, durable: &Durable, ctx: &mut Proc
         ..ServerConfig::new(&config.layout, ctx.id, host)
     };
     let requests = shard::Requests::new(config.spec.time_per_row);
-    let handler = SqlHandler { config: Rc::clone(config), requests, maintenance: maintenance::Maintenance::default(), metadata: None };
+    let handler = SqlHandler {
+        config: Rc::clone(config),
+        requests,
+        maintenance: maintenance::Maintenance::default(),
+        metadata: None,
+    };
     Server::boot(&Rc::new(server_config), handler, durable, ctx)
 }
 
@@ -76,7 +89,9 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
             _ => {}
         },
         Input::Timer(Timer::Sharding(timer)) => server.on_timer(timer, ctx),
-        Input::Request { request: Request::Controller(id, command), .. } => server.on_command(id, command, ctx),
+        Input::Request { request: Request::Controller(id, command), .. } => {
+            server.on_command(id, command, ctx)
+        }
         Input::WriteFailed(_) => ctx.halt(),
         Input::Timer(_) | Input::Request { .. } => {}
     }
@@ -99,37 +114,72 @@ impl Handler for SqlHandler {
         SqlEvent::Sharding(event).into()
     }
 
-    fn on_applied(server: &mut SqlServer, group: GroupId, _: EntryId, result: &ApplyResult<SqlService>, token: Option<Token>, ctx: &mut ProcessContext<'_>) {
+    fn on_applied(
+        server: &mut SqlServer,
+        group: GroupId,
+        _: EntryId,
+        result: &ApplyResult<SqlService>,
+        token: Option<Token>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         if group == CONTROLLER {
             return controller::reconcile(server, ctx);
         }
-        let applied = if let ApplyResult::Service(LogOutput::Shard(applied)) = result { Some(&**applied) } else { None };
+        let applied = if let ApplyResult::Service(LogOutput::Shard(applied)) = result {
+            Some(&**applied)
+        } else {
+            None
+        };
         let pending = if let Some(Token::Shard(pending)) = token { Some(pending) } else { None };
         shard::on_applied(server, applied, pending, ctx);
     }
 
-    fn on_proposal_failed(server: &mut SqlServer, group: GroupId, token: Token, _: ProposalError, ctx: &mut ProcessContext<'_>) {
+    fn on_proposal_failed(
+        server: &mut SqlServer,
+        group: GroupId,
+        token: Token,
+        _: ProposalError,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         if let Some(leader) = server.handler.metadata.as_mut().filter(|_| group == CONTROLLER) {
             leader.forget_proposal();
         }
         Self::on_read_refused(server, group, token, ctx);
     }
 
-    fn on_read_ready(server: &mut SqlServer, _: GroupId, token: Token, ctx: &mut ProcessContext<'_>) {
+    fn on_read_ready(
+        server: &mut SqlServer,
+        _: GroupId,
+        token: Token,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         match token {
             Token::Shard(pending) => shard::advance(server, pending, ctx),
-            Token::Metadata { from, term, calls } => controller::serve(server, from, term, &calls, ctx),
+            Token::Metadata { from, term, calls } => {
+                controller::serve(server, from, term, &calls, ctx)
+            }
             Token::None => {}
         }
     }
 
-    fn on_read_refused(server: &mut SqlServer, _: GroupId, token: Token, ctx: &mut ProcessContext<'_>) {
+    fn on_read_refused(
+        server: &mut SqlServer,
+        _: GroupId,
+        token: Token,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         if let Token::Shard(pending) = token {
             shard::reject_as_follower(server, &pending, ctx);
         }
     }
 
-    fn on_role_changed(server: &mut SqlServer, _: GroupId, _: Role, _: Term, ctx: &mut ProcessContext<'_>) {
+    fn on_role_changed(
+        server: &mut SqlServer,
+        _: GroupId,
+        _: Role,
+        _: Term,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         controller::resign_if_deposed(server);
         shard::retry_parked(server, ctx);
     }

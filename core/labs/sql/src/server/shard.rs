@@ -4,9 +4,6 @@
 //! with the highest timestamp that it has seen, and a read waits for the one-phase commits that
 //! were stamped lower. A new leader or owner first fetches a fresh timestamp (see `maintenance`).
 
-use alloc::rc::Rc;
-use alloc::vec::Vec;
-use alloc::collections::{BTreeMap, BTreeSet};
 use super::{SqlServer, Token, maintenance};
 use crate::Message;
 use crate::bugs::Bug;
@@ -14,6 +11,9 @@ use crate::machine::ProcessContext;
 use crate::message::{CallId, ShardCall, ShardReply};
 use crate::service::{AppliedCall, LogCommand};
 use crate::work::WorkQueue;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
@@ -68,7 +68,9 @@ impl Requests {
 
     pub(super) fn cancel(&mut self, from: NodeId, id: CallId) {
         self.unanswered.remove(&(from, id));
-        self.work.cancel(|reply| reply.as_ref().is_some_and(|(to, reply)| (*to, reply.id) == (from, id)));
+        self.work.cancel(|reply| {
+            reply.as_ref().is_some_and(|(to, reply)| (*to, reply.id) == (from, id))
+        });
     }
 
     pub(super) fn resume_work(&mut self, id: u64, ctx: &mut ProcessContext<'_>) {
@@ -77,9 +79,25 @@ impl Requests {
         }
     }
 
-    fn respond(&mut self, pending: &PendingCall, response: ShardResponse, rows_scanned: u64, ctx: &mut ProcessContext<'_>) {
-        let reply = Rc::new(ShardReply { id: pending.call.id, group: pending.group, size: response.size(), response, rows_scanned });
-        if let Some(Some((_, reply))) = self.work.charge(pending.call.size.rows + rows_scanned, Some((pending.from, reply)), ctx) {
+    fn respond(
+        &mut self,
+        pending: &PendingCall,
+        response: ShardResponse,
+        rows_scanned: u64,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let reply = Rc::new(ShardReply {
+            id: pending.call.id,
+            group: pending.group,
+            size: response.size(),
+            response,
+            rows_scanned,
+        });
+        if let Some(Some((_, reply))) = self.work.charge(
+            pending.call.size.rows + rows_scanned,
+            Some((pending.from, reply)),
+            ctx,
+        ) {
             self.answer(pending.key(), Message::ShardReply(reply), ctx);
         }
     }
@@ -90,12 +108,21 @@ impl Requests {
     }
 
     fn may_commit_below(&self, call: &ShardCall) -> bool {
-        self.committing.values().any(|(shard, floor)| *shard == call.shard && *floor < call.context.snapshot)
+        self.committing
+            .values()
+            .any(|(shard, floor)| *shard == call.shard && *floor < call.context.snapshot)
     }
 }
 
-pub(super) fn on_call(server: &mut SqlServer, from: NodeId, group: GroupId, call: Rc<ShardCall>, ctx: &mut ProcessContext<'_>) {
-    let pending = PendingCall { from, group, call, term: server.leader_term(group), received_at: ctx.now };
+pub(super) fn on_call(
+    server: &mut SqlServer,
+    from: NodeId,
+    group: GroupId,
+    call: Rc<ShardCall>,
+    ctx: &mut ProcessContext<'_>,
+) {
+    let pending =
+        PendingCall { from, group, call, term: server.leader_term(group), received_at: ctx.now };
     let (call, handler) = (&*pending.call, &mut server.handler);
     let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
     if !handler.requests.unanswered.insert(pending.key()) {
@@ -106,10 +133,16 @@ pub(super) fn on_call(server: &mut SqlServer, from: NodeId, group: GroupId, call
         }
         return;
     }
-    let seen = if let ShardRequest::Commit { timestamp, .. } = call.request { timestamp } else { call.context.snapshot };
+    let seen = if let ShardRequest::Commit { timestamp, .. } = call.request {
+        timestamp
+    } else {
+        call.context.snapshot
+    };
     handler.requests.floor = handler.requests.floor.max(seen);
     let ignores_closed = handler.config.has_bug(Bug::UnclosedFollowerReads);
-    let is_closed = server.served_shard(group, call.shard).is_some_and(|it| ignores_closed || seen <= it.closed_timestamp());
+    let is_closed = server
+        .served_shard(group, call.shard)
+        .is_some_and(|it| ignores_closed || seen <= it.closed_timestamp());
     if call.is_stale_read() && is_closed {
         advance(server, PendingCall { term: None, ..pending }, ctx);
     } else if pending.term.is_none() {
@@ -128,14 +161,23 @@ pub(super) fn advance(server: &mut SqlServer, pending: PendingCall, ctx: &mut Pr
         return reject_as_follower(server, &pending, ctx);
     }
     let Some(store) = server.served_shard(group, call.shard) else {
-        let holder = server.likely_holder(group, call.shard, None).map(|(holder, _)| Rc::new(holder));
-        return server.handler.requests.answer(pending.key(), Message::NotServed { id: call.id, holder }, ctx);
+        let holder =
+            server.likely_holder(group, call.shard, None).map(|(holder, _)| Rc::new(holder));
+        return server.handler.requests.answer(
+            pending.key(),
+            Message::NotServed { id: call.id, holder },
+            ctx,
+        );
     };
-    if store.must_wait(&call.context, &call.request) || call.request.is_read() && server.handler.requests.may_commit_below(call) {
+    if store.must_wait(&call.context, &call.request)
+        || call.request.is_read() && server.handler.requests.may_commit_below(call)
+    {
         server.handler.requests.parked.push(pending);
     } else if call.request.is_read() {
         serve_read(server, &pending, ctx);
-    } else if call.request.commits_in_one_phase() && !maintenance::has_fresh_floor(server, group, call.shard) {
+    } else if call.request.commits_in_one_phase()
+        && !maintenance::has_fresh_floor(server, group, call.shard)
+    {
         maintenance::request_retention(server, ctx);
         server.handler.requests.parked.push(pending);
     } else {
@@ -161,7 +203,9 @@ fn propose(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContex
     if server.handler.config.has_bug(Bug::CommitBelowReads) {
         floor = Timestamp::ZERO;
     }
-    if server.handler.config.has_bug(Bug::EarlyAck) && let Some(mut copy) = server.served_shard(group, call.shard).cloned() {
+    if server.handler.config.has_bug(Bug::EarlyAck)
+        && let Some(mut copy) = server.served_shard(group, call.shard).cloned()
+    {
         copy.close(floor);
         let (response, _) = copy.apply(&call.context, &call.request);
         server.handler.requests.respond(&pending, response, 0, ctx);
@@ -169,21 +213,41 @@ fn propose(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContex
     server.propose(group, LogCommand::Shard { call, floor }, Token::Shard(pending), ctx);
 }
 
-pub(super) fn reject_as_follower(server: &mut SqlServer, pending: &PendingCall, ctx: &mut ProcessContext<'_>) {
+pub(super) fn reject_as_follower(
+    server: &mut SqlServer,
+    pending: &PendingCall,
+    ctx: &mut ProcessContext<'_>,
+) {
     let leader = server.remote_leader(pending.group, ctx.id);
     server.handler.requests.committing.remove(&pending.key());
-    server.handler.requests.answer(pending.key(), Message::NotLeader { id: pending.call.id, leader }, ctx);
+    server.handler.requests.answer(
+        pending.key(),
+        Message::NotLeader { id: pending.call.id, leader },
+        ctx,
+    );
 }
 
 /// Handles any applied entry of a data group. `pending` is set if this node proposed it.
-pub(super) fn on_applied(server: &mut SqlServer, applied: Option<&AppliedCall>, pending: Option<PendingCall>, ctx: &mut ProcessContext<'_>) {
+pub(super) fn on_applied(
+    server: &mut SqlServer,
+    applied: Option<&AppliedCall>,
+    pending: Option<PendingCall>,
+    ctx: &mut ProcessContext<'_>,
+) {
     let requests = &mut server.handler.requests;
     if let Some(pending) = &pending {
         requests.committing.remove(&pending.key());
     }
     match (applied, pending) {
-        (Some(applied), Some(pending)) => requests.respond(&pending, applied.response.clone(), applied.effects.rows_processed, ctx),
-        (Some(applied), None) => drop(requests.work.charge(applied.effects.rows_processed, None, ctx)),
+        (Some(applied), Some(pending)) => requests.respond(
+            &pending,
+            applied.response.clone(),
+            applied.effects.rows_processed,
+            ctx,
+        ),
+        (Some(applied), None) => {
+            drop(requests.work.charge(applied.effects.rows_processed, None, ctx))
+        }
         (None, pending) => requests.parked.extend(pending),
     }
     retry_parked(server, ctx);
@@ -196,7 +260,8 @@ pub(super) fn retry_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>)
 }
 
 pub(super) fn expire_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
-    let (limit, requests) = (server.handler.config.ticks(MAX_PARKED_TICKS), &mut server.handler.requests);
+    let (limit, requests) =
+        (server.handler.config.ticks(MAX_PARKED_TICKS), &mut server.handler.requests);
     for expired in requests.parked.extract_if(.., |it| ctx.now.since(it.received_at) > limit) {
         requests.unanswered.remove(&expired.key());
     }

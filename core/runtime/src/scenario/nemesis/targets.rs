@@ -41,13 +41,12 @@ impl NemesisTargets {
         let is_supported = |fault: &&str| {
             scenario.active_clusters().any(|it| it.lab_spec.lab().faults.contains(fault))
         };
-        let named_servers: BTreeSet<&str> = scenario
+        let named_servers: BTreeSet<String> = scenario
             .active_clusters()
             .flat_map(|it| it.lab_spec.capabilities().named_servers())
             .collect();
         let numbered_nodes = (1..=node_count).map(|number| format!("n{number}"));
-        let nodes: Vec<String> =
-            numbered_nodes.chain(named_servers.into_iter().map(String::from)).collect();
+        let nodes: Vec<String> = numbered_nodes.chain(named_servers).collect();
         let mut targets = Self {
             numbered_node_count: node_count as usize,
             lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(is_supported).collect(),
