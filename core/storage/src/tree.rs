@@ -77,7 +77,12 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
             return None;
         }
         Some(match self {
-            Self::Leaf(entries) => Self::Leaf(entries.split_off(half)),
+            Self::Leaf(entries) => {
+                let upper = entries.split_off(half);
+                // With ascending keys, the lower half never grows again.
+                entries.shrink_to_fit();
+                Self::Leaf(upper)
+            }
             Self::Inner(children) => Self::Inner(children.split_off(half)),
         })
     }
@@ -89,6 +94,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 match entries.binary_search_by(|(existing, _)| existing.cmp(&key)) {
                     Ok(index) => Some(core::mem::replace(&mut entries[index].1, value)),
                     Err(index) => {
+                        entries.reserve_exact(MAX_FANOUT + 1 - entries.len());
                         entries.insert(index, (key, value));
                         None
                     }
@@ -190,6 +196,21 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
             back: LeafCursor::default(),
         }
         .next()
+    }
+
+    /// The entries from `low` on. Unlike that of `scan`, the iterator does not borrow the bound.
+    pub fn iter_from<'a>(
+        &'a self,
+        low: Bound<&K>,
+    ) -> impl Iterator<Item = &'a (K, V)> + use<'a, K, V> {
+        let (from, to) = self.ranks((low, Bound::Unbounded));
+        Scan {
+            root: &self.root,
+            from,
+            to,
+            front: LeafCursor::default(),
+            back: LeafCursor::default(),
+        }
     }
 
     /// The half-open range of ranks within `bounds`. An entry's rank is its index in key order.

@@ -6,9 +6,10 @@
 
 use crate::executor::ColumnVector;
 use crate::value::{Row, Value};
-use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::ops::Bound;
+use shardlab_storage::{CowTree, OrderedStore};
 
 const MAX_CHUNK_ROWS: usize = 4096;
 
@@ -97,7 +98,7 @@ impl ChunkCache {
     }
 
     /// Builds the missing chunks and column vectors for a scan of `columns`.
-    pub(super) fn materialize(&mut self, rows: &BTreeMap<i64, Row>, columns: &[usize]) {
+    pub(super) fn materialize(&mut self, rows: &CowTree<i64, Row>, columns: &[usize]) {
         if !self.is_complete {
             self.fill_gaps(rows);
         }
@@ -107,8 +108,8 @@ impl ChunkCache {
     }
 
     /// Builds chunks for the rows before, between and after the chunks that are still valid.
-    fn fill_gaps(&mut self, rows: &BTreeMap<i64, Row>) {
-        if rows.len() < MIN_TABLE_ROWS {
+    fn fill_gaps(&mut self, rows: &CowTree<i64, Row>) {
+        if rows.len() < MIN_TABLE_ROWS as u64 {
             return;
         }
         let old_chunks = core::mem::take(&mut self.chunks);
@@ -119,7 +120,7 @@ impl ChunkCache {
             let row_id_range = chunk.as_ref().map(|chunk| chunk.row_id_range());
             let gap = gap_start
                 .into_iter()
-                .flat_map(|gap_start| rows.range(gap_start..))
+                .flat_map(|gap_start| rows.iter_from(Bound::Included(&gap_start)))
                 .map(|(_, row)| row);
             let mut gap = gap.take_while(|row| {
                 row_id_range.is_none_or(|(first, _)| super::partition::row_id(row) < first)

@@ -1,4 +1,6 @@
 //! The latest committed rows of one table on one shard, with their B-tree indexes.
+//!
+//! The trees are persistent, so Raft snapshots and simulation checkpoints share unchanged rows.
 
 use super::chunk::{Chunk, ChunkCache};
 
@@ -8,25 +10,43 @@ use crate::catalog::{Index, Table};
 use crate::error::{SqlError, SqlResult};
 use crate::executor::report_progress;
 use crate::value::{Row, Value};
-use alloc::collections::BTreeMap;
+
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::ops::Bound;
 use shardlab_base::BudgetRef;
-use smallvec::SmallVec;
+use shardlab_storage::{CowTree, OrderedStore};
 
-/// Indexed values followed by the row ID. Single-column keys are stored inline, which saves cache
-/// misses.
-pub(super) type IndexKey = SmallVec<[Value; 2]>;
+/// The indexed values and the row ID. The first value is inline, which saves cache misses.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct IndexKey {
+    first: Value,
+    rest: Option<Rc<[Value]>>,
+    row_id: i64,
+}
+
+impl IndexKey {
+    /// Without values, the key precedes all others of the same or a higher row ID.
+    fn new<'v>(values: impl Iterator<Item = &'v Value>, row_id: i64) -> Self {
+        let mut values = values.cloned().peekable();
+        let first = values.next().unwrap_or(Value::Null);
+        Self { first, rest: values.peek().is_some().then(|| values.collect()), row_id }
+    }
+
+    fn values(&self) -> impl Iterator<Item = &Value> {
+        core::iter::once(&self.first).chain(self.rest.as_deref().unwrap_or_default())
+    }
+}
 
 /// The rows of one table on one shard.
 #[derive(Clone, Debug)]
 pub struct TablePartition {
     table: Rc<Table>,
     /// Rows by ID. The ID is also each row's last value.
-    rows: BTreeMap<i64, Row>,
+    rows: CowTree<i64, Row>,
     /// Parallel to `table.indexes`.
-    indexes: Vec<BTreeMap<IndexKey, Row>>,
+    indexes: Vec<CowTree<IndexKey, Row>>,
     /// Columnar copies of the rows, for vectorized scans.
     chunks: ChunkCache,
     /// Total size of the rows' values.
@@ -47,10 +67,7 @@ pub(super) fn report_write_progress(budget: BudgetRef, position: usize) -> SqlRe
 }
 
 fn index_key(index: &Index, row: &Row) -> IndexKey {
-    let mut key = IndexKey::with_capacity(index.columns.len() + 1);
-    key.extend(index.columns.iter().map(|position| row[*position].clone()));
-    key.extend(row.last().cloned());
-    key
+    IndexKey::new(index.columns.iter().map(|position| &row[*position]), row_id(row))
 }
 
 /// The size of a row without its ID.
@@ -65,8 +82,8 @@ pub(super) fn row_id(row: &Row) -> i64 {
 impl TablePartition {
     /// This shard's part of `table`, with no rows and one empty B-tree per index.
     pub(super) fn empty(table: Rc<Table>) -> Self {
-        let indexes = table.indexes.iter().map(|_| BTreeMap::new()).collect();
-        Self { table, rows: BTreeMap::new(), indexes, chunks: ChunkCache::default(), bytes: 0 }
+        let indexes = table.indexes.iter().map(|_| CowTree::default()).collect();
+        Self { table, rows: CowTree::default(), indexes, chunks: ChunkCache::default(), bytes: 0 }
     }
 
     /// Returns the columnar chunks if they cover every row.
@@ -80,11 +97,11 @@ impl TablePartition {
     }
 
     pub(super) fn rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, &Row)> {
-        self.rows.range(row_id..)
+        self.rows.iter_from(Bound::Included(&row_id)).map(|(row_id, row)| (row_id, row))
     }
 
     pub(super) fn row(&self, row_id: i64) -> Option<&Row> {
-        self.rows.get(&row_id)
+        self.rows.get(&row_id).map(|(_, row)| row)
     }
 
     /// Builds column vectors. A shared partition is copied only if some are missing.
@@ -97,12 +114,12 @@ impl TablePartition {
 
     /// Iterates in row ID order.
     pub fn rows(&self) -> impl Iterator<Item = &Row> {
-        self.rows.values()
+        self.rows.iter_from(Bound::Unbounded).map(|(_, row)| row)
     }
 
     #[must_use]
     pub fn len(&self) -> usize {
-        self.rows.len()
+        self.rows.len() as usize
     }
 
     #[must_use]
@@ -119,11 +136,13 @@ impl TablePartition {
             if let Some(old) = old.and_then(|position| self.indexes.get_mut(position)) {
                 return core::mem::take(old);
             }
-            let mut rows = BTreeMap::new();
-            for row in self.rows.values().filter(|row| index.includes_row(row)) {
-                rows.insert(index_key(index, row), Rc::clone(row));
+            let mut rows = CowTree::default();
+            for (_, row) in
+                self.rows.iter_from(Bound::Unbounded).filter(|(_, row)| index.includes_row(row))
+            {
+                rows.put((index_key(index, row), Rc::clone(row)));
             }
-            built += rows.len();
+            built += rows.len() as usize;
             rows
         });
         self.indexes = indexes.collect();
@@ -146,27 +165,31 @@ impl TablePartition {
                 format!("table \"{}\" has no index at position {index}", self.table.name),
             ));
         };
-        let start_key: IndexKey = prefix.iter().chain(low).cloned().collect();
-        Ok(rows.range(start_key..).take_while(move |(key, _)| {
-            key.starts_with(prefix)
-                && high.is_none_or(|high| key.get(prefix.len()).is_some_and(|it| it <= high))
-        }))
+        let start_key = IndexKey::new(prefix.iter().chain(low), i64::MIN);
+        Ok(rows.iter_from(Bound::Included(&start_key)).map(|(key, row)| (key, row)).take_while(
+            move |(key, _)| {
+                let mut values = key.values();
+                prefix.iter().all(|it| values.next() == Some(it))
+                    && high.is_none_or(|high| values.next().is_some_and(|it| it <= high))
+            },
+        ))
     }
 
     /// Inserts, updates or deletes a row without checking constraints, and returns the old version.
     pub(super) fn replace(&mut self, row_id: i64, new: Option<&Row>) -> Option<Row> {
         self.chunks.invalidate(row_id);
         let old = match new {
-            Some(row) => self.rows.insert(row_id, Rc::clone(row)),
-            None => self.rows.remove(&row_id),
+            Some(row) => self.rows.put((row_id, Rc::clone(row))),
+            None => self.rows.delete(&row_id),
         };
+        let old = old.map(|(_, row)| row);
         self.bytes = self.bytes + new.map_or(0, row_bytes) - old.as_ref().map_or(0, row_bytes);
         for (index, entries) in self.table.indexes.iter().zip(&mut self.indexes) {
-            if let Some(old) = &old {
-                entries.remove(&index_key(index, old));
-            }
-            if let Some(new) = new.filter(|row| index.includes_row(row)) {
-                entries.insert(index_key(index, new), Rc::clone(new));
+            let new = new.filter(|row| index.includes_row(row));
+            let overwritten =
+                new.and_then(|new| entries.put((index_key(index, new), Rc::clone(new))));
+            if let (Some(old), None) = (&old, overwritten) {
+                entries.delete(&index_key(index, old));
             }
         }
         old
@@ -184,7 +207,7 @@ impl TablePartition {
     /// Appends `values` to each row's columns, and returns the number of rows.
     pub(super) fn add_columns(&mut self, table: &Rc<Table>, values: &[Value]) -> usize {
         let old = core::mem::replace(self, Self::empty(Rc::clone(table)));
-        for (id, row) in &old.rows {
+        for (id, row) in old.rows_from(i64::MIN) {
             let (columns, row_id) = row.split_at(old.table.columns.len());
             self.replace(*id, Some(&[columns, values, row_id].concat().into()));
         }

@@ -15,7 +15,7 @@ use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
 
 /// Further calls wait and share a message, so the oracle's load grows with the number of gateways
 /// rather than with the number of clients.
-const MAX_BATCHES_IN_FLIGHT: usize = 4;
+const MAX_BATCHES_IN_FLIGHT: usize = 2;
 /// Samples required before hedging on a latency percentile.
 const MIN_LATENCY_SAMPLES: u64 = 50;
 
