@@ -29,6 +29,13 @@ impl Timestamp {
         Self { logical: self.logical.saturating_add(1), ..self }
     }
 
+    /// The exclusive upper bound for the one-phase commit of a serializable transaction that was
+    /// certified at this timestamp. It lets the certifier order a commit that is never reported.
+    pub(crate) fn commit_deadline(self) -> Self {
+        const WINDOW_TICKS: u32 = 1 << 16;
+        Self { tick: self.tick.saturating_add(WINDOW_TICKS), ..self }
+    }
+
     /// The inverse of `Display`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {

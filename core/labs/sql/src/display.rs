@@ -100,7 +100,9 @@ fn metadata_request(request: &MetadataRequest) -> &'static str {
         MetadataRequest::Begin(_) => "begin a transaction",
         MetadataRequest::Certify { .. } => "certify reads and writes",
         MetadataRequest::SafeSnapshot(_) => "get a safe snapshot",
-        MetadataRequest::CommitSerializable(_) => "certify a commit",
+        MetadataRequest::CertifyOnePhase(_) | MetadataRequest::CommitSerializable(_) => {
+            "certify a commit"
+        }
         MetadataRequest::Abort(_) => "abort a transaction",
         MetadataRequest::WaitFor { .. } => "update the waits-for graph",
         MetadataRequest::Allocate { .. } => "reserve sequence values",

@@ -70,15 +70,14 @@ impl Gateway {
                 *txn = Transaction::default();
                 next
             }
-            // A one-phase commit chooses its own timestamp, which the SSI certifier could not order.
-            (CommitPhase::Start, Some(primary))
-                if !txn.is_certified
-                    && txn.participants.written.iter().all(|it| *it == primary) =>
-            {
-                JobState::ask(
-                    MetadataRequest::Timestamp,
-                    then(CommitPhase::AwaitTimestamp { one_phase: true }, next),
-                )
+            (CommitPhase::Start, Some(_)) if txn.can_commit_in_one_phase() => {
+                txn.must_report_commit = txn.is_certified;
+                let request = if txn.is_certified {
+                    MetadataRequest::CertifyOnePhase(id)
+                } else {
+                    MetadataRequest::Timestamp
+                };
+                JobState::ask(request, then(CommitPhase::AwaitTimestamp { one_phase: true }, next))
             }
             (CommitPhase::Start, Some(_)) => {
                 let requests =
@@ -95,8 +94,9 @@ impl Gateway {
             }
             (CommitPhase::AwaitTimestamp { one_phase }, Some(primary)) => {
                 let forget = self.settled_commits.remove(&primary).unwrap_or_default();
-                let request =
-                    ShardRequest::Commit { timestamp: input.timestamp()?, one_phase, forget };
+                let timestamp = input.timestamp()?;
+                let deadline = txn.must_report_commit.then(|| timestamp.commit_deadline());
+                let request = ShardRequest::Commit { timestamp, deadline, one_phase, forget };
                 JobState::send(vec![(primary, request)], JobState::commit(next))
             }
             (CommitPhase::Register(name), _) => {
@@ -151,7 +151,11 @@ impl Gateway {
 
     pub(super) fn finish_commit(&mut self, timestamp: Timestamp) {
         let session = &mut *self.session;
-        let txn = core::mem::take(&mut session.txn);
+        let mut txn = core::mem::take(&mut session.txn);
+        if let Some(id) = txn.id.filter(|_| txn.must_report_commit) {
+            self.serializable_commits.push(id);
+            txn.notifications.push(MetadataRequest::CommitSerializable(id));
+        }
         session.last_commit = session.last_commit.max(timestamp);
         session.trace.txn = txn.id;
         session.trace.commit = Some(CommitInfo {

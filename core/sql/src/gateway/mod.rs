@@ -83,6 +83,8 @@ pub struct Gateway {
     background_jobs: VecDeque<Job>,
     /// By primary shard, the commits that all participants have applied.
     settled_commits: BTreeMap<usize, Vec<TxnId>>,
+    /// The serializable transactions that have committed since the last report.
+    serializable_commits: Vec<TxnId>,
 }
 
 impl Gateway {
@@ -169,6 +171,7 @@ impl Gateway {
             seq: self.report_seq,
             live,
             stale_snapshot,
+            serializable_commits: core::mem::take(&mut self.serializable_commits),
             estimates: None,
         }
     }

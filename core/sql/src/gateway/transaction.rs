@@ -61,6 +61,8 @@ pub(super) struct Transaction {
     pub(super) is_stale_read: bool,
     /// The SSI certifier tracks the transaction.
     pub(super) is_certified: bool,
+    /// The certifier has allowed a one-phase commit, and must be told when it has completed.
+    pub(super) must_report_commit: bool,
     /// The deadlock detector has edges from the transaction.
     pub(super) is_waiting: bool,
     /// A write needed foreign key actions, so no write can tell that it is the last.
@@ -106,6 +108,17 @@ impl Transaction {
 
     pub(super) fn set_snapshot(&mut self, snapshot: Timestamp) {
         (self.snapshot, self.conflict_snapshot) = (snapshot, snapshot);
+    }
+
+    fn has_written_only(&self, shard: usize) -> bool {
+        self.participants.written.iter().all(|it| *it == shard)
+    }
+
+    /// The certifier may have lost a transaction since its PREPARE TRANSACTION, so that one cannot
+    /// be certified again for a one-phase commit.
+    pub(super) fn can_commit_in_one_phase(&self) -> bool {
+        self.primary.is_some_and(|primary| self.has_written_only(primary))
+            && !(self.is_certified && self.status == TxnStatus::Decided)
     }
 
     /// Whether a write to `shard` can commit the transaction in the same command.

@@ -15,6 +15,10 @@ impl MetadataService {
         {
             *latest = (now, Rc::clone(report));
         }
+        for txn in &report.serializable_commits {
+            // Fails if the certifier has already forgotten the transaction.
+            let _ = self.ssi.commit(*txn, self.clock);
+        }
         if let Some(estimates) = &report.estimates {
             Estimates::merge(&mut self.estimates, estimates);
         }
@@ -45,7 +49,7 @@ impl MetadataService {
                 .collect(),
         };
         self.waits_for.retain(|id, _| self.live.contains(*id));
-        self.ssi.abort_unless(|id| self.live.contains(id));
+        self.ssi.abort_unless(|id| self.live.contains(id), &mut self.clock);
         if let Some(holder) =
             self.durable.schema_lock.holder().filter(|id| !self.live.contains(*id))
         {

@@ -139,6 +139,9 @@ impl MetadataService {
             Request::SafeSnapshot(txn) => {
                 Ok(self.ssi.safe_snapshot(*txn)?.map_or(Response::RetryLater, Response::Timestamp))
             }
+            Request::CertifyOnePhase(txn) => {
+                self.ssi.prepare_one_phase(*txn, self.clock).map(Response::Timestamp)
+            }
             // A prepared transaction was certified earlier, possibly by another leader.
             Request::CommitSerializable(txn)
                 if self.is_prepared(*txn) && !self.ssi.is_tracked(*txn) =>
@@ -149,7 +152,7 @@ impl MetadataService {
                 self.ssi.commit(*txn, self.clock).map(Response::Timestamp)
             }
             Request::Abort(txn) => {
-                self.ssi.abort(*txn);
+                self.ssi.abort(*txn, &mut self.clock);
                 self.waits_for.remove(txn);
                 Ok(Response::Outcome(self.abort_schema_change(*txn)))
             }

@@ -91,6 +91,6 @@ impl MetadataService {
 
     pub(super) fn forget_prepared(&mut self, txn: TxnId) {
         self.durable_mut().prepared.retain(|_, it| it.id() != txn);
-        self.ssi.abort(txn);
+        self.ssi.abort(txn, &mut self.clock);
     }
 }

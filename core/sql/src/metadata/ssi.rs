@@ -45,7 +45,10 @@ struct SsiTxn {
     /// Writers that must serialize after this transaction.
     out_conflicts: Vec<TxnId>,
 
+    /// Exact for a two-phase commit, and an upper bound for a one-phase commit.
     commit_ts: Option<Timestamp>,
+    /// The lower bound for a one-phase commit, like PostgreSQL's `prepareSeqNo`.
+    certified_at: Option<Timestamp>,
     /// Chosen as a victim; fails at its next check.
     doomed: bool,
     /// A prepared transaction cannot be a victim and may commit at any time.
@@ -106,6 +109,12 @@ fn collect_subquery_locks(expr: &PlanExpr, locks: &mut Vec<PredicateLock>) {
     expr.for_each_child(&mut |child| collect_subquery_locks(child, locks));
 }
 
+impl SsiTxn {
+    fn earliest_commit(&self) -> Option<Timestamp> {
+        self.certified_at.or(self.commit_ts)
+    }
+}
+
 impl PredicateLock {
     fn covers(&self, (table, row): &WrittenRow) -> bool {
         self.table == *table
@@ -148,7 +157,7 @@ impl SsiTracker {
     /// Returns the commit timestamps of the transaction's committed out-conflicts.
     pub(super) fn out_conflict_commits(&self, txn_id: TxnId) -> Vec<Timestamp> {
         let out_conflicts = self.txns.get(&txn_id).map_or(&[][..], |it| &it.out_conflicts);
-        out_conflicts.iter().filter_map(|it| self.txns.get(it)?.commit_ts).collect()
+        out_conflicts.iter().filter_map(|it| self.txns.get(it)?.earliest_commit()).collect()
     }
 
     /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
@@ -160,6 +169,16 @@ impl SsiTracker {
         }
         // Check again: now that this transaction cannot be the victim, another may have to be.
         self.check_serializable(txn_id)
+    }
+
+    /// Certifies a one-phase commit, whose shard chooses a timestamp above the returned one.
+    pub(super) fn prepare_one_phase(
+        &mut self,
+        txn_id: TxnId,
+        now: Timestamp,
+    ) -> SqlResult<Timestamp> {
+        self.prepare(txn_id)?;
+        Ok(*self.txns.get_mut(&txn_id).ok_or_else(unknown_txn)?.certified_at.get_or_insert(now))
     }
 
     pub(super) fn is_tracked(&self, txn_id: TxnId) -> bool {
@@ -237,7 +256,7 @@ impl SsiTracker {
                 let Some(out_txn) = self.txns.get(out_id).filter(|it| !it.doomed) else { continue };
                 // If `out_txn` is uncommitted, `MAX` orders it after every committed transaction
                 // but ties with the uncommitted ones, which it may still precede.
-                let out_commit = out_txn.commit_ts.unwrap_or(Timestamp::MAX);
+                let out_commit = out_txn.earliest_commit().unwrap_or(Timestamp::MAX);
                 if pivot.commit_ts.is_some_and(|it| it < out_commit) {
                     continue;
                 }
@@ -295,15 +314,24 @@ impl SsiTracker {
         Ok(now)
     }
 
-    pub(super) fn abort_unless(&mut self, is_live: impl Fn(TxnId) -> bool) {
+    pub(super) fn abort_unless(&mut self, is_live: impl Fn(TxnId) -> bool, clock: &mut Timestamp) {
         self.deferred.retain(|id, _| is_live(*id));
         let ended: Vec<TxnId> = self.txns.keys().copied().filter(|id| !is_live(*id)).collect();
-        ended.into_iter().for_each(|id| self.abort(id));
+        ended.into_iter().for_each(|id| self.abort(id, clock));
     }
 
     /// Forgets an uncommitted transaction. Does nothing for a committed one.
-    pub(super) fn abort(&mut self, txn_id: TxnId) {
-        if self.txns.get(&txn_id).is_some_and(|it| it.commit_ts.is_none()) {
+    ///
+    /// A certified one-phase commit may still happen. It counts as committed instead, and the clock
+    /// moves to its deadline so that it precedes all later snapshots.
+    pub(super) fn abort(&mut self, txn_id: TxnId, clock: &mut Timestamp) {
+        if let Some(SsiTxn { commit_ts: None, certified_at: Some(certified_at), .. }) =
+            self.txns.get(&txn_id)
+        {
+            *clock = certified_at.commit_deadline().max(*clock);
+            // A prepared transaction cannot fail to commit.
+            let _ = self.commit(txn_id, *clock);
+        } else if self.txns.get(&txn_id).is_some_and(|it| it.commit_ts.is_none()) {
             self.txns.remove(&txn_id);
             for txn in self.txns.values_mut() {
                 txn.in_conflicts.retain(|it| *it != txn_id);

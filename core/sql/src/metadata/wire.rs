@@ -25,7 +25,10 @@ pub enum MetadataRequest {
     },
     /// Asks for the safe snapshot of a DEFERRABLE transaction.
     SafeSnapshot(TxnId),
-    /// Certifies a serializable transaction and assigns its commit timestamp.
+    /// Certifies a serializable transaction for a one-phase commit, and returns a lower bound.
+    CertifyOnePhase(TxnId),
+    /// Certifies a serializable transaction and assigns its commit timestamp, or reports that its
+    /// one-phase commit has completed.
     CommitSerializable(TxnId),
     /// Forgets an uncommitted transaction, and returns the outcome if it is a schema change.
     Abort(TxnId),
@@ -108,6 +111,8 @@ pub struct GatewayReport {
     /// Orders the gateway's reports: its boot time, then a counter.
     pub(crate) seq: (u64, u64),
     pub(crate) live: LiveTxns,
+    /// Serializable commits since the last report, which may overtake their `CommitSerializable`.
+    pub(crate) serializable_commits: Vec<TxnId>,
     /// The oldest snapshot that stale reads may use.
     pub(crate) stale_snapshot: Option<Timestamp>,
     pub(crate) estimates: Option<Rc<Estimates>>,

@@ -126,9 +126,12 @@ impl ShardStore {
                 return self.modify(context, modification, effects);
             }
             ShardRequest::Prepare => return Ok(self.prepare(context)),
-            ShardRequest::Commit { timestamp, one_phase, forget } => {
+            ShardRequest::Commit { timestamp, one_phase, deadline, forget } => {
                 forget.iter().for_each(|id| self.pin_record(*id, false));
                 self.close(*timestamp);
+                if deadline.is_some_and(|deadline| self.state.closed >= deadline) {
+                    return Err(restart_error("its SSI certification expired"));
+                }
                 let timestamp = if *one_phase { self.state.closed.successor() } else { *timestamp };
                 let response = self.finish(
                     context.txn.id,

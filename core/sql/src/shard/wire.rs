@@ -56,6 +56,8 @@ pub enum ShardRequest {
         /// Exact after a prepare phase; a lower bound for a one-phase commit.
         timestamp: Timestamp,
         one_phase: bool,
+        /// A one-phase commit fails unless it can take an earlier timestamp than this.
+        deadline: Option<Timestamp>,
         /// Earlier transactions whose records no participant needs any more.
         forget: Vec<TxnId>,
     },
