@@ -327,9 +327,18 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 to_reconcile.push_back(group);
             }
             let token = self.take_token(group, entry_id);
+            let is_traced = match result {
+                ApplyResult::NoOp => false,
+                ApplyResult::Service(_) => {
+                    H::TRACES_FOLLOWER_OUTPUTS
+                        || token.is_some()
+                        || self.local_leader(group).is_some()
+                }
+                _ => true,
+            };
             H::on_applied(self, group, entry_id, &result, token, ctx);
             self.on_migration_entry_applied(&result, ctx);
-            if result != ApplyResult::NoOp {
+            if is_traced {
                 ctx.trace(H::wrap_event(ShardingEvent::Applied {
                     group,
                     index: entry_id.index,

@@ -17,7 +17,7 @@ use shardlab_workload::TrafficEvent;
 
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
-    /// Elections, migrations, and each log entry that a replica applies.
+    /// Elections, migrations, and each log entry that a leader applies.
     Sharding(ShardingEvent<SqlService>),
     /// A scripted client queued a statement.
     Started {

@@ -47,6 +47,9 @@ pub trait Handler: Clone + Debug {
     /// Identifies a proposal or read in its callback.
     type Token: Clone + Debug;
 
+    /// Whether followers trace the service's outputs too. The trace keeps each output in memory.
+    const TRACES_FOLLOWER_OUTPUTS: bool = true;
+
     fn wrap_event(event: ShardingEvent<Self::Service>) -> <Self::Machine as Machine>::TraceEvent;
 
     /// Runs on every replica for each applied command, with the token if it was proposed here. The

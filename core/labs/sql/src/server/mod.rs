@@ -110,6 +110,8 @@ impl Handler for SqlHandler {
     type Machine = Process;
     type Token = Token;
 
+    const TRACES_FOLLOWER_OUTPUTS: bool = false;
+
     fn wrap_event(event: ShardingEvent<SqlService>) -> NodeEvent<SqlEvent> {
         SqlEvent::Sharding(event).into()
     }
