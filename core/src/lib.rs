@@ -19,6 +19,7 @@ pub use shardlab_base::{machine, text};
 pub use shardlab_check as check;
 pub use shardlab_ids as ids;
 pub use shardlab_isolation as isolation;
+pub use shardlab_mvcc as mvcc;
 pub use shardlab_placement as placement;
 pub use shardlab_quorum as quorum;
 pub use shardlab_raft as raft;

@@ -1,6 +1,7 @@
 //! Concurrency control structures of one shard: a lock table and a history of superseded versions.
 //!
 //! Both are plain values without I/O or clocks, so they can be part of a replicated state machine.
+//! SQL shards and key-value regions both use them.
 //!
 //! # Example
 //!
@@ -16,8 +17,10 @@
 
 extern crate alloc;
 
+mod chains;
 mod history;
 mod locks;
 
+pub use chains::{Chain, ChainMap, IndexedChains};
 pub use history::VersionHistory;
 pub use locks::{LockMode, LockTable};

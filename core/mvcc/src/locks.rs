@@ -3,6 +3,9 @@
 //! A released lock is not handed to a waiter. It stays reserved until the waiter retries, so later
 //! requests cannot overtake it.
 
+#[cfg(test)]
+mod tests;
+
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -33,7 +36,7 @@ impl LockMode {
 }
 
 /// A granted or awaited lock.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Claim<O> {
     owner: O,
     mode: LockMode,
@@ -42,7 +45,7 @@ struct Claim<O> {
 }
 
 /// Locks on keys `K`, held by transactions `O`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockTable<K: Ord, O> {
     granted: BTreeMap<K, SmallVec<[Claim<O>; 1]>>,
     /// In arrival order, with at most one entry per owner.
@@ -110,6 +113,15 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
             claims.retain(|claim| is_kept(claim));
             !claims.is_empty()
         });
+    }
+
+    /// Releases the locks that `owner` holds on one key.
+    pub fn release_key(&mut self, owner: O, key: &K) {
+        let Some(claims) = self.granted.get_mut(key) else { return };
+        claims.retain(|claim| claim.owner != owner);
+        if claims.is_empty() {
+            self.granted.remove(key);
+        }
     }
 
     fn conflicting_holders(&self, owner: O, key: &K, mode: LockMode) -> impl Iterator<Item = O> {

@@ -70,8 +70,8 @@ pub struct ShardData {
     /// The newest version of each key, in an `Rc` so that replies need no copy.
     items: CowMap<Rc<Item>>,
     /// Superseded versions, kept for snapshot reads.
-    mvcc: Option<Rc<mvcc::VersionHistory>>,
-    locks: Option<Rc<locks::LockTable>>,
+    mvcc: Option<Rc<mvcc::MvccState>>,
+    locks: Option<Rc<locks::TxnState>>,
     /// The GC horizon, below which snapshots cannot be read, and the highest read timestamp, which
     /// later writes must exceed so that snapshot reads stay repeatable.
     read_window: ReadWindow,
@@ -204,16 +204,18 @@ impl ShardData {
         for item in items {
             let older = match self.item(&item.key).map(|stored| stored.version) {
                 Some(stored) if stored == item.version => None,
-                Some(stored) if stored > item.version => Some(item.clone()),
+                Some(stored) if stored > item.version => Some(Rc::new(item.clone())),
                 _ => {
                     self.digest = StableHasher::of(&(self.digest, &item.key, item.version.0));
-                    self.put(item.clone()).map(Rc::unwrap_or_clone)
+                    self.put(item.clone())
                 }
             };
             if let Some(older) = older.filter(|_| keep_versions) {
                 self.retain_version(older);
-                self.gc_key(&item.key);
             }
+        }
+        if items.iter().any(|it| it.version <= self.read_window.gc_horizon.last_version()) {
+            self.collect_garbage();
         }
     }
 
@@ -260,7 +262,7 @@ impl ShardData {
         self.version = timestamp.map_or(self.version + 1, |now| self.next_version(now));
         let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });
         if let Some(older) = self.put(item.clone()).filter(|_| timestamp.is_some()) {
-            self.retain_version(Rc::unwrap_or_clone(older));
+            self.retain_version(older);
         }
         item
     }

@@ -1,7 +1,7 @@
 //! Shard metadata transferred at handoff, when a migrating shard passes from its source Raft group
 //! to the target. Most of it is per client, so it can be chunked by client ID.
 
-use super::locks::LockTable;
+use super::locks::TxnState;
 use super::{ClientId, ReadWindow, ShardData};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -38,7 +38,7 @@ impl HandoffState {
 pub struct ClientStates {
     /// Sequence number and outcome of each client's latest request.
     dedup_table: BTreeMap<ClientId, (u32, Outcome)>,
-    locks: Option<Rc<LockTable>>,
+    locks: Option<Rc<TxnState>>,
 }
 
 impl ClientStates {

@@ -31,6 +31,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::hash::tagged;
+use shardlab_mvcc::{LockMode, LockTable};
 use shardlab_storage::{Key, Value, Version};
 
 /// A client and the sequence number of its request.
@@ -126,12 +127,34 @@ struct ClientTxns {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct LockTable {
-    locks: Vec<Rc<TxnLock>>,
+pub(super) struct TxnState {
+    /// Nothing queues here: a blocked client backs off and retries.
+    table: LockTable<Key, TxnId>,
+    /// The pending write of each lock in `table`, oldest first.
+    intents: Vec<Rc<TxnLock>>,
     clients: BTreeMap<ClientId, ClientTxns>,
 }
 
-impl LockTable {
+impl TxnState {
+    /// The pending write of the transaction that has locked `key`.
+    fn intent(&self, key: &Key) -> Option<&Rc<TxnLock>> {
+        let holder = self.table.holders(key).next()?;
+        self.intents.iter().find(|it| it.txn_id == holder && it.key == *key)
+    }
+
+    /// Locks the key and stores the pending write, unless another transaction holds the key.
+    fn acquire(&mut self, lock: &Rc<TxnLock>) {
+        if self.table.try_acquire(lock.txn_id, &lock.key, LockMode::Update, /* seq */ 0).is_ok() {
+            self.intents.push(Rc::clone(lock));
+        }
+    }
+
+    fn release(&mut self, is_released: impl Fn(&TxnLock) -> bool) {
+        for lock in self.intents.extract_if(.., |it| is_released(it)) {
+            self.table.release_key(lock.txn_id, &lock.key);
+        }
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         self.sizes().map(|(_, bytes)| bytes).sum()
     }
@@ -143,7 +166,7 @@ impl LockTable {
         const RECORD_BYTES: u64 = 28;
         let key_bytes = |it: &TxnLock| (it.key.text().len() + it.primary.text().len()) as u64;
         let lock_sizes = self
-            .locks
+            .intents
             .iter()
             .map(move |it| (it.txn_id.0, LOCK_HEADER_BYTES + key_bytes(it) + it.value.bytes()));
         lock_sizes.chain(
@@ -154,7 +177,7 @@ impl LockTable {
     }
 
     pub(super) fn retain(&mut self, keep: &dyn Fn(ClientId) -> bool) {
-        self.locks.retain(|it| keep(it.txn_id.0));
+        self.release(|it| !keep(it.txn_id.0));
         self.clients.retain(|client, _| keep(*client));
     }
 
@@ -171,37 +194,37 @@ impl LockTable {
 impl ShardData {
     #[must_use]
     pub fn locks(&self) -> &[Rc<TxnLock>] {
-        self.locks.as_ref().map_or(&[], |it| &it.locks)
+        self.locks.as_ref().map_or(&[], |it| &it.intents)
     }
 
     #[must_use]
     pub fn lock(&self, key: &Key) -> Option<&Rc<TxnLock>> {
-        self.locks().iter().find(|it| it.key == *key)
+        self.locks.as_ref()?.intent(key)
     }
 
     /// Drops all locks. This implements a deliberately planted bug in which a split loses them.
     #[must_use]
     pub fn without_locks(mut self) -> Self {
         if let Some(locks) = &mut self.locks {
-            Rc::make_mut(locks).locks.clear();
+            Rc::make_mut(locks).release(|_| true);
         }
         self
     }
 
-    fn locks_mut(&mut self) -> &mut LockTable {
+    fn locks_mut(&mut self) -> &mut TxnState {
         Rc::make_mut(self.locks.get_or_insert_default())
     }
 
     pub(super) fn import_locks(
         &mut self,
-        other: Option<&LockTable>,
+        other: Option<&TxnState>,
         in_range: &dyn Fn(&Key) -> bool,
     ) {
         let Some(other) = other else { return };
-        let table = self.locks_mut();
-        table.locks.extend(other.locks.iter().filter(|it| in_range(&it.key)).cloned());
+        let state = self.locks_mut();
+        other.intents.iter().filter(|it| in_range(&it.key)).for_each(|it| state.acquire(it));
         for (client, ClientTxns { latest_prewrite_op, records }) in other.clients.iter() {
-            let client_txns = table.clients.entry(*client).or_default();
+            let client_txns = state.clients.entry(*client).or_default();
             client_txns.latest_prewrite_op =
                 client_txns.latest_prewrite_op.max(*latest_prewrite_op);
             client_txns.records.extend(records.iter().filter(|it| in_range(&it.key)).cloned());
@@ -220,7 +243,7 @@ impl ShardData {
         let (txn_id, key) = ((request.client, request.op), &request.operation.key);
         let existing_lock = self.lock(key).cloned();
         let own_lock = existing_lock.clone().filter(|it| it.txn_id == txn_id);
-        let final_status = |it: &Rc<LockTable>| it.final_status(txn_id, key);
+        let final_status = |it: &Rc<TxnState>| it.final_status(txn_id, key);
         if let Some(status) =
             self.locks.as_ref().filter(|_| own_lock.is_none()).and_then(final_status)
         {
@@ -254,7 +277,7 @@ impl ShardData {
         // The digest is a running hash of the changes applied to the shard.
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
-        locks.locks.retain(|it| it.txn_id != txn_id || it.key != *key);
+        locks.release(|it| it.txn_id == txn_id && it.key == *key);
         locks.clients.entry(request.client).or_default().records.push(TxnRecord {
             op: request.op,
             key: key.clone(),
@@ -283,7 +306,7 @@ impl ShardData {
         });
         self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
-        locks.locks.push(lock.clone());
+        locks.acquire(&lock);
         let client_txns = locks.clients.entry(request.client).or_default();
         client_txns.latest_prewrite_op = request.op;
         client_txns.records.retain(|it| it.op >= request.op || unresolved.contains(&it.op));

@@ -1,4 +1,4 @@
-//! MVCC: version chains, snapshot reads and garbage collection.
+//! Timestamps, snapshot reads and garbage collection on a `shardlab_mvcc::VersionHistory`.
 //!
 //! A version is the leader's clock in milliseconds times `LOGICAL_RANGE`, plus a per-region write
 //! counter. A read raises `max_read_ts`, and later writes are pushed above it regardless of clock
@@ -15,14 +15,18 @@
 //!
 //! **Invariant:** of a key's versions at or below the GC horizon, only the newest is retained.
 
+mod cow_chains;
+
 use super::ShardData;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use cow_chains::CowChains;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, Time};
+use shardlab_mvcc::VersionHistory;
 use shardlab_runtime::client::Outcome;
-use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
+use shardlab_storage::{Item, Key, Value, Version};
 
 /// Modulus of the write counter within a version.
 const LOGICAL_RANGE: u64 = 1_000_000;
@@ -43,6 +47,11 @@ impl MvccTimestamp {
     #[must_use]
     pub fn from_version(version: Version) -> Self {
         Self(version.0 / LOGICAL_RANGE)
+    }
+
+    /// The highest version with this timestamp.
+    pub(super) fn last_version(self) -> Version {
+        Version((self.0 + 1) * LOGICAL_RANGE - 1)
     }
 
     #[must_use]
@@ -81,64 +90,67 @@ impl BackdatedVersion {
     pub const SIMULATED_BYTES: u64 = 8;
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-struct VersionChain {
-    key: Key,
-    /// Superseded versions, oldest first.
-    items: Vec<Item>,
-    /// Oldest first. Unlike `items`, this may also have an entry for the key's current version.
-    backdated: Vec<BackdatedVersion>,
-}
-
-impl VersionChain {
-    fn new(key: &Key) -> Self {
-        Self { key: key.clone(), items: Vec::new(), backdated: Vec::new() }
-    }
-}
-
-fn find_backdated<'b>(
-    entries: &'b [BackdatedVersion],
-    item: &Item,
-) -> Option<&'b BackdatedVersion> {
-    entries.get(entries.binary_search_by_key(&item.version, |it| it.version).ok()?)
-}
-
-impl Keyed for VersionChain {
-    fn key(&self) -> &Key {
-        &self.key
-    }
-}
+type History<V> = VersionHistory<Key, Version, V, CowChains<V>>;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct VersionHistory {
-    chains: CowMap<VersionChain>,
+pub(super) struct MvccState {
+    /// Each item is recorded under the version of its successor.
+    superseded: History<Rc<Item>>,
+    /// Commit timestamps, each recorded under its backdated version, after which no read needs it.
+    backdated: History<MvccTimestamp>,
     /// The number of superseded versions.
     count: u64,
     /// Simulated size of the superseded versions and of the `BackdatedVersion` records.
     bytes: u64,
 }
 
-impl ShardData {
-    /// Superseded versions, oldest first.
-    #[must_use]
-    pub fn old_versions(&self, key: &Key) -> &[Item] {
-        self.mvcc.as_ref().and_then(|history| history.chains.get(key)).map_or(&[], |it| &it.items)
+impl MvccState {
+    fn record(&mut self, item: Rc<Item>, successor: Version) {
+        (self.count, self.bytes) = (self.count + 1, self.bytes + item.bytes());
+        if let Some(replaced) = self.superseded.record(item.key.clone(), successor, item) {
+            (self.count, self.bytes) = (self.count - 1, self.bytes - replaced.bytes());
+        }
     }
 
-    pub(super) fn backdated_versions_of_key(&self, key: &Key) -> &[BackdatedVersion] {
-        self.mvcc
-            .as_ref()
-            .and_then(|history| history.chains.get(key))
-            .map_or(&[], |it| &it.backdated)
+    /// Links `item` between its neighbors, because a migration delivers versions in any order.
+    fn insert(&mut self, item: Rc<Item>, newest: Version) {
+        match self.superseded.versions_after(&item.key, item.version).first().cloned() {
+            None => self.record(item, newest),
+            Some((_, newer)) if newer.version > item.version => self.record(item, newer.version),
+            Some((successor, older)) if older.version < item.version => {
+                self.record(older, item.version);
+                self.record(item, successor);
+            }
+            Some(_duplicate) => {}
+        }
+    }
+
+    /// The highest version of `key` that a read at `at` may see.
+    fn snapshot(&self, key: &Key, at: MvccTimestamp) -> Version {
+        let later = self.backdated.versions_after(key, at.last_version());
+        let committed = later.iter().rfind(|(_, commit_ts)| *commit_ts <= at);
+        committed.map_or(at.last_version(), |(version, _)| *version)
+    }
+}
+
+impl ShardData {
+    /// Superseded versions, oldest first.
+    pub fn old_versions<'d>(
+        &'d self,
+        key: &Key,
+    ) -> impl Iterator<Item = &'d Item> + Clone + use<'d> {
+        let chain = self.mvcc.as_ref().map_or(&[][..], |mvcc| mvcc.superseded.versions(key));
+        chain.iter().map(|(_, item)| &**item)
+    }
+
+    pub(super) fn backdated_version(&self, item: &Item) -> Option<BackdatedVersion> {
+        let commit_ts = *self.mvcc.as_ref()?.backdated.get(&item.key, item.version)?;
+        Some(BackdatedVersion { key: item.key.clone(), version: item.version, commit_ts })
     }
 
     #[must_use]
     pub fn backdated_versions_of_items(&self, items: &[Item]) -> Vec<BackdatedVersion> {
-        items
-            .iter()
-            .filter_map(|it| find_backdated(self.backdated_versions_of_key(&it.key), it))
-            .cloned()
-            .collect()
+        items.iter().filter_map(|item| self.backdated_version(item)).collect()
     }
 
     /// Records a commit timestamp. Only a read between that timestamp and the version's own needs
@@ -149,19 +161,14 @@ impl ShardData {
         {
             return;
         }
-        let history = Rc::make_mut(self.mvcc.get_or_insert_default());
-        let entries = &mut history
-            .chains
-            .get_or_insert_with(&new.key, || VersionChain::new(&new.key))
-            .backdated;
-        if let Err(index) = entries.binary_search_by_key(&new.version, |it| it.version) {
-            history.bytes += BackdatedVersion::SIMULATED_BYTES;
-            entries.insert(index, new.clone());
+        let mvcc = Rc::make_mut(self.mvcc.get_or_insert_default());
+        if mvcc.backdated.record(new.key.clone(), new.version, new.commit_ts).is_none() {
+            mvcc.bytes += BackdatedVersion::SIMULATED_BYTES;
         }
     }
 
     pub fn versions<'d>(&'d self, newest: &'d Item) -> impl Iterator<Item = &'d Item> + Clone {
-        self.old_versions(&newest.key).iter().chain([newest])
+        self.old_versions(&newest.key).chain([newest])
     }
 
     pub fn all_versions(&self) -> impl Iterator<Item = &Item> {
@@ -204,35 +211,25 @@ impl ShardData {
         next.max(timestamp_ms * LOGICAL_RANGE + next % LOGICAL_RANGE)
     }
 
-    pub(super) fn retain_version(&mut self, item: Item) {
-        let history = Rc::make_mut(self.mvcc.get_or_insert_default());
-        let chain = history.chains.get_or_insert_with(&item.key, || VersionChain::new(&item.key));
-        if let Err(index) = chain.items.binary_search_by_key(&item.version, |it| it.version) {
-            (history.count, history.bytes) = (history.count + 1, history.bytes + item.bytes());
-            chain.items.insert(index, item);
-        }
+    /// Keeps a superseded version. The key's newest version must already be stored.
+    pub(super) fn retain_version(&mut self, item: Rc<Item>) {
+        let Some(newest) = self.item(&item.key).map(|it| it.version) else { return };
+        Rc::make_mut(self.mvcc.get_or_insert_default()).insert(item, newest);
     }
 
-    pub(super) fn gc_key(&mut self, key: &Key) {
-        let Some(newest) = self.item(key) else { return };
-        let is_expired =
-            |version| MvccTimestamp::from_version(version) <= self.read_window.gc_horizon;
-        // The newest version at or below the horizon stays, because a read at the horizon sees it.
-        let obsolete =
-            self.versions(newest).take_while(|it| is_expired(it.version)).count().saturating_sub(1);
-        let expired_backdated =
-            self.backdated_versions_of_key(key).partition_point(|it| is_expired(it.version));
-        let Some(history) =
-            self.mvcc.as_mut().filter(|_| obsolete + expired_backdated > 0).map(Rc::make_mut)
-        else {
-            return;
-        };
-        let Some(chain) = history.chains.get_mut(key) else { return };
-        history.bytes -= BackdatedVersion::SIMULATED_BYTES
-            * chain.backdated.drain(..expired_backdated).len() as u64;
-        for item in chain.items.drain(..obsolete) {
-            (history.count, history.bytes) = (history.count - 1, history.bytes - item.bytes());
-        }
+    /// Returns the number of versions dropped.
+    pub(super) fn collect_garbage(&mut self) -> u64 {
+        let Some(mvcc) = self.mvcc.as_mut().map(Rc::make_mut) else { return 0 };
+        let (horizon, mut dropped) = (self.read_window.gc_horizon.last_version(), 0);
+        mvcc.superseded.collect_garbage(horizon, |item| {
+            dropped += 1;
+            mvcc.bytes -= item.bytes();
+        });
+        mvcc.count -= dropped;
+        mvcc.backdated
+            .collect_garbage(horizon, |_| mvcc.bytes -= BackdatedVersion::SIMULATED_BYTES);
+        self.mvcc.take_if(|mvcc| mvcc.bytes == 0);
+        dropped
     }
 
     /// Raises the window to at least `other` and collects garbage. Returns the number of versions
@@ -247,16 +244,7 @@ impl ShardData {
             // `digest` is a running hash of the applied changes, by which replicas are compared.
             self.digest = StableHasher::of(&(self.digest, horizon));
         }
-        let (count_before, _) = self.history_size();
-        let chains = self.mvcc.iter().flat_map(|history| history.chains.iter());
-        let keys: Vec<Key> = chains.map(|it| it.key.clone()).collect();
-        for key in &keys {
-            self.gc_key(key);
-        }
-        let (count_after, _) = self.history_size();
-        // Drop the history once it holds neither old versions nor backdating records.
-        self.mvcc.take_if(|history| history.bytes == 0);
-        count_before - count_after
+        self.collect_garbage()
     }
 
     /// Raises `max_read_ts` to `at`, or returns `None` if `at` is below the GC horizon.
@@ -285,18 +273,15 @@ impl ShardData {
 
 /// The version that a read at `at` sees; `None` if the key was absent or deleted then.
 fn visible_version<'i>(
-    history: Option<&'i VersionHistory>,
+    mvcc: Option<&'i MvccState>,
     newest: &'i Item,
     at: MvccTimestamp,
 ) -> Option<&'i Item> {
-    let chain = history.and_then(|history| history.chains.get(&newest.key));
-    let (older, backdated) = chain.map_or((&[][..], &[][..]), |it| (&it.items, &it.backdated));
-    let visible_from = |item| {
-        find_backdated(backdated, item)
-            .map_or(MvccTimestamp::from_version(item.version), |it| it.commit_ts)
-    };
-    let mut newest_first = older.iter().chain([newest]).rev();
-    newest_first.find(|it| visible_from(it) <= at).filter(|it| it.value != Value::Tombstone)
+    let snapshot = mvcc.map_or(at.last_version(), |it| it.snapshot(&newest.key, at));
+    let superseded = mvcc.and_then(|it| it.superseded.visible_at(&newest.key, snapshot));
+    let item = superseded.map_or(newest, |item| item);
+    // The history has no entry for the absence that precedes a key's first version.
+    (item.version <= snapshot && item.value != Value::Tombstone).then_some(item)
 }
 
 #[cfg(test)]
@@ -361,6 +346,21 @@ mod tests {
         put(&mut left, "x", "late", 40);
         assert_eq!((get(&mut left, "x", 90), get(&mut left, "x", 91)), (read, Some("late".into())));
         assert!(is_next_version(data.version() + 1, left.version()));
+    }
+
+    #[test]
+    fn ingest_tolerates_reordered_and_duplicate_versions() {
+        let data = three_versions();
+        let items: Vec<_> = data.all_versions().filter(|it| it.key.text() == "x").collect();
+        for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            let mut copy = ShardData::default();
+            for _ in 0..2 {
+                copy.ingest(&order.map(|it| items[it].clone()), &[], /* keep_versions */ true);
+                let found = [9, 19, 20, 30].map(|at| get(&mut copy, "x", at));
+                assert_eq!(found, ["nothing", "a", "b", "c"].map(|it| Some(it.into())));
+                assert_eq!(copy.history_size(), (2, items[0].bytes() + items[1].bytes()));
+            }
+        }
     }
 
     #[test]

@@ -34,14 +34,13 @@ impl ShardData {
         for item in other.items().filter(in_range) {
             self.put(item.clone());
             for older in other.old_versions(&item.key) {
-                self.retain_version(older.clone());
+                self.retain_version(Rc::new(older.clone()));
             }
             // A version number normally encodes its commit timestamp. A backdated version committed
             // earlier than that, so its timestamp is recorded separately and must be copied too.
-            other
-                .backdated_versions_of_key(&item.key)
-                .iter()
-                .for_each(|it| self.record_commit_timestamp(it));
+            for backdated in other.versions(item).filter_map(|it| other.backdated_version(it)) {
+                self.record_commit_timestamp(&backdated);
+            }
         }
     }
 

@@ -153,13 +153,8 @@ impl KvHandler {
         else {
             return;
         };
-        let items: Vec<_> = outgoing
-            .data
-            .old_versions(key)
-            .iter()
-            .chain(outgoing.data.item(key))
-            .cloned()
-            .collect();
+        let items: Vec<_> =
+            outgoing.data.old_versions(key).chain(outgoing.data.item(key)).cloned().collect();
         let cursor = CopyCursor::default();
         let batch =
             KvBatch { requested_key: Some(key.clone()), ..KvBatch::new(&outgoing.data, items) };

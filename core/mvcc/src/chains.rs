@@ -1,0 +1,63 @@
+//! Containers for the version chains of a `VersionHistory`.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+
+/// The versions of one key, sorted by the timestamp of the write that superseded each.
+pub type Chain<T, V> = SmallVec<[(T, V); 1]>;
+
+/// A map from keys to chains. Implementations trade lookups by time against the cost of cloning.
+pub trait ChainMap<K, T, V> {
+    fn get(&self, key: &K) -> Option<&Chain<T, V>>;
+
+    /// The chain of `key`, created if necessary. The caller must add a version at `timestamp`.
+    fn prepare_insert(&mut self, key: K, timestamp: T) -> &mut Chain<T, V>;
+
+    /// Calls `trim` on the chains that start at or below `horizon`, and drops those that it
+    /// empties. `trim` must remove exactly the versions up to `horizon`.
+    fn prune(&mut self, horizon: T, trim: impl FnMut(&mut Chain<T, V>));
+}
+
+/// Chains with an index by timestamp, for scans and change feeds. A clone copies everything.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct IndexedChains<K: Ord, T: Ord, V> {
+    pub(crate) by_key: BTreeMap<K, Chain<T, V>>,
+    pub(crate) keys_by_time: BTreeMap<T, Vec<K>>,
+}
+
+impl<K: Ord, T: Ord, V> Default for IndexedChains<K, T, V> {
+    fn default() -> Self {
+        Self { by_key: BTreeMap::new(), keys_by_time: BTreeMap::new() }
+    }
+}
+
+impl<K: Ord + Clone, T: Ord + Copy, V> ChainMap<K, T, V> for IndexedChains<K, T, V> {
+    fn get(&self, key: &K) -> Option<&Chain<T, V>> {
+        self.by_key.get(key)
+    }
+
+    fn prepare_insert(&mut self, key: K, timestamp: T) -> &mut Chain<T, V> {
+        let chain = self.by_key.entry(key.clone()).or_default();
+        if chain.binary_search_by_key(&timestamp, |(at, _)| *at).is_err() {
+            self.keys_by_time.entry(timestamp).or_default().push(key);
+        }
+        chain
+    }
+
+    fn prune(&mut self, horizon: T, mut trim: impl FnMut(&mut Chain<T, V>)) {
+        if self.keys_by_time.keys().next_back().is_none_or(|newest| *newest <= horizon) {
+            return core::mem::take(self).by_key.values_mut().for_each(trim);
+        }
+        while let Some(entry) = self.keys_by_time.first_entry().filter(|it| *it.key() <= horizon) {
+            for key in entry.remove() {
+                let Some(chain) = self.by_key.get_mut(&key) else { continue };
+                trim(chain);
+                if chain.is_empty() {
+                    self.by_key.remove(&key);
+                }
+            }
+        }
+    }
+}
