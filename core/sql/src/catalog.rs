@@ -2,15 +2,16 @@
 
 use super::dialect::Dialect;
 use super::error::{SqlError, SqlResult};
-use super::executor::{KeyInterner, PhysicalExpr};
+use super::executor::{KeyInterner, PhysicalExpr, evaluate_constant};
 use super::parse::ast::{Cte, Ident, Query};
 use super::parse::statement::{IndexScope, ReferentialAction};
 use super::partial_index::IndexPredicate;
 use super::shard::{Sharding, ShardingRule};
 use super::value::{Row, Type, Value};
-use crate::SqlState;
+use crate::clock::StoredExpr;
 use crate::shard::Layout;
 use crate::txn::Timestamp;
+use crate::{Settings, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -38,7 +39,7 @@ pub struct Table {
     /// Includes the primary key.
     pub indexes: Vec<Index>,
     /// CHECK constraints, as SQL text and compiled. Only FALSE violates one; NULL passes.
-    pub checks: Vec<(String, PhysicalExpr)>,
+    pub checks: Vec<(String, StoredExpr)>,
     pub foreign_keys: Vec<ForeignKeyConstraint>,
     pub sharding: Sharding,
     /// The column that aliases the row ID, like SQLite's INTEGER PRIMARY KEY.
@@ -73,9 +74,19 @@ pub struct Column {
     pub name: String,
     pub data_type: Type,
     pub not_null: bool,
-    pub default: Value,
+    pub default: StoredExpr,
     /// Whether the default is the next sequence value, or a UUID derived from it.
     pub is_identity: bool,
+}
+
+impl Column {
+    /// The default in the current transaction.
+    pub(crate) fn default_value(&self, settings: &Settings) -> SqlResult<Value> {
+        match &*self.default.resolve(settings)? {
+            PhysicalExpr::Literal(value) => Ok(value.clone()),
+            expr => evaluate_constant(expr, settings.dialect),
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -8,6 +8,11 @@ use alloc::format;
 use alloc::vec::Vec;
 
 impl Table {
+    /// The default of each column in the current transaction.
+    pub(crate) fn default_values(&self, settings: &Settings) -> SqlResult<Vec<Value>> {
+        self.columns.iter().map(|it| it.default_value(settings)).collect()
+    }
+
     /// Assigns `values` to the columns of `old` at `positions`, and validates the result.
     pub(crate) fn updated_row(
         &self,
@@ -65,7 +70,7 @@ impl Table {
         let meter = settings.meter();
         let executor = Executor::scalar(dialect, &meter);
         for (check_text, check) in &self.checks {
-            if executor.evaluate_predicate(check, &row)? == Some(false) {
+            if executor.evaluate_predicate(&*check.resolve(settings)?, &row)? == Some(false) {
                 return Err(SqlError::new(
                     SqlState::CheckViolation,
                     format!(

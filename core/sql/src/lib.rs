@@ -39,6 +39,7 @@ pub mod benchmark;
 pub mod bind;
 pub mod bugs;
 pub mod catalog;
+pub mod clock;
 mod constraints;
 pub mod csv;
 pub mod dialect;

@@ -89,8 +89,9 @@ impl Capabilities for Spec {
         Some(MAX_READMISSION_TIME)
     }
 
+    /// Gateways read it for `now()`.
     fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
-        false
+        true
     }
 }
 

@@ -122,6 +122,7 @@ impl Binder<'_> {
         let span = expr.span;
         match &expr.kind {
             ExprKind::Literal(value) => Ok(Expr::Literal(value.clone())),
+            ExprKind::Clock(function) => Ok(self.bind_clock(*function)),
             ExprKind::Column { table, name } => {
                 scope.resolve(table.as_ref(), name).map(Expr::Column)
             }

@@ -1,5 +1,6 @@
 //! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
 
+mod clock;
 mod dml;
 mod expression;
 mod from_clause;
@@ -26,7 +27,8 @@ use super::optimizer::compile_scalar;
 use super::parse::ast::{Cte, Expr, Ident, Query};
 use super::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
 use super::value::{Type, Value};
-use crate::SqlState;
+use crate::clock::timestamp_at;
+use crate::{Settings, SqlState};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -40,6 +42,10 @@ use shardlab_base::text::nearest;
 pub struct Binder<'c> {
     catalog: &'c Catalog,
     dialect: Dialect,
+    /// The replacement for `now()`.
+    now: PlanExpr,
+    /// Whether an expression bound so far depends on the time.
+    pub(crate) reads_clock: bool,
     /// Column metadata, indexed by `ColumnId`.
     pub columns: Vec<ColumnInfo>,
     table_ref_count: usize,
@@ -73,11 +79,13 @@ struct CteScope<'w> {
 
 impl<'c> Binder<'c> {
     #[must_use]
-    pub fn new(catalog: &'c Catalog, dialect: Dialect) -> Self {
+    pub fn new(catalog: &'c Catalog, settings: &Settings) -> Self {
         let visible_statement_ctes = catalog.statement_ctes.len();
         Self {
             catalog,
-            dialect,
+            dialect: settings.dialect,
+            now: PlanExpr::Literal(timestamp_at(settings.txn_started_at)),
+            reads_clock: false,
             columns: Vec::new(),
             table_ref_count: 0,
             row_comparison_count: 0,

@@ -376,6 +376,7 @@ fn default_column_name(expr: &ast::Expr) -> String {
         ExprKind::Column { name, .. } => name.text.clone(),
         ExprKind::Call(call) => call.name.text.clone(),
         ExprKind::Cast(inner, _) => default_column_name(inner),
+        ExprKind::Clock(function) => function.name().into(),
         ExprKind::Case { .. } => "case".into(),
         ExprKind::Exists(_) => "exists".into(),
         _ => "?column?".into(),

@@ -11,6 +11,7 @@ use super::state::JobState;
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Table};
+use crate::clock::CLOCK_SLOT;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::limits;
@@ -46,6 +47,7 @@ impl DroppedColumn {
 impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
     fn column(&mut self, column: &ColumnSlot) -> SqlResult<PhysicalExpr> {
         match *column {
+            CLOCK_SLOT => Ok(Expr::Column(CLOCK_SLOT)),
             // `Local` is a column of the current row, as opposed to that of an enclosing query.
             ColumnSlot::Local(position) if position != self.0 => {
                 Ok(Expr::Column(ColumnSlot::Local(position - usize::from(position > self.0))))
@@ -93,9 +95,9 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlRes
         }
     }
     table.foreign_keys.retain_mut(|it| dropped.shift(&mut it.columns));
-    table
-        .checks
-        .retain_mut(|(_, check)| check.rewrite(&mut dropped).map(|new| *check = new).is_ok());
+    table.checks.retain_mut(|(_, check)| {
+        check.expr.rewrite(&mut dropped).map(|new| check.expr = new).is_ok()
+    });
     let others = catalog.tables.values_mut().filter(|it| it.name != table.name);
     for key in
         others.flat_map(|it| &mut Rc::make_mut(it).foreign_keys).chain(&mut table.foreign_keys)
@@ -113,7 +115,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlRes
 impl Gateway {
     /// Plans a scan of all columns and the row ID.
     pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let (plan, _) =
             binder.bind_dml_target(table, /* alias */ None, /* from */ &[])?;
         let is_explain = false;
@@ -154,7 +156,7 @@ impl Gateway {
         // Views are rebound on every use, so their output columns must not change.
         for (view_name, view) in catalog.views.iter() {
             let names = |catalog| {
-                Binder::new(catalog, self.settings.dialect)
+                Binder::new(catalog, &self.settings)
                     .bind(&view.query)
                     .ok()
                     .map(|it| it.output_names)
@@ -192,9 +194,10 @@ impl Gateway {
                 "adding a foreign key to a non-empty table is not supported",
             ));
         }
+        let defaults = new.default_values(&self.settings)?;
         // For each column of `new`: its position in `old`, and the default to use if it was added.
         let sources: Vec<_> =
-            new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
+            new.columns.iter().map(|it| old.column_position(&it.name)).zip(&defaults).collect();
         for row in &mut rows {
             let values = sources
                 .iter()
@@ -232,7 +235,6 @@ impl Gateway {
             return None;
         }
         let columns = new.columns.get(old.columns.len()..)?.to_vec();
-        let defaults = columns.iter().map(|it| it.default.clone()).collect();
         let added = Table {
             columns,
             indexes: Vec::new(),
@@ -240,6 +242,7 @@ impl Gateway {
             rowid_alias: None,
             ..new.clone()
         };
+        let defaults = added.default_values(&self.settings).ok()?;
         added.coerce_and_validate(defaults, &self.settings).ok().map(|row| row.to_vec())
     }
 }

@@ -85,6 +85,11 @@ impl Cluster {
         self.gateway.settings.budget = budget;
     }
 
+    /// Sets `now()`, as an offset from the start of 2026, for the transactions that begin later.
+    pub fn set_wall_clock(&mut self, wall: Time) {
+        self.gateway.wall_clock = wall;
+    }
+
     /// Forces row-at-a-time execution, for differential tests of the vectorized executor.
     pub fn disable_vectorization(&mut self) {
         self.shards.iter_mut().for_each(|store| store.row_at_a_time = true);

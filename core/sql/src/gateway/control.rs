@@ -200,7 +200,7 @@ impl Gateway {
         }
         let hidden_count = hidden.len();
         select.items.append(&mut hidden);
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let limit = binder.eval_limit(query.limit.as_ref())?;
         let offset = binder.eval_offset(query.offset.as_ref())?.unwrap_or(0);
         let unlimited = Query {

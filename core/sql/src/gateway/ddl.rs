@@ -10,15 +10,14 @@ use super::{Gateway, Reply};
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::{Column, Index, Table, View};
+use crate::clock::StoredExpr;
 use crate::error::{SqlError, SqlResult};
 use crate::limits;
-use crate::optimizer::compile_scalar;
 use crate::parse::ast::{Expr, Ident};
 use crate::parse::statement::{
     CreateIndex, CreateTable, CreateView, DropStatement, IndexScope, Insert, ObjectType, Statement,
 };
 use crate::partial_index::IndexPredicate;
-use crate::plan::format_expr;
 use crate::shard::{SchemaOp, Sharding, ShardingRule};
 use crate::value::{Row, Type, Value};
 use alloc::format;
@@ -74,7 +73,7 @@ impl Gateway {
             return Ok(command_complete("CREATE VIEW"));
         }
         // Bind the query now to reject an invalid view at creation.
-        let bound = Binder::new(&self.catalog, self.settings.dialect).bind(&create.query)?;
+        let bound = Binder::new(&self.catalog, &self.settings).bind(&create.query)?;
         if let Some(extra) = create.column_aliases.get(bound.output_names.len()) {
             return Err(SqlError::at(
                 SqlState::SyntaxError,
@@ -96,7 +95,7 @@ impl Gateway {
 
         let mut columns = self.bind_columns(Vec::new(), create)?;
         if let Some(query) = &create.query {
-            let mut binder = Binder::new(&self.catalog, dialect);
+            let mut binder = Binder::new(&self.catalog, &self.settings);
             let bound = binder.bind(query)?;
             if columns.is_empty() {
                 let data_types =
@@ -108,7 +107,7 @@ impl Gateway {
                     name: name.clone(),
                     data_type,
                     not_null: false,
-                    default: Value::Null,
+                    default: StoredExpr::constant(Value::Null),
                     is_identity: false,
                 };
                 columns = bound.output_names.iter().zip(data_types).map(make_column).collect();
@@ -175,9 +174,9 @@ impl Gateway {
                 let message = format!("column \"{}\" specified more than once", spec.name.text);
                 return Err(SqlError::at(SqlState::DuplicateColumn, spec.name.span, message));
             }
-            let mut default = Value::Null;
+            let mut default = StoredExpr::constant(Value::Null);
             if let Some(expr) = &spec.default {
-                default = Binder::new(&self.catalog, self.settings.dialect).eval_constant(expr)?;
+                default = Binder::new(&self.catalog, &self.settings).bind_default(expr)?;
             }
             let name = spec.name.text.clone();
             let (data_type, auto_generated) = (spec.data_type, spec.is_identity);
@@ -263,16 +262,12 @@ impl Gateway {
     ) -> SqlResult<Rc<Table>> {
         let table_without_checks = Rc::new(table.clone());
         for check in &create.checks {
-            let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+            let mut binder = Binder::new(&self.catalog, &self.settings);
             // The scan plan is never run; it only supplies column IDs and a scope for names.
             let (alias, joined_tables) = (None, &[]);
             let (plan, scope) =
                 binder.bind_dml_target(&table_without_checks, alias, joined_tables)?;
-            let columns = plan.columns;
-            let condition = binder.bind_predicate(check, &scope)?;
-            let compiled = compile_scalar(&condition, &columns);
-            let compiled = compiled.map_err(|it| it.with_span(check.span))?;
-            table.checks.push((format_expr(&condition, &binder.columns), compiled));
+            table.checks.push(binder.bind_check(check, &scope, plan.columns)?);
         }
         Ok(Rc::new(table))
     }
@@ -285,11 +280,15 @@ impl Gateway {
         filter: Option<&Expr>,
     ) -> SqlResult<Option<IndexPredicate>> {
         let Some(filter) = filter else { return Ok(None) };
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let (plan, scope) = binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
         // The scan's last column is the hidden row ID, which is left out.
         let (condition, column_ids) =
             (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
+        if binder.reads_clock {
+            let message = "functions in index predicate must be marked IMMUTABLE";
+            return Err(SqlError::at(SqlState::InvalidObjectDefinition, filter.span, message));
+        }
         IndexPredicate::new(&condition, column_ids, self.settings.dialect)
             .map(Some)
             .map_err(|it| it.with_span(filter.span))
@@ -371,7 +370,7 @@ impl Gateway {
                 "could not build the query for duplicate keys",
             ));
         };
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let plan = binder.bind(query)?.plan;
         let is_explain = false;
         let read = self.plan_read(plan, &binder.columns, is_explain)?;

@@ -115,7 +115,7 @@ impl Gateway {
         {
             return Ok(state);
         }
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let bound = binder.bind(query)?;
         let read = self.plan_read(bound.plan, &binder.columns, explain.is_some())?;
         if explain.is_none() {
@@ -156,7 +156,7 @@ impl Gateway {
         let table = self.resolve_table(&insert.table)?;
         let on_conflict = insert.on_conflict.as_ref();
         let alias = insert.alias.as_ref();
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let (plan, scope) = binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
         let options = WriteOptions {
             default_resolution: insert.default_resolution,
@@ -189,11 +189,16 @@ impl Gateway {
                 .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
             return Ok(PendingInsert::start(table, positions, source, options));
         };
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         // Leave string literals in VALUES untyped, so that the target columns determine their
         // types.
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
-        let bound = binder.bind(&column_defaults::expand_values(rows, &table, &positions))?;
+        let bound = binder.bind(&*column_defaults::expand_values(
+            rows,
+            &table,
+            &positions,
+            &self.settings,
+        )?)?;
         let (value_count, column_count) = (bound.output_names.len(), positions.len());
         // Only PostgreSQL accepts too few values, and only without a column list.
         if value_count > column_count

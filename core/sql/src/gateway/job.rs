@@ -170,7 +170,7 @@ impl Job {
     pub fn cancel(&mut self, gateway: &mut Gateway) -> bool {
         let Owner::Client(session) = self.owner else { return false };
         gateway.with_session(session, |gateway| {
-            self.trace = core::mem::take(&mut gateway.session.trace);
+            self.trace = gateway.session.take_trace();
             let txn = &mut gateway.session.txn;
             let is_in_doubt = !matches!(txn.status, TxnStatus::Running | TxnStatus::Failed);
             if txn.status == TxnStatus::Registering {
@@ -218,7 +218,7 @@ impl Job {
             }
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
-            self.trace = core::mem::take(&mut gateway.session.trace);
+            self.trace = gateway.session.take_trace();
         }
         step
     }
@@ -333,7 +333,7 @@ impl Job {
                 txn: txn.id,
                 snapshot: Some(txn.snapshot),
                 had_writes: !txn.participants.written.is_empty(),
-                commit: None,
+                ..TxnTrace::default()
             };
         }
         let (mut read, next) = match gateway.plan_statement(statement)? {

@@ -58,6 +58,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Range;
+use shardlab_base::Time;
 use transaction::Session;
 
 #[derive(Clone, Debug, Default)]
@@ -66,6 +67,8 @@ pub struct Gateway {
     pub settings: Settings,
     /// If set, autocommit queries read this earlier snapshot, which followers can serve.
     pub stale_snapshot: Option<Timestamp>,
+    /// The driver's latest reading of the wall clock. Only `now()` depends on it.
+    pub wall_clock: Time,
     index: usize,
     report_seq: (u64, u64),
     /// The latest timestamp received from the oracle.

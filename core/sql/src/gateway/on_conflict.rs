@@ -77,9 +77,9 @@ impl Gateway {
             }
             positions.push(position);
             // The keyword DEFAULT stands for the column's default value.
-            values.push(column_defaults::expand_expr(expr, table, position));
+            values.push(column_defaults::expand_expr(expr, table, position, &self.settings)?);
         }
-        let binder = Binder::new(&self.catalog, self.settings.dialect);
+        let binder = Binder::new(&self.catalog, &self.settings);
         let projection = binder.bind_do_update(table, alias, &values, filter.as_ref())?;
         Ok(Rc::new(BoundOnConflict { arbiters, update: Some((positions, projection)) }))
     }

@@ -134,7 +134,7 @@ impl Gateway {
         if table.is_reference() {
             return Err(invalid(format!("reference table \"{}\" has no shard key", table.name)));
         }
-        let value = Binder::new(&self.catalog, dialect).eval_constant(value)?;
+        let value = Binder::new(&self.catalog, &self.settings).eval_constant(value)?;
         Ok((
             table.sharding.rule.clone(),
             cast(&value, table.columns[table.sharding.columns[0]].data_type, dialect)?,

@@ -118,9 +118,13 @@ impl PendingInsert {
     }
 
     fn build_rows(&self, blocks: &mut [Range<i64>], settings: &Settings) -> SqlResult<Vec<Row>> {
+        let defaults = self.table.default_values(settings)?;
         let data = match &self.source {
             InsertSource::Rows(rows) => {
-                return rows.iter().map(|row| self.build_row(row, blocks, settings)).collect();
+                return rows
+                    .iter()
+                    .map(|row| self.build_row(row, &defaults, blocks, settings))
+                    .collect();
             }
             InsertSource::Csv(data) => data,
         };
@@ -132,7 +136,7 @@ impl PendingInsert {
                 return Err(SqlError::new(SqlState::BadCopyFileFormat, message));
             }
             if !core::mem::take(&mut skip_header) {
-                rows.push(self.build_row(cells, blocks, settings)?);
+                rows.push(self.build_row(cells, &defaults, blocks, settings)?);
             }
             Ok(())
         })?;
@@ -143,12 +147,13 @@ impl PendingInsert {
     fn build_row(
         &self,
         values: &[Value],
+        defaults: &[Value],
         blocks: &mut [Range<i64>],
         settings: &Settings,
     ) -> SqlResult<Row> {
         let table = &*self.table;
         let mut row = Vec::with_capacity(table.columns.len() + 1);
-        row.extend(table.columns.iter().map(|it| it.default.clone()));
+        row.extend_from_slice(defaults);
         for (position, value) in self.positions.iter().zip(values) {
             row[*position] = value.clone();
         }

@@ -4,7 +4,7 @@ use crate::bugs::PlantedBugs;
 use crate::dialect::Dialect;
 use crate::executor::ResourceMeter;
 use crate::limits;
-use shardlab_base::BudgetRef;
+use shardlab_base::{BudgetRef, Time};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
@@ -18,6 +18,8 @@ pub struct Settings {
     /// An optional callback that is told of a statement's progress and may cancel the statement.
     pub budget: BudgetRef,
     pub bugs: PlantedBugs,
+    /// The wall clock at the start of the executing transaction. The gateway maintains it.
+    pub txn_started_at: Time,
 }
 
 impl Settings {
@@ -54,6 +56,7 @@ impl Default for Settings {
             keep_explain_trees: false,
             budget: None,
             bugs: PlantedBugs::default(),
+            txn_started_at: Time::ZERO,
         }
     }
 }

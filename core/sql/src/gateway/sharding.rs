@@ -93,7 +93,7 @@ impl Gateway {
                 "both partitioning levels must use HASH, RANGE or LIST",
             ));
         }
-        let count = Binder::new(&self.catalog, self.settings.dialect).eval_constant(count_expr)?;
+        let count = Binder::new(&self.catalog, &self.settings).eval_constant(count_expr)?;
         let Value::Integer(count @ 1..=MAX_SUBPARTITIONS) = count else {
             let message = format!("subpartition count must be between 1 and {MAX_SUBPARTITIONS}");
             return Err(SqlError::at(SqlState::InvalidParameterValue, count_expr.span, message));
@@ -195,7 +195,7 @@ impl Gateway {
         types: &[Type],
     ) -> SqlResult<Vec<Vec<Value>>> {
         let dialect = self.settings.dialect;
-        let mut binder = Binder::new(&self.catalog, dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let mut value_lists = Vec::new();
         for list in lists {
             let mut values = Vec::new();

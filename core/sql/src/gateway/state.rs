@@ -73,6 +73,10 @@ impl Gateway {
         statement: Rc<Statement>,
         may_read_stale: bool,
     ) -> SqlResult<JobState> {
+        if !self.session.txn.in_block {
+            self.session.txn_started_at = self.wall_clock;
+            self.settings.txn_started_at = self.wall_clock;
+        }
         if let Statement::Transaction(control) = &*statement {
             return self.run_transaction_control(control);
         }

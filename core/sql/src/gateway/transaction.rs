@@ -16,6 +16,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::Time;
 
 pub(super) const TXN_ABORTED_MESSAGE: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
@@ -27,13 +28,23 @@ pub(super) struct Session {
     pub(super) txn: Transaction,
     /// Stale reads never go back before this, so that the session reads its own writes.
     pub(super) last_commit: Timestamp,
+    /// The wall clock at the start of the latest transaction.
+    pub(super) txn_started_at: Time,
     pub(super) trace: TxnTrace,
+}
+
+impl Session {
+    pub(super) fn take_trace(&mut self) -> TxnTrace {
+        TxnTrace { started_at: self.txn_started_at, ..core::mem::take(&mut self.trace) }
+    }
 }
 
 /// The position of a statement in the global order, for checkers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TxnTrace {
     pub txn: Option<TxnId>,
+    /// The gateway's wall clock at the start of the transaction, which determines `now()`.
+    pub started_at: Time,
     pub snapshot: Option<Timestamp>,
     /// The transaction had written before the statement began.
     pub had_writes: bool,
@@ -202,6 +213,7 @@ impl Gateway {
         action: impl FnOnce(&mut Self) -> T,
     ) -> T {
         core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
+        self.settings.txn_started_at = self.session.txn_started_at;
         let result = action(self);
         core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
         result

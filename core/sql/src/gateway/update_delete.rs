@@ -41,7 +41,7 @@ impl Gateway {
             let message = "UPDATE OR IGNORE and UPDATE OR REPLACE do not support FROM";
             return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
         }
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let (mut plan, scope) =
             binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
         let input_columns = plan.columns.clone();
@@ -70,10 +70,10 @@ impl Gateway {
             }
             positions.push(position);
             // `expand_expr` replaces the keyword DEFAULT with the column's default value.
-            exprs.push(
-                binder
-                    .bind_scalar(&column_defaults::expand_expr(expr, &table, position), &scope)?,
-            );
+            exprs.push(binder.bind_scalar(
+                &*column_defaults::expand_expr(expr, &table, position, &self.settings)?,
+                &scope,
+            )?);
             columns.push(binder.columns.len() as u32);
             binder.columns.push(ColumnInfo {
                 name: name.text.clone(),
@@ -100,7 +100,7 @@ impl Gateway {
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
         let table = self.resolve_table(&delete.table)?;
-        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let mut binder = Binder::new(&self.catalog, &self.settings);
         let (mut plan, scope) =
             binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.using)?;
         let input_columns = plan.columns.clone();

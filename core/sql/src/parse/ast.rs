@@ -81,6 +81,7 @@ pub enum ExprKind {
     },
     Cast(Box<Expr>, Type),
     Call(Box<FunctionCall>),
+    Clock(ClockFunction),
     /// A scalar subquery.
     Subquery(Box<Query>),
     Exists(Box<Query>),
@@ -88,6 +89,25 @@ pub enum ExprKind {
     Row(Vec<Expr>),
     /// The DEFAULT keyword in VALUES or SET.
     Default,
+}
+
+/// A function that returns the start time of the transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockFunction {
+    Now,
+    CurrentTimestamp,
+    CurrentDate,
+}
+
+impl ClockFunction {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Now => "now",
+            Self::CurrentTimestamp => "current_timestamp",
+            Self::CurrentDate => "current_date",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

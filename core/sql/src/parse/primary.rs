@@ -4,7 +4,7 @@
 //! `make_expr` is the height of the tallest child, or 0 for a leaf.
 
 use super::Parser;
-use super::ast::{Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec};
+use super::ast::{ClockFunction, Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec};
 use super::lexer::TokenKind;
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
@@ -14,9 +14,6 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
-
-/// `now()` is constant to keep results deterministic.
-const NOW: &str = "2026-01-01 00:00:00";
 
 /// Levels that the binder adds when it expands a row comparison: OR, AND and the comparison.
 const ROW_EXPANSION_HEIGHT: u16 = 3;
@@ -198,9 +195,12 @@ impl Parser<'_> {
                 if self.eat_symbol("(") {
                     self.expect_symbol(")")?;
                 }
-                let data_type = if word == "current_date" { Type::Date } else { Type::TimestampTz };
-                let now = cast(&Value::text(NOW), data_type, self.dialect)?;
-                self.make_expr(ExprKind::Literal(now), start, 0)
+                let function = match &*word {
+                    "now" => ClockFunction::Now,
+                    "current_date" => ClockFunction::CurrentDate,
+                    _ => ClockFunction::CurrentTimestamp,
+                };
+                self.make_expr(ExprKind::Clock(function), start, 0)
             }
             "extract" if is_call && !self.dialect.is_sqlite() => self.parse_extract(start),
             _ if is_call && !Self::is_reserved(&word) => self.parse_call(),

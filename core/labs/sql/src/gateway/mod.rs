@@ -59,6 +59,7 @@ impl Gateway {
     }
 
     pub(crate) fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+        self.engine.wall_clock = ctx.wall;
         match input {
             Input::Message { from, message } => self.on_message(from, message, ctx),
             Input::Timer(Timer::Tick) => self.on_tick(ctx),

@@ -1,6 +1,7 @@
 //! Integration tests of `shardlab-lab-sql`.
 
 mod atomicity;
+mod clock;
 mod cluster;
 mod execution_budget;
 mod plan_faults;

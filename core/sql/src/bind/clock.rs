@@ -1,0 +1,54 @@
+//! Binds `now()` and the catalog expressions that may contain it.
+
+use super::{Binder, Scope};
+use crate::SqlResult;
+use crate::clock::StoredExpr;
+use crate::optimizer::compile_scalar;
+use crate::parse::ast::{self, ClockFunction};
+use crate::plan::{ColumnId, Expr, PlanExpr, format_expr};
+use crate::value::Type;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+impl Binder<'_> {
+    pub(super) fn bind_clock(&mut self, function: ClockFunction) -> PlanExpr {
+        self.reads_clock = true;
+        match function {
+            ClockFunction::Now | ClockFunction::CurrentTimestamp => self.now.clone(),
+            ClockFunction::CurrentDate => Expr::Cast(self.now.clone().into(), Type::Date),
+        }
+    }
+
+    pub(crate) fn bind_default(mut self, expr: &ast::Expr) -> SqlResult<StoredExpr> {
+        let value = self.eval_constant(expr)?;
+        if !self.reads_clock {
+            return Ok(StoredExpr::constant(value));
+        }
+        let clock = self.defer_clock();
+        let bound = self.bind_scalar(expr, &Scope::default())?;
+        StoredExpr::new(compile_scalar(&bound, &[clock])?, Some(0))
+    }
+
+    /// Returns the text and the compiled form of a CHECK constraint on `columns`.
+    pub(crate) fn bind_check(
+        mut self,
+        check: &ast::Expr,
+        scope: &Scope<'_>,
+        mut columns: Vec<ColumnId>,
+    ) -> SqlResult<(String, StoredExpr)> {
+        let clock_position = columns.len();
+        columns.push(self.defer_clock());
+        let condition = self.bind_predicate(check, scope)?;
+        let compiled =
+            compile_scalar(&condition, &columns).map_err(|it| it.with_span(check.span))?;
+        let stored = StoredExpr::new(compiled, self.reads_clock.then_some(clock_position))?;
+        Ok((format_expr(&condition, &self.columns), stored))
+    }
+
+    /// Binds `now()` to a new column from here on, which keeps it from being folded.
+    fn defer_clock(&mut self) -> ColumnId {
+        let column = self.add_computed_column("now()", &self.now.clone());
+        self.now = Expr::Column(column);
+        column
+    }
+}
