@@ -11,7 +11,7 @@
 use shardlab_base::text::KeywordDoc;
 
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("transfers", "a sharded bank that transfers money between accounts")];
+    &[("transfers", "a teaching model of commit protocols on a sharded bank, separate from sql")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("transfers", "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase")];

@@ -1,5 +1,7 @@
 //! Atomic commit protocols, demonstrated on bank transfers across shards.
 //!
+//! The protocols are teaching models. The database in the SQL lab has its own two-phase commit.
+//!
 //! - `two-phase`: participants prepare, then the coordinator logs the decision.
 //! - `percolator`: the primary shard's record decides; the coordinator has no log.
 //! - `parallel`: a transfer is committed once all participants have prepared.

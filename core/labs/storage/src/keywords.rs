@@ -3,7 +3,7 @@
 use shardlab_base::text::KeywordDoc;
 
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("engine", "a single-node storage engine with a built-in workload")];
+    &[("engine", "a single-node storage engine with a built-in workload, separate from sql")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("engine", "engine   a: lsm levelled, 10000 keys, 8 workers, reads 50%")];
@@ -23,7 +23,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("deletes", "percentage of deletes: deletes 5%"),
     ("zipf", "Zipfian key distribution with this exponent: zipf 0.99"),
     ("ycsb", "YCSB workload a to f, after a load phase that writes each key once: ycsb e"),
-    ("mvcc", "stores each write as a new version and garbage-collects obsolete versions"),
+    ("mvcc", "a teaching model that stores each write as a version and collects obsolete ones"),
     ("snapshot", "enables MVCC and holds a snapshot open during this interval: snapshot 1s..3s"),
     ("sequential", "accesses keys in ascending order"),
     ("think", "think time between a worker's operations: think 100us"),

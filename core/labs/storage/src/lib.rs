@@ -4,6 +4,9 @@
 //! one operation at a time. Flushes, compactions and checkpoints compete with them for the disk
 //! queue.
 //!
+//! The `mvcc` option is a teaching model of what versions cost on disk. The database in the SQL lab
+//! uses `shardlab_mvcc` instead.
+//!
 //! Invariant: the engine sees only data that its disk has returned. Checkers use only the workers'
 //! results and the disk contents after a crash.
 #![no_std]

@@ -7,7 +7,7 @@ use shardlab_base::text::KeywordDoc;
 
 /// Keywords that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("database", "a transactional database that runs scripted sessions or a generated workload")];
+    &[("database", "a teaching model of real products' isolation levels, separate from sql")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
     ("rows", "the number of generated rows and their initial value: 100 rows = 10"),

@@ -1,6 +1,9 @@
 //! The transaction isolation lab: scripted sessions and generated workloads on the
 //! `shardlab_isolation` engine.
 //!
+//! The engine is a teaching model of each product's isolation rules. The database in the SQL lab
+//! does not use it.
+//!
 //! Each scenario step is one statement of a session. A step without a time runs one second after
 //! the previous one, so line order defines the interleaving. A blocked session queues its later
 //! steps.
