@@ -94,6 +94,9 @@ pub trait Monitor<L: Lab>: Clone + Debug + Default {
         cluster: &ClusterView<'_, L>,
         common: &mut CommonMetrics,
     ) -> MonitorResult;
+
+    /// Checks the cluster's state at the end of the run.
+    fn finish(&mut self, _cluster: &ClusterView<'_, L>) {}
 }
 
 /// Checker state and metrics of one cluster of lab `L`.
@@ -136,6 +139,8 @@ pub struct LabInfo {
     pub events: &'static [KeywordDoc],
     /// Invariants that `expect` can assert.
     pub invariants: &'static [KeywordDoc],
+    /// The invariants that are checked even if no `expect` mentions them.
+    pub implicit_invariants: &'static [&'static str],
     /// The invariant that is the conjunction of all the others; empty if there is none.
     pub combined_invariant: &'static str,
     /// Metrics that `expect` can compare.
@@ -191,6 +196,7 @@ impl LabInfo {
         commands: &[],
         events: &[],
         invariants: &[],
+        implicit_invariants: &[],
         combined_invariant: "",
         metrics: &[],
         duration_metrics: &[],

@@ -27,6 +27,7 @@ pub mod complete;
 pub mod cost;
 pub mod expectation;
 pub mod header;
+mod implicit;
 pub mod interleave;
 pub mod keywords;
 pub mod link;

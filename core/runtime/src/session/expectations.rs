@@ -89,6 +89,8 @@ impl ResolvedInvariant {
 
 #[derive(Clone, Debug, Default)]
 pub struct ExpectationChecker {
+    /// The labs' implicit expectations, which follow the scenario's own.
+    implicit: Rc<[Expectation]>,
     /// One per expectation; tracks its temporal operator, such as `always`.
     temporal_monitors: Vec<PropertyMonitor>,
     /// One entry per expectation; `None` for metric assertions.
@@ -102,7 +104,8 @@ pub struct ExpectationChecker {
 impl ExpectationChecker {
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
-        let expectations = scenario.expectations.iter();
+        let implicit: Rc<[_]> = scenario.implicit_expectations().into();
+        let expectations = scenario.expectations.iter().chain(&*implicit);
         let resolved_invariants: Rc<[_]> = expectations
             .clone()
             .map(|expectation| ResolvedInvariant::new(scenario, &expectation.assertion))
@@ -114,6 +117,7 @@ impl ExpectationChecker {
         Self {
             temporal_monitors: monitors.collect(),
             resolved_invariants,
+            implicit,
             first_violations: Vec::new(),
             last_observed: (Time::ZERO, 0),
         }
@@ -143,7 +147,8 @@ impl ExpectationChecker {
     pub fn observe(&mut self, source: MetricSource<'_>, seq: u32) {
         let now = source.now;
         self.last_observed = (now, seq);
-        let assertions = self.resolved_invariants.iter().zip(&source.scenario.expectations);
+        let expectations = source.scenario.expectations.iter().chain(&*self.implicit);
+        let assertions = self.resolved_invariants.iter().zip(expectations);
         for (index, (monitor, (resolved, expectation))) in
             self.temporal_monitors.iter_mut().zip(assertions).enumerate()
         {
@@ -239,6 +244,7 @@ impl ExpectationChecker {
     }
 
     /// The verdicts so far. Expectations still open when a run is truncated remain undecided.
+    /// Implicit expectations come last, and are omitted while undecided or if untested.
     #[must_use]
     pub fn verdicts(
         &self,
@@ -248,10 +254,15 @@ impl ExpectationChecker {
     ) -> Vec<Verdict> {
         let ended = ended && truncated.is_none();
         let (_, last_seq) = self.last_observed;
-        let assertions = self.resolved_invariants.iter().zip(&source.scenario.expectations);
+        let expectations = source.scenario.expectations.iter().chain(&*self.implicit);
+        let assertions = self.resolved_invariants.iter().zip(expectations);
+        let explicit_count = source.scenario.expectations.len();
         let pairs = self.temporal_monitors.iter().zip(assertions);
         pairs
             .enumerate()
+            .filter(|(index, (monitor, _))| {
+                *index < explicit_count || ended || monitor.decision(None).is_some()
+            })
             .map(|(expectation_index, (monitor, (resolved, expectation)))| {
                 let (mut monitor, resolved) = (monitor.clone(), resolved.as_ref());
                 let holds_now = evaluate(source, &expectation.assertion, resolved);
@@ -379,6 +390,9 @@ impl ExpectationChecker {
                     },
                 }
             })
+            .enumerate()
+            .filter(|(index, verdict)| *index < explicit_count || !verdict.is_untested())
+            .map(|(_, verdict)| verdict)
             .collect()
     }
 }

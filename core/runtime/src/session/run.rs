@@ -454,8 +454,18 @@ impl Run {
             let (hit_work_limit, events) =
                 (self.placement_work >= MAX_PLACEMENT_COST, self.world.next_event_seq());
             self.truncation = at_limit.then_some(Truncation { hit_work_limit, events, at: end });
-            self.check_expectations(script, end, self.world.next_event_seq());
+            self.check_final_state(script, end);
         }
+    }
+
+    #[cold]
+    fn check_final_state(&mut self, script: &Script, end: Time) {
+        for (cluster, monitor) in self.monitors.iter_mut().enumerate() {
+            if let Some(monitor) = monitor {
+                monitor.finish(&self.world, &self.nodes, cluster);
+            }
+        }
+        self.check_expectations(script, end, self.world.next_event_seq());
     }
 
     /// Observes `out[first..]`, including events appended by triggers.
@@ -463,6 +473,10 @@ impl Run {
         let (mut cursor, mut cascade_len) = (first, 0);
         while cursor < out.len() {
             self.observe_event(script, out, &mut cursor, &mut cascade_len);
+        }
+        // After a `stop`, the monitors first have to see the remaining events of the step.
+        if let Some(end) = self.ended_at {
+            self.check_final_state(script, end);
         }
     }
 

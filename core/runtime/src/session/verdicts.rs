@@ -69,7 +69,7 @@ impl Session {
         }
     }
 
-    /// One verdict per expectation, as of the frontier.
+    /// One verdict per expectation, as of the frontier, followed by the decided implicit ones.
     #[must_use]
     pub fn verdicts(&self) -> Vec<Verdict> {
         let frontier = self.timeline.frontier();

@@ -60,6 +60,9 @@ pub trait DynMonitor: Any + Debug + DynClone {
         lab_metrics: &mut LabMetrics,
     ) -> MonitorResult;
 
+    /// See [`Monitor::finish`].
+    fn finish(&mut self, world: &World<Process>, nodes: &NodeTable, cluster: usize);
+
     /// See [`MetricHooks::under_replicated`].
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64>;
 }
@@ -94,6 +97,10 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
             L::Spec::sync_metrics(metrics, &self.0, &view);
         }
         result
+    }
+
+    fn finish(&mut self, world: &World<Process>, nodes: &NodeTable, cluster: usize) {
+        self.0.finish(&ClusterView::<L>::new(world, nodes, cluster));
     }
 
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64> {

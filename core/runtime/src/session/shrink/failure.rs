@@ -122,7 +122,12 @@ impl FailureSignature {
                 .expectation_checker
                 .violated_conjuncts(&metric_source, expectation_index),
             outage,
-            statuses: verdicts.iter().map(ExpectationStatus::from_verdict).collect(),
+            // Implicit verdicts come and go as statements are removed.
+            statuses: verdicts
+                .iter()
+                .take(session.scenario().expectations.len())
+                .map(ExpectationStatus::from_verdict)
+                .collect(),
             caused_by_faults: false,
             diagnostics: session
                 .diagnostics()

@@ -1,0 +1,49 @@
+//! Implicit expectations: the safety invariants that a lab checks without an `expect` line.
+
+use super::{Assertion, Expectation, Scenario, TemporalQuantifier};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+impl Scenario {
+    /// One expectation for each cluster and implicit invariant that the scenario does not mention.
+    ///
+    /// A cluster that is expected to violate one of them gets none, because the same defect usually
+    /// violates several.
+    pub(crate) fn implicit_expectations(&self) -> Vec<Expectation> {
+        let mut implicit = Vec::new();
+        for cluster in &self.clusters {
+            let keywords = cluster.lab_spec.lab().implicit_invariants.iter().copied();
+            let explicit = |keyword| self.expectations_of(keyword, &cluster.name);
+            if !keywords.clone().flat_map(explicit).any(|it| it.negated) {
+                let subject = (self.clusters.len() > 1).then_some(cluster.name.as_str());
+                let unmentioned = keywords.filter(|keyword| explicit(keyword).next().is_none());
+                implicit.extend(unmentioned.map(|keyword| expectation(keyword, subject)));
+            }
+        }
+        implicit
+    }
+
+    fn expectations_of(
+        &self,
+        invariant: &str,
+        cluster: &str,
+    ) -> impl Iterator<Item = &Expectation> {
+        self.expectations.iter().filter(move |it| match &it.assertion {
+            Assertion::Invariant(keyword, subject) => {
+                keyword == invariant && subject.as_ref().is_none_or(|name| name == cluster)
+            }
+            Assertion::Metric { .. } => false,
+        })
+    }
+}
+
+fn expectation(keyword: &str, subject: Option<&str>) -> Expectation {
+    Expectation {
+        span: (0, 0),
+        text: subject.map_or_else(|| keyword.into(), |name| format!("{keyword}({name})")),
+        negated: false,
+        quantifier: TemporalQuantifier::AtEnd,
+        assertion: Assertion::Invariant(keyword.into(), subject.map(String::from)),
+    }
+}
