@@ -141,7 +141,7 @@ impl Index {
 
     /// The entry for `row` in a global index: the indexed, included and shard key columns and the
     /// row ID, with all other columns NULL. `None` if no lookup could match the row.
-    pub(crate) fn global_entry(&self, table: &Table, row: &Row) -> Option<Row> {
+    pub fn global_entry(&self, table: &Table, row: &Row) -> Option<Row> {
         let value = |(position, value): (usize, &Value)| {
             let is_stored =
                 self.references_column(position) || table.sharding.columns.contains(&position);
@@ -166,7 +166,7 @@ impl Table {
         matches!(self.sharding.rule, ShardingRule::Reference)
     }
 
-    pub(crate) fn shards_holding(&self, row: &[Value], shards: usize) -> Range<usize> {
+    pub fn shards_holding(&self, row: &[Value], shards: usize) -> Range<usize> {
         let shard = self.sharding.shard(row, shards);
         if self.is_reference() { 0..shards } else { shard..shard + 1 }
     }

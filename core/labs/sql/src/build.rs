@@ -33,6 +33,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
     invariants: keywords::INVARIANTS,
+    implicit_invariants: keywords::IMPLICIT_INVARIANTS,
     duration_metrics: keywords::DURATION_METRICS,
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,

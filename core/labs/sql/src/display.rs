@@ -289,6 +289,9 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
             "acknowledged",
             format!("learns that transaction {} committed", trace.txn.unwrap_or_default()),
         ),
+        SqlEvent::RolledBack(txn) => {
+            routine("rolled back", format!("learns that transaction {txn} was rolled back"))
+        }
         SqlEvent::Deadlock(client) => {
             operation("deadlock", format!("aborts the transaction of {client} to break a deadlock"))
         }
@@ -314,6 +317,7 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
         SqlEvent::Started { .. }
         | SqlEvent::Workload(_)
         | SqlEvent::Acknowledged(_)
+        | SqlEvent::RolledBack(_)
         | SqlEvent::Blocked { .. }
         | SqlEvent::Deadlock(_)
         | SqlEvent::Resolving(..) => None,
@@ -346,6 +350,7 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
         SqlEvent::Blocked { .. } => true,
         SqlEvent::Started { .. }
         | SqlEvent::Acknowledged(_)
+        | SqlEvent::RolledBack(_)
         | SqlEvent::Deadlock(_)
         | SqlEvent::Resolving(..) => false,
     };

@@ -11,7 +11,7 @@ use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::distributed_planner::ExplainNode;
 use shardlab_sql::gateway::{ReshardProgress, TxnTrace};
-use shardlab_sql::txn::TxnRef;
+use shardlab_sql::txn::{TxnId, TxnRef};
 use shardlab_sql::{Reply, SqlError, SqlResult, SqlState};
 use shardlab_workload::TrafficEvent;
 
@@ -29,6 +29,8 @@ pub enum SqlEvent {
     Workload(TrafficEvent),
     /// A workload client was told that its transaction committed.
     Acknowledged(Rc<TxnTrace>),
+    /// A workload client was told that its transaction ended without effect.
+    RolledBack(TxnId),
     /// A scripted statement waits for a lock behind these clients, or for a schema change.
     Blocked {
         client: Rc<str>,
@@ -48,7 +50,7 @@ pub enum SqlEvent {
 tagged!(SqlEvent {
     0 Sharding(payload), 1 Started { client, text }, 2 Completed(payload), 3 Workload(payload),
     4 Acknowledged(payload), 5 Blocked { client, text, blockers }, 6 Deadlock(payload),
-    7 Resolving(shard, txn), 8 Resharding { text, progress },
+    7 Resolving(shard, txn), 8 Resharding { text, progress }, 9 RolledBack(payload),
 });
 
 #[derive(Clone, Debug)]
@@ -140,6 +142,17 @@ impl StatementOutcome {
             hedge_stats,
             plan: None,
         }
+    }
+
+    /// The transaction that this outcome reports as ended without effect, if any.
+    pub(crate) fn rolled_back_txn(&self) -> Option<TxnId> {
+        let is_rollback = match &self.result {
+            StatementResult::Done(reply) => reply.command_tag == "ROLLBACK",
+            StatementResult::Error(error) => error.state != SqlState::StatementCompletionUnknown,
+            StatementResult::TimedOut(_) => true,
+            StatementResult::Unknown(_) | StatementResult::Partial { .. } => false,
+        };
+        self.trace.txn.filter(|_| is_rollback && !self.in_block && self.trace.commit.is_none())
     }
 
     /// The result as a database driver would report it.

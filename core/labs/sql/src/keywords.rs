@@ -74,11 +74,25 @@ pub const METRICS: &[KeywordDoc] = &[
 pub const DURATION_METRICS: &[&str] = &["query-time", "longest-commit-gap"];
 
 pub const CORRECT_RESULTS: &str = "correct-results";
+pub const ATOMIC_COMMITS: &str = "atomic-commits";
+pub const CLEANED_UP: &str = "cleaned-up";
 
 pub const INVARIANTS: &[KeywordDoc] = &[
     workload::INVARIANTS[0],
     workload::INVARIANTS[1],
-    (CORRECT_RESULTS, "every result matches that of a single-node reference database"),
+    (
+        CORRECT_RESULTS,
+        "scripted statements read a fresh enough snapshot and match a single-node database",
+    ),
+    (
+        ATOMIC_COMMITS,
+        "shards and clients agree on each transaction's outcome, and the shards hold exactly the \
+         committed rows, without duplicate keys",
+    ),
+    (CLEANED_UP, "no lock, write intent or shard migration is left at the end of the run"),
 ];
+
+pub const IMPLICIT_INVARIANTS: &[&str] =
+    &[CORRECT_RESULTS, ATOMIC_COMMITS, workload::INVARIANTS[0].0, workload::INVARIANTS[1].0];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect correct-results";

@@ -141,7 +141,11 @@ impl Cluster {
     }
 
     fn start_owned(&mut self, session: u32, statement: Statement) -> Progress {
-        let mut task = Task { job: Job::new(session, Rc::new(statement)), round: None };
+        self.start_job(session, Job::new(session, Rc::new(statement)))
+    }
+
+    pub(super) fn start_job(&mut self, session: u32, job: Job) -> Progress {
+        let mut task = Task { job, round: None };
         let progress = self.drive(&mut task);
         if matches!(progress, Progress::Blocked) {
             self.blocked.push((session, task));

@@ -40,7 +40,7 @@ pub struct Job {
 }
 
 #[derive(Clone, Debug)]
-enum Owner {
+pub(super) enum Owner {
     Client(u32),
     /// A background job has a private copy of the transaction.
     Background(Box<Session>),
@@ -107,7 +107,7 @@ impl Job {
         )
     }
 
-    fn in_state(owner: Owner, state: JobState) -> Self {
+    pub(super) fn in_state(owner: Owner, state: JobState) -> Self {
         Self {
             state,
             owner,

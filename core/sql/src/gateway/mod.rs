@@ -25,6 +25,7 @@ mod prepared;
 mod pushdown;
 mod read;
 mod recursion;
+mod reference;
 mod reply;
 mod reshard;
 mod row_locks;

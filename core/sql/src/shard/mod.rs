@@ -11,6 +11,7 @@ mod modify;
 mod partition;
 mod read_view;
 mod reads;
+mod reference;
 mod relocation;
 mod sharding;
 mod store;

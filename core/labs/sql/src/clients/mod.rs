@@ -179,6 +179,8 @@ impl Clients {
         let result = outcome.to_sql_result();
         if result.is_ok() && outcome.trace.commit.is_some() {
             ctx.trace(SqlEvent::Acknowledged(Rc::new(outcome.trace.clone())));
+        } else if let Some(txn) = outcome.rolled_back_txn() {
+            ctx.trace(SqlEvent::RolledBack(txn));
         }
         self.drive_workload(ctx, |workload, ctx| {
             workload.on_result(client, &result, ctx.now, ctx.rng)

@@ -1,0 +1,68 @@
+//! A single-shard `Cluster` as the reference database of a checker.
+
+use super::dml::Continuation;
+use super::job::Owner;
+use super::state::JobState;
+use super::{Cluster, Gateway, Job, Progress, Settings};
+use crate::SqlResult;
+use crate::catalog::Catalog;
+use crate::metadata::Metadata;
+use crate::parse::statement::IndexScope;
+use crate::plan::{ColumnInfo, LogicalPlan};
+use crate::shard::{SchemaOp, ShardStore, Sharding, ShardingRule};
+use crate::txn::protocol_error;
+use crate::value::Row;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Keeps the IDs of inserted rows apart from those of loaded ones.
+const MIN_ROW_ID: i64 = 1 << 60;
+
+impl Cluster {
+    /// One empty shard with the tables and views of `catalog`. All indexes become local.
+    #[must_use]
+    pub fn unsharded(catalog: &Catalog) -> Self {
+        let (tables, views) = (catalog.tables.clone(), catalog.views.clone());
+        let mut catalog = Catalog { tables, views, ..Catalog::new(1) };
+        let (mut gateway, mut store) =
+            (Gateway::new(Settings::default(), 0, 0), ShardStore::default());
+        for shared in catalog.tables.values_mut() {
+            let table = Rc::make_mut(shared);
+            table.sharding = Sharding::by_column(0, ShardingRule::Hash);
+            table.min_row_id = MIN_ROW_ID;
+            for index in &mut table.indexes {
+                (index.scope, index.backing_table) = (IndexScope::Local, None);
+            }
+            store.apply_schema_op(&SchemaOp::Define(Rc::clone(shared)));
+        }
+        Rc::make_mut(&mut gateway.estimates).change_catalog(&gateway.catalog, &catalog);
+        gateway.committed_catalog = Rc::new(catalog.clone());
+        gateway.catalog = catalog;
+        let mut metadata = Metadata::new(1);
+        metadata.catalog = Rc::clone(&gateway.committed_catalog);
+        Self::from_parts(gateway, Rc::new(metadata), vec![store])
+    }
+
+    /// Sets or deletes rows of an `unsharded` cluster by ID, bypassing transactions and constraints.
+    pub fn overwrite_rows(&mut self, table: &str, rows: &[(i64, Option<&Row>)]) -> SqlResult<()> {
+        let count = self.shards[0].overwrite_rows(table, rows, self.gateway.settings.budget)?;
+        let estimates = Rc::make_mut(&mut self.gateway.estimates);
+        estimates.row_counts.insert(table.into(), vec![count as u64]);
+        let written: Vec<Row> = rows.iter().filter_map(|(_, row)| row.cloned()).collect();
+        estimates.sketches.entry(table.into()).or_default().observe(&written);
+        Ok(())
+    }
+
+    /// Evaluates a bound query, or an uncorrelated part of one, in session 0.
+    pub fn run_plan(&mut self, plan: LogicalPlan, columns: &[ColumnInfo]) -> SqlResult<Vec<Row>> {
+        let names = plan.columns.iter().map(|id| columns[*id as usize].name.clone()).collect();
+        let read = self.gateway.plan_read(plan, columns, /* is_explain */ false)?;
+        let read = JobState::Read(read.into(), Continuation::Return(names));
+        let state = self.gateway.with_session(0, |gateway| gateway.take_snapshot(read));
+        match self.start_job(0, Job::in_state(Owner::Client(0), state)) {
+            Progress::Done(reply) => Ok(reply?.rows),
+            Progress::Blocked => Err(protocol_error()),
+        }
+    }
+}
