@@ -81,7 +81,7 @@ pub struct Column {
 
 impl Column {
     /// The default in the current transaction.
-    pub(crate) fn default_value(&self, settings: &Settings) -> SqlResult<Value> {
+    pub fn default_value(&self, settings: &Settings) -> SqlResult<Value> {
         match &*self.default.resolve(settings)? {
             PhysicalExpr::Literal(value) => Ok(value.clone()),
             expr => evaluate_constant(expr, settings.dialect),

@@ -92,6 +92,9 @@ impl CommitChecker {
         {
             self.in_flight.insert((txn, shard));
         }
+        if let ShardRequest::StageSchema { version, .. } = call.request {
+            self.history.on_staged(version, call.context.settings.txn_started_at);
+        }
         let Some(outcome) = effects.ended else { return Ok(()) };
         // A shard that holds only locks may release them without learning of a commit.
         if !self.in_flight.remove(&(txn, shard)) && outcome == Outcome::Aborted {

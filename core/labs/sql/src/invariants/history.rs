@@ -16,7 +16,7 @@ use shardlab_sql::catalog::{Catalog, Column};
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::cast;
-use shardlab_sql::{Dialect, Value};
+use shardlab_sql::{Dialect, Settings, Value};
 
 /// The period between two schema changes.
 #[derive(Clone, Debug, Default)]
@@ -32,9 +32,15 @@ pub(super) struct Epoch {
 pub(super) struct History {
     past: CowLog<Rc<Epoch>>,
     pub(super) current: Epoch,
+    /// The version and `now()` of the latest schema change that a shard has staged.
+    staged: (Timestamp, Time),
 }
 
 impl History {
+    pub(super) fn on_staged(&mut self, version: Timestamp, started_at: Time) {
+        self.staged = self.staged.max((version, started_at));
+    }
+
     pub(super) fn apply(&mut self, shard: usize, change: &Change) -> Check {
         let Epoch { catalog, tables, first_commit, .. } = &mut self.current;
         *first_commit = Some(change.timestamp.min(first_commit.unwrap_or(Timestamp::MAX)));
@@ -53,6 +59,8 @@ impl History {
             return Ok(());
         }
         let epoch = Epoch { catalog: Rc::clone(catalog), began_at: now, ..Epoch::default() };
+        let (_, txn_started_at) = self.staged;
+        let settings = Settings { txn_started_at, ..Settings::default() };
         let mut retired = self.current.tables.clone();
         self.past.push(Rc::new(core::mem::replace(&mut self.current, epoch)));
         for (name, table) in &catalog.tables {
@@ -62,7 +70,9 @@ impl History {
                     new = old.clone();
                     retired.remove(name);
                 }
-                Some(old) if old.table.created_at == table.created_at => copy_rows(old, &mut new),
+                Some(old) if old.table.created_at == table.created_at => {
+                    copy_rows(old, &mut new, &settings);
+                }
                 _ => {}
             }
             self.current.tables.insert(name.clone(), new);
@@ -86,9 +96,11 @@ impl History {
     }
 }
 
-fn copy_rows(old: &TableVersions, new: &mut TableVersions) {
+fn copy_rows(old: &TableVersions, new: &mut TableVersions, settings: &Settings) {
     let source = |column: &Column| {
-        let default = cast(&column.default, column.data_type, Dialect::Postgres);
+        let default = column
+            .default_value(settings)
+            .and_then(|it| cast(&it, column.data_type, Dialect::Postgres));
         (old.table.column_position(&column.name), default.unwrap_or(Value::Null))
     };
     let sources: Vec<_> = new.table.columns.iter().map(source).collect();

@@ -68,7 +68,7 @@ impl Violations {
 
 #[derive(Clone, Debug, Default)]
 pub struct Checkers {
-    /// The last entry seen of each group. Other replicas and restarted ones apply it again.
+    /// The last entry seen of each group. A new or restarted leader may apply it again.
     applied: BTreeMap<GroupId, Index>,
     commits: CommitChecker,
     results: ResultChecker,

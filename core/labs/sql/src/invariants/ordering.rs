@@ -14,7 +14,7 @@ use shardlab_sql::plan::{
     WindowFunction,
 };
 use shardlab_sql::value::Row;
-use shardlab_sql::{Cluster, Dialect, SqlResult};
+use shardlab_sql::{Cluster, SqlResult};
 
 /// Checks an `actual` result that is not identical to the reference's, which had `expected_count` rows.
 pub(super) fn check_query(
@@ -24,7 +24,7 @@ pub(super) fn check_query(
     expected_count: usize,
 ) -> SqlResult<Finding> {
     let catalog = cluster.gateway().catalog().clone();
-    let mut binder = Binder::new(&catalog, Dialect::Postgres);
+    let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
     let plan = binder.bind(query)?.plan;
     let mut evaluator = Evaluator { cluster, columns: binder.columns };
     let (check, source) = match check_count(actual.len(), expected_count) {
@@ -174,6 +174,7 @@ impl Evaluator<'_> {
 mod tests {
     use super::*;
     use alloc::format;
+    use shardlab_sql::Dialect;
     use shardlab_sql::parse::{parse, statement::Statement};
 
     /// Whether `values` is accepted as the result of `sql`; `None` if it is left unchecked.

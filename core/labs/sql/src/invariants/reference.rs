@@ -74,6 +74,7 @@ impl Reference {
         replay: &Replay,
         commits: &CommitChecker,
     ) -> SqlResult<Vec<Finding>> {
+        self.cluster.set_wall_clock(replay.steps[0].outcome.trace.started_at);
         self.cluster.run("begin")?;
         let mut findings = Vec::new();
         for step in &replay.steps {
