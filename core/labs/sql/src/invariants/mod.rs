@@ -94,10 +94,13 @@ impl Checkers {
                 self.applied.insert(*group, *index);
                 match result {
                     ApplyResult::Service(LogOutput::Shard(call)) => {
-                        self.commits.on_applied(call)?
+                        if let Some(change) = call.effects.changes.first() {
+                            self.results.on_commit(change.timestamp);
+                        }
+                        self.commits.on_applied(call)?;
                     }
                     ApplyResult::Service(LogOutput::Metadata(metadata)) => {
-                        self.commits.history.set_catalog(&metadata.catalog, meta.at)?
+                        self.commits.history.set_catalog(&metadata.catalog, meta.at)?;
                     }
                     _ => {}
                 }

@@ -28,11 +28,20 @@ use shardlab_sql::txn::{Timestamp, TxnId};
 /// `SET scatter = off`, conflicts, resource limits, locks and cancellations.
 const ENVIRONMENT_ERRORS: [&str; 6] = ["08", "2F", "40", "53", "55", "57"];
 
+/// The number of recent queries that are checked again if a commit arrives below their snapshot.
+const RECHECK_WINDOW: usize = 16;
+
 #[derive(Clone, Debug)]
 pub(super) struct Step {
     seq: u32,
     pub(super) statement: Rc<Statement>,
     pub(super) outcome: Rc<StatementOutcome>,
+}
+
+impl Step {
+    fn is_plain_query(&self) -> bool {
+        matches!(&*self.statement, Statement::Query(query) if query.locks.is_empty())
+    }
 }
 
 /// Statements to run in one transaction on the reference.
@@ -75,6 +84,8 @@ pub(super) struct ResultChecker {
     budget: BudgetRef,
     sessions: BTreeMap<Rc<str>, Session>,
     waiting: VecDeque<Rc<Replay>>,
+    /// The latest queries that were found correct.
+    recent: VecDeque<Rc<Replay>>,
     /// A cache that all checkpoints share. Each use first loads the snapshot that it needs.
     reference: Rc<RefCell<Option<Reference>>>,
 }
@@ -160,7 +171,7 @@ impl ResultChecker {
         let earliest = Time(start.0.saturating_sub(staleness.0));
         self.check_freshness(step.seq, snapshot, commits.acknowledged_by(earliest));
         if session.writer.is_none() {
-            if matches!(&*step.statement, Statement::Query(query) if query.locks.is_empty()) {
+            if step.is_plain_query() {
                 let replay = Replay { steps: vec![step], commit: None, snapshot, earliest };
                 return self.waiting.push_back(Rc::new(replay));
             }
@@ -183,6 +194,18 @@ impl ResultChecker {
         }
     }
 
+    /// A one-phase commit may fall below an earlier query's snapshot only if the result is the same.
+    pub(super) fn on_commit(&mut self, timestamp: Timestamp) {
+        self.recent.retain(|replay| {
+            let is_visible = timestamp <= replay.snapshot;
+            if is_visible {
+                self.correct -= 1;
+                self.waiting.push_back(Rc::clone(replay));
+            }
+            !is_visible
+        });
+    }
+
     pub(super) fn check_settled(&mut self, commits: &CommitChecker) {
         while let Some(replay) = self.waiting.pop_front_if(|it| commits.is_settled(it.horizon())) {
             self.check(&replay, commits);
@@ -198,7 +221,7 @@ impl ResultChecker {
         }
     }
 
-    fn check(&mut self, replay: &Replay, commits: &CommitChecker) {
+    fn check(&mut self, replay: &Rc<Replay>, commits: &CommitChecker) {
         let (epoch, previous) = commits.history.epochs_at(replay.snapshot, replay.earliest);
         let mut findings = self.evaluate(replay, epoch, commits).unwrap_or_default();
         if let (Some(Finding::Incorrect(_)), Some(previous)) = (findings.last(), previous) {
@@ -208,6 +231,10 @@ impl ResultChecker {
                 .unwrap_or(findings);
         }
         findings.resize(replay.steps.len(), Finding::Unchecked);
+        if findings == [Finding::Correct] && replay.steps[0].is_plain_query() {
+            self.recent.truncate(RECHECK_WINDOW - 1);
+            self.recent.push_front(Rc::clone(replay));
+        }
         for (step, finding) in replay.steps.iter().zip(findings) {
             match finding {
                 Finding::Incorrect(description) => {

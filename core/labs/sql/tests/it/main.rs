@@ -1,6 +1,7 @@
 //! Integration tests of `shardlab-lab-sql`.
 
 mod atomicity;
+mod checkers;
 mod clock;
 mod cluster;
 mod execution_budget;
