@@ -31,11 +31,14 @@ pub(super) fn check_query(
         Ok(()) => {
             let (source, offset) = without_limit(&plan);
             let rows = evaluator.cluster.run_plan(source.clone(), &evaluator.columns)?;
-            (check_page(actual, &rows, &sort_positions(source), offset, plan.columns.len()), source)
+            (
+                check_page(actual, &rows, &sort_positions(source), offset, plan.columns.len()),
+                Some(source),
+            )
         }
         mismatch => (mismatch, row_count_source(&plan)),
     };
-    Ok(if check.is_err() && evaluator.is_ambiguous(source) {
+    Ok(if check.is_err() && source.is_some_and(|it| evaluator.is_ambiguous(it)) {
         Finding::Unchecked
     } else {
         check.into()
@@ -55,14 +58,15 @@ fn without_limit(plan: &LogicalPlan) -> (&LogicalPlan, usize) {
     }
 }
 
-/// Skips the operators whose row count depends only on that of their input.
-fn row_count_source(plan: &LogicalPlan) -> &LogicalPlan {
+/// Skips the operators whose row count depends only on that of their input. `None` if it is fixed.
+fn row_count_source(plan: &LogicalPlan) -> Option<&LogicalPlan> {
     match &plan.operation {
         LogicalOp::Project(input, _)
         | LogicalOp::Sort(input, _)
         | LogicalOp::Window(input, _)
         | LogicalOp::Limit { input, .. } => row_count_source(input),
-        _ => plan,
+        LogicalOp::Aggregate(aggregation) if aggregation.keys.is_empty() => None,
+        _ => Some(plan),
     }
 }
 

@@ -145,7 +145,7 @@ impl ResultChecker {
                 Begin(modes) | Set(modes)
                     if modes.level.is_some_and(|it| it != IsolationLevel::ReadCommitted) =>
                 {
-                    session.began_at = session.began_at.or(session.started_at)
+                    session.began_at = session.began_at.or(session.started_at);
                 }
                 Savepoint(_) | Release(_) | RollbackTo(_) => session.replay.steps.push(step),
                 _ => {}
@@ -238,7 +238,7 @@ impl ResultChecker {
         for (step, finding) in replay.steps.iter().zip(findings) {
             match finding {
                 Finding::Incorrect(description) => {
-                    self.violations.record(Some(step.seq), Err(description))
+                    self.violations.record(Some(step.seq), Err(description));
                 }
                 _ if matches!(*step.statement, Statement::Transaction(_)) => {}
                 Finding::Correct => self.correct += 1,
