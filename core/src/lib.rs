@@ -53,7 +53,7 @@ pub static LABS: lab::Registry = lab::Registry::new(&[
     &labs::quorum::LAB,
     &labs::transactions::LAB,
     &labs::storage::LAB,
-    &labs::sql::LAB,
     &labs::shards::LAB,
     &labs::commit::LAB,
+    &labs::sql::LAB,
 ]);

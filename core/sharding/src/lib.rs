@@ -15,6 +15,7 @@ extern crate alloc;
 
 pub mod admin;
 pub mod app;
+pub mod applied;
 pub mod bugs;
 pub mod build;
 pub mod catch_up;
@@ -23,6 +24,7 @@ pub mod chunk;
 pub mod configuration;
 pub mod controller;
 pub mod display;
+pub mod keywords;
 pub mod message;
 pub mod migration_control;
 pub mod region_table;

@@ -2,7 +2,7 @@
 
 use crate::Isolation;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
-use shardlab_base::tagged;
+use shardlab_base::{Duration, tagged};
 
 /// A read or write of a row. A version or list element is the ID of the transaction that wrote it,
 /// and version 0 is the initial one.
@@ -83,6 +83,8 @@ pub enum TrafficEvent {
         client: u32,
         txn: u64,
         outcome: Outcome,
+        /// The time since the request arrived.
+        latency: Duration,
         effects: Rc<Effects>,
     },
     /// No more requests start, and the queued ones are abandoned.
@@ -108,7 +110,7 @@ tagged!(TrafficEvent {
     4 Shed,
     5 Began { client, txn, kind, origin },
     6 Committing { txn, effects },
-    7 Ended { client, txn, outcome, effects },
+    7 Ended { client, txn, outcome, latency, effects },
     8 Stopped,
     9 AuditStarted,
     10 AuditFinished { totals },

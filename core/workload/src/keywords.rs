@@ -1,6 +1,9 @@
 //! Scenario keywords of the `workload` command.
 
-use shardlab_base::text::KeywordDoc;
+use alloc::format;
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_runtime::concat_keywords;
+use shardlab_runtime::lab::shared_keywords;
 
 pub const COMMAND: KeywordDoc = (
     "workload",
@@ -43,6 +46,26 @@ pub const DISTRIBUTIONS: &[KeywordDoc] = &[
     ("client", "the number of the client, from 1: k client"),
 ];
 
+/// Every keyword that may follow `workload`.
+pub const ARGUMENTS: &[KeywordDoc] =
+    concat_keywords!(WORKLOADS, OPTIONS, DISTRIBUTIONS, &[("off", "stops the workload")]);
+
+#[must_use]
+pub fn reference_section() -> ReferenceSection {
+    ReferenceSection::new("SQL workloads", ARGUMENTS, |entry| {
+        let prerequisite = match entry.0 {
+            "warehouses" | "remote-lines" | "remote-payments" => "tpcc, ",
+            "records" => "ycsb-a, ",
+            "lists" => "append, ",
+            "setup" => "\"select * from t\", ",
+            _ if OPTIONS.contains(&entry) => "bank, ",
+            _ if DISTRIBUTIONS.contains(&entry) => "\"select :k\", ",
+            _ => "",
+        };
+        format!("workload {prerequisite}{}", ReferenceSection::example(entry))
+    })
+}
+
 pub const INVARIANTS: &[KeywordDoc] = &[
     (
         "consistent-tables",
@@ -56,10 +79,10 @@ pub const INVARIANTS: &[KeywordDoc] = &[
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("commits", "committed workload transactions"),
+    shared_keywords::COMMITS,
     ("rollbacks", "transactions that the workload chose to roll back, such as overdrafts"),
-    ("unknown-commits", "commit requests whose outcome the client never learned"),
-    ("abort-rate", "the fraction of client attempts that aborted, or timed out before commit"),
+    shared_keywords::UNKNOWN_COMMITS,
+    shared_keywords::ABORT_RATE,
     ("unfinished-requests", "requests in progress or queued, or left queued by a stopped workload"),
     ("starved-clients", "clients that tried for over a second without completing a transaction"),
     ("longest-commit-gap", "longest time without a commit while the workload was running"),

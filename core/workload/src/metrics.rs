@@ -128,7 +128,15 @@ impl TrafficMetrics {
             as u64
     }
 
-    fn active_time(&self, now: Time) -> Duration {
+    /// Whether a workload has finished its set-up and has not stopped.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        self.window.is_some()
+    }
+
+    /// The total time for which workloads have been running.
+    #[must_use]
+    pub fn active_time(&self, now: Time) -> Duration {
         self.earlier_windows + self.window.map_or(Duration::ZERO, |window| now.since(window.start))
     }
 

@@ -9,6 +9,7 @@
 //! A `KeywordDoc` is a keyword and its text.
 
 use shardlab_base::text::KeywordDoc;
+use shardlab_runtime::lab::shared_keywords;
 
 pub const STATEMENTS: &[KeywordDoc] =
     &[("transfers", "a teaching model of commit protocols on a sharded bank, separate from sql")];
@@ -97,7 +98,7 @@ pub const METRICS: &[KeywordDoc] = &[
     ("audits", "completed audits"),
     ("audit-time", "mean audit latency"),
     ("audit-restarts", "audits restarted by a commit in their uncertainty interval"),
-    ("deadlocks", "deadlocks across shards"),
+    shared_keywords::DEADLOCKS,
     (
         "stock-drift",
         "largest amount withdrawn from account 1 that some shard has not yet learned of",

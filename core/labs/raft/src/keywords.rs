@@ -3,6 +3,7 @@
 //! In `OPTIONS` and `COMMANDS`, the text after the colon is a usage example.
 
 use shardlab_base::text::KeywordDoc;
+use shardlab_runtime::lab::shared_keywords;
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[("raft", "a key-value store replicated with Raft")];
@@ -51,7 +52,7 @@ pub const READ_MODES: &[KeywordDoc] = &[
 
 /// Events that can trigger a `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("leader", "a node becomes leader"),
+    shared_keywords::LEADER,
     ("candidate", "a node starts an election"),
     ("follower", "a node becomes a follower"),
     ("compacted", "a node compacts its log into a snapshot"),
@@ -70,7 +71,7 @@ pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("elections", "elections won"),
+    shared_keywords::ELECTIONS,
     ("terms", "highest term"),
     ("committed", "committed log entries"),
     ("idle", "time since the last commit"),

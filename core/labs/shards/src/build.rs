@@ -61,7 +61,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     has_heavy_events: true,
     operation_modes: keywords::READ_MODES,
     read_modes: keywords::READ_MODES,
-    commands: keywords::COMMANDS,
+    commands: shardlab_sharding::keywords::COMMANDS,
     ..LabInfo::DEFAULT
 };
 

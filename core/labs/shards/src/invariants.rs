@@ -15,7 +15,7 @@ use self::snapshots::SnapshotChecker;
 use super::app::{ApplyResult, KvOutput};
 use super::configuration::{ReplicaGroup, ShardId};
 use super::message::ShardingEvent;
-use super::metrics::{AppliedIndexes, ShardMetrics, ledger_id};
+use super::metrics::{ShardMetrics, ledger_id};
 use super::{Process, ShardEvent};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -30,6 +30,7 @@ use shardlab_runtime::lab::{
     CheckInput, ClusterView, EventMeta, Invariant, Monitor, MonitorResult, Observation,
 };
 use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sim::Fault;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,6 +7,8 @@
 //! key chosen as its *primary* does.
 
 use shardlab_base::text::KeywordDoc;
+use shardlab_runtime::concat_keywords;
+use shardlab_sharding::keywords as sharding;
 
 pub const STATEMENTS: &[KeywordDoc] =
     &[("shards", "a sharded store of Raft groups with online shard migration")];
@@ -82,51 +84,25 @@ pub const OPTIONS: &[KeywordDoc] = &[
 
 pub const READ_MODES: &[KeywordDoc] = &[("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
 
-pub const COMMANDS: &[KeywordDoc] = &[
-    // Shards sent to the same group later wait too: the group adopts configurations in order, and
-    // cannot move on to the next one while it awaits the paused shard.
-    (
-        "pause-move",
-        "pause a migration; under stop-copy the shard stays unavailable, as do shards sent to \
-         the same group later: pause-move s3",
-    ),
-    ("resume-move", "resume a paused migration: resume-move s3"),
-    (
-        "cancel-move",
-        "cancel a migration, or move the shard back if the target already serves it: cancel-move s3",
-    ),
-    ("throttle-moves", "limit the migration bandwidth per node: throttle-moves 200kB/s"),
-    (
-        "drain",
-        "move all leaders and replicas off a node (requires balance group-per-shard): drain n2",
-    ),
-    ("undrain", "allow replicas on a drained node again: undrain n2"),
-];
-
 /// Events on which a scenario's `when` statement can trigger an action.
-pub const EVENTS: &[KeywordDoc] = &[
-    ("configured", "the controller commits a new configuration"),
-    ("adopted", "a group adopts a new configuration"),
-    ("shard-sent", "the source starts sending a shard"),
-    ("shard-installed", "the target installs a shard and starts serving it"),
-    ("checksum-mismatch", "checksum verification fails and the copy restarts"),
-    ("move-cancelled", "a migration is cancelled and the source keeps the shard"),
+pub const EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, STORE_EVENTS);
+
+const STORE_EVENTS: &[KeywordDoc] = &[
     ("region-split", "a region splits"),
     ("region-merged", "two regions merge"),
     ("pair-locked", "a two-key transaction has locked both keys"),
     ("pair-committed", "a two-key transaction commits its primary key"),
     ("lock-resolved", "a leader has rolled a lock forward or back"),
-    ("shard-deleted", "the source deletes a migrated shard"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
     ("configurations", "number of committed configurations"),
-    ("shard-moves", "completed shard migrations"),
+    sharding::SHARD_MOVES,
     ("cancelled-moves", "cancelled shard migrations"),
     ("verified-moves", "migrations that passed checksum verification"),
     ("checksum-mismatches", "copies that failed checksum verification and were restarted"),
     ("shard-bytes", "bytes copied by completed migrations"),
-    ("shard-downtime", "longest time that a migrating shard was unavailable"),
+    sharding::SHARD_DOWNTIME,
     (
         "key-downtime",
         "longest time from the first blocked request for a migrating key until the key was \
@@ -134,7 +110,7 @@ pub const METRICS: &[KeywordDoc] = &[
     ),
     ("wrong-shard-errors", "requests rejected because the group did not serve the shard"),
     ("forwarded", "requests forwarded to another group during a migration"),
-    ("collected-versions", "MVCC versions removed by garbage collection"),
+    sharding::COLLECTED_VERSIONS,
     ("snapshot-too-old", "snapshot reads rejected for being below the GC horizon"),
     ("committed-pairs", "two-key transactions whose primary key committed"),
     ("lock-conflicts", "requests blocked by a lock"),

@@ -32,12 +32,13 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
-use shardlab_raft::{Index, Term};
 use shardlab_runtime::client::Outcome;
 use shardlab_runtime::client::metrics::CompletedOp;
 use shardlab_runtime::lab::{Alert, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::cause::MoveCause;
 use shardlab_storage::Key;
 
@@ -73,19 +74,6 @@ impl MigrationRecord {
     pub fn downtime(&self, now: Time) -> Duration {
         let Some(source_stopped_at) = self.source_stopped_at else { return Duration::ZERO };
         self.target_started_at.or(self.cancelled_at).unwrap_or(now).since(source_stopped_at)
-    }
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct AppliedIndexes(BTreeMap<GroupId, Index>);
-
-impl AppliedIndexes {
-    /// Returns true for the first replica to apply `index`.
-    pub fn advance(&mut self, group: GroupId, index: Index) -> bool {
-        let highest = self.0.entry(group).or_default();
-        let is_new = index > *highest;
-        *highest = (*highest).max(index);
-        is_new
     }
 }
 

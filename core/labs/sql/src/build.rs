@@ -8,12 +8,11 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_base::text::ReferenceSection;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
-};
+use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, RequestHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo, ScenarioActivity};
 use shardlab_sharding::admin::{self, ShardAdminCommand};
@@ -40,6 +39,10 @@ pub(crate) const INFO: LabInfo = LabInfo {
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
+    command_options: keywords::COMMAND_OPTIONS,
+    unsupported_split_hint: Some(
+        "SQL shards never merge, and split with `ann: run \"alter cluster split shard s0\"`",
+    ),
     plural_noun: "SQL clusters",
     max_clusters: 8,
     unsupported_traffic_hint: Some("generate SQL traffic with `workload`, as in `workload ycsb-a`"),
@@ -204,6 +207,10 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
+    fn reference_sections() -> Vec<ReferenceSection> {
+        keywords::reference_sections()
+    }
+
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let spec = Self::parse_options(reader)?;
         // The SQL engine places rows itself, so the strategy is unused.
@@ -226,6 +233,10 @@ impl CommandHooks for Spec {
         };
         // An empty target list means all nodes, among which `command_request` selects.
         Ok((Vec::new(), command))
+    }
+
+    fn duration(command: &Command) -> Option<Duration> {
+        if let Command::Workload(spec) = command { spec.as_ref()?.duration } else { None }
     }
 
     fn session(command: &Command) -> Option<&str> {
@@ -284,5 +295,3 @@ impl InspectionHooks for Spec {
 }
 
 impl RequestHooks for Spec {}
-
-impl MetricHooks for Spec {}

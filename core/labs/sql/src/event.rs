@@ -15,6 +15,9 @@ use shardlab_sql::txn::{TxnId, TxnRef};
 use shardlab_sql::{Reply, SqlError, SqlResult, SqlState};
 use shardlab_workload::TrafficEvent;
 
+/// The client name of the statements that the cluster runs by itself. No script can use it.
+pub const SYSTEM_CLIENT: &str = "the cluster";
+
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
     /// Elections, migrations, and each log entry that a leader applies.
@@ -166,6 +169,11 @@ impl StatementOutcome {
             }
             StatementResult::Unknown(_) => error(SqlState::StatementCompletionUnknown),
         }
+    }
+
+    #[must_use]
+    pub fn is_from_client(&self) -> bool {
+        *self.client != *SYSTEM_CLIENT
     }
 
     #[must_use]

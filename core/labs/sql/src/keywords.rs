@@ -2,7 +2,12 @@
 //!
 //! A `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
 
-use shardlab_base::text::KeywordDoc;
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_runtime::concat_keywords;
+use shardlab_runtime::lab::shared_keywords;
+use shardlab_sharding::keywords as sharding;
 use shardlab_workload::keywords as workload;
 
 /// Keywords that declare a cluster.
@@ -39,13 +44,28 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ("timeout", "statement timeout: timeout 1s"),
 ];
 
-pub const COMMANDS: &[KeywordDoc] = &[
+pub const COMMANDS: &[KeywordDoc] = concat_keywords!(sharding::COMMANDS, SQL_COMMANDS);
+
+const SQL_COMMANDS: &[KeywordDoc] = &[
     workload::COMMAND,
     ("run", "a client sends SQL to a gateway: ann: run \"select count(*) from orders\""),
 ];
 
+pub(crate) const COMMAND_OPTIONS: &[(&str, &[KeywordDoc])] = &[("workload", workload::ARGUMENTS)];
+
+pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
+    let options = ReferenceSection::new("SQL cluster", OPTIONS, |entry| {
+        let prerequisite =
+            if matches!(entry.0, "hedge" | "follower-reads") { "3 replicas, " } else { "" };
+        format!("sql      {prerequisite}{}", ReferenceSection::example(entry))
+    });
+    Vec::from([options, workload::reference_section()])
+}
+
 /// Events that `when` can wait for.
-pub const EVENTS: &[KeywordDoc] = &[
+pub const EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, SQL_EVENTS);
+
+const SQL_EVENTS: &[KeywordDoc] = &[
     ("statement-completed", "a SQL statement returns a result"),
     ("statement-timed-out", "a SQL statement times out"),
     ("shard-prepared", "a SQL shard prepares a transaction"),
@@ -53,10 +73,28 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("cut-over", "resharding has verified its copy and begins to cut over"),
 ];
 
-pub const METRICS: &[KeywordDoc] = &[
-    workload::METRICS[4],
-    workload::METRICS[5],
-    workload::METRICS[6],
+pub const METRICS: &[KeywordDoc] =
+    concat_keywords!(workload::METRICS, CLUSTER_METRICS, STATEMENT_METRICS);
+
+const CLUSTER_METRICS: &[KeywordDoc] = &[
+    ("one-phase-commits", "SQL transactions that committed on one shard without preparing"),
+    ("two-phase-commits", "SQL transactions that prepared on their shards and then committed"),
+    shared_keywords::DEADLOCKS,
+    ("resolved-transactions", "abandoned transactions that a gateway committed or rolled back"),
+    sharding::COLLECTED_VERSIONS,
+    ("shard-count", "current number of logical SQL shards"),
+    sharding::SHARD_MOVES,
+    sharding::SHARD_DOWNTIME,
+    ("rows-migrated", "rows copied by resharding and by completed shard moves"),
+    ("migrated-share", "migrated rows as a fraction of the rows stored when they were copied"),
+    ("cut-over-pause", "longest resharding cut-over, which drains and holds back transactions"),
+    ("follower-reads", "shard reads that a follower answered"),
+    shared_keywords::ELECTIONS,
+    ("feed-lag", "peak age of the oldest commit that a change feed had not consumed"),
+    ("feed-lag-now", "current age of the oldest commit that a change feed has not consumed"),
+];
+
+pub(crate) const STATEMENT_METRICS: &[KeywordDoc] = &[
     ("shards-touched", "shards contacted by the last statement, overall or per client"),
     ("rows-moved", "rows transferred by the last statement, overall or per client"),
     ("bytes-moved", "bytes transferred by the last statement, overall or per client"),
@@ -71,7 +109,14 @@ pub const METRICS: &[KeywordDoc] = &[
     ("statement-timeouts", "statements that timed out, overall or per client"),
 ];
 
-pub const DURATION_METRICS: &[&str] = &["query-time", "longest-commit-gap"];
+pub const DURATION_METRICS: &[&str] = &[
+    "query-time",
+    "longest-commit-gap",
+    "shard-downtime",
+    "cut-over-pause",
+    "feed-lag",
+    "feed-lag-now",
+];
 
 pub const CORRECT_RESULTS: &str = "correct-results";
 pub const ATOMIC_COMMITS: &str = "atomic-commits";

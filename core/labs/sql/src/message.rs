@@ -128,6 +128,7 @@ pub struct ShardReply {
     pub response: ShardResponse,
     pub size: WireSize,
     pub rows_scanned: u64,
+    pub is_from_follower: bool,
 }
 
 impl Hash for ShardReply {

@@ -1,20 +1,28 @@
-//! Statement counts, latencies and costs.
+//! Metrics of a SQL cluster, as `keywords::METRICS` describes them.
 //!
-//! A statement is *pending* if its client has seen a timeout but its write will still complete.
-//! On completion it is reported a second time with `was_pending` set; that report is left out of
-//! the latency histogram and the time series. A *partial* result lacks the rows of unresponsive
-//! nodes. A *query* is a statement that returned a result set. A `keyword` is a metric's name in a
-//! scenario; `keywords::METRICS` describes them.
+//! A *request* is a scripted statement or a workload transaction with its retries. Each log entry
+//! counts once, when the first replica applies it.
 
-use super::event::{SqlEvent, StatementOutcome, StatementResult};
+mod feeds;
+mod migration;
+mod statements;
+mod transactions;
+
+use crate::event::{SqlEvent, StatementOutcome};
+use crate::keywords::STATEMENT_METRICS;
+use crate::service::{LogOutput, SqlService};
+use crate::{Message, Spec};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
+use shardlab_raft::Role;
+use shardlab_runtime::lab::{AttemptOutcome, MetricHooks, MetricsCollector};
 use shardlab_runtime::metric::{CommonMetrics, Histogram};
-use shardlab_sql::Value;
-use shardlab_workload::TrafficMetrics;
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::applied::AppliedIndexes;
+use shardlab_sharding::message::ShardingEvent;
+use shardlab_workload::{Outcome, TrafficEvent, TrafficMetrics};
 
 const MAX_HISTORY: usize = 64;
 
@@ -30,111 +38,149 @@ pub struct CompletedStatement {
 pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
-    stats_by_client: Vec<(Rc<str>, StatementStats)>,
-    total: StatementStats,
     pub workload: TrafficMetrics,
+    statements: statements::StatementMetrics,
+    /// Scripted statements that succeeded while a workload was running.
+    statements_during_workload: u64,
+    applied: AppliedIndexes,
+    transactions: transactions::TransactionMetrics,
+    migration: migration::MigrationMetrics,
+    feeds: feeds::FeedLag,
+    elections: u64,
+    follower_reads: u64,
+    first_failure_seq: Option<u32>,
     first_timeout_seq: Option<u32>,
+    last_event_at: Time,
 }
 
-#[derive(Clone, Debug, Default)]
-struct StatementStats {
-    last: Option<CompletedStatement>,
-    query_latencies: Histogram,
-    timeouts: u64,
-    partial_results: u64,
-    /// Successful statements that read from all shards.
-    scatters: u64,
-    shard_reads: u64,
-    /// Shard reads that were also sent to a second replica because the first was slow.
-    hedges: u64,
-    /// Hedged reads where the second replica responded first.
-    hedges_won: u64,
+fn rate(count: u64, period: Duration) -> Number {
+    // Converts a count per microsecond to millionths per second.
+    Number::rate(u128::from(count) * 1_000_000_000_000 / u128::from(period.0.max(1)))
 }
 
-impl StatementStats {
-    fn add(&mut self, completed: &CompletedStatement) {
-        let outcome = &completed.outcome;
-        self.timeouts += u64::from(outcome.is_timed_out());
-        if outcome.result.reply().is_some() {
-            self.query_latencies.add(outcome.latency);
-        }
-        self.partial_results +=
-            u64::from(matches!(outcome.result, StatementResult::Partial { .. }));
-        self.scatters += u64::from(outcome.result.reply().is_some_and(|it| it.traffic.scatters));
-        self.shard_reads += u64::from(outcome.hedge_stats.reads);
-        self.hedges += outcome.hedge_stats.hedges.len() as u64;
-        self.hedges_won += outcome.hedge_stats.hedges.iter().filter(|(_, won)| *won).count() as u64;
-        self.last = Some(completed.clone());
-    }
-
-    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
-        let latency_metric = |latency: Duration| {
-            (self.query_latencies.sample_count() > 0).then(|| Number::time(latency.0))
-        };
-        match keyword {
-            "statement-timeouts" | "failed" => Some(Number::count(self.timeouts)),
-            "incomplete" => Some(Number::count(self.partial_results)),
-            "scatters" => Some(Number::count(self.scatters)),
-            "shard-reads" => Some(Number::count(self.shard_reads)),
-            "hedges" => Some(Number::count(self.hedges)),
-            "hedges-won" => Some(Number::count(self.hedges_won)),
-            "throughput" => {
-                let query_count = u128::from(self.query_latencies.sample_count());
-                // Converts queries per microsecond to millionths of a query per second.
-                Some(Number::rate(query_count * 1_000_000_000_000 / u128::from(now.0.max(1))))
-            }
-            "latency" => latency_metric(self.query_latencies.mean()),
-            // Quantiles are given in thousandths.
-            "p50" => latency_metric(self.query_latencies.quantile(500)),
-            "p99" => latency_metric(self.query_latencies.quantile(990)),
-            // All other metrics describe only the most recent statement.
-            _ => statement_metric(keyword, &self.last.as_ref()?.outcome),
-        }
-    }
-}
-
-fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number> {
-    let cost = &outcome.cost;
-    Some(match keyword {
-        "shards-touched" => Number::count(cost.shards.len() as u64),
-        // "Moved" means sent over the network while executing the statement.
-        "rows-moved" => Number::count(cost.sum(|entry| entry.rows)),
-        "bytes-moved" => Number::bytes(cost.sum(|entry| entry.bytes)),
-        "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
-        "query-time" => Number::time(outcome.latency.0),
-        "result" => {
-            // The first value of the first row, in fixed point and with the unit of a plain count.
-            let millionths = match outcome.result.reply()?.rows.first()?.first()? {
-                Value::Integer(number) => number.saturating_mul(1_000_000),
-                Value::Real(number) => (number * 1e6) as i64,
-                Value::Numeric(number) => (number.to_f64() * 1e6) as i64,
-                _ => return None,
-            };
-            Number { millionths, ..Number::count(0) }
-        }
-        _ => return None,
-    })
+fn latency_metric(keyword: &str, latencies: &Histogram) -> Number {
+    let latency = match keyword {
+        "p50" => latencies.quantile(500),
+        "p99" => latencies.quantile(990),
+        _ => latencies.mean(),
+    };
+    Number::time(latency.0)
 }
 
 impl SqlMetrics {
-    fn add(&mut self, completed: CompletedStatement) {
-        let client = &completed.outcome.client;
-        if completed.outcome.is_timed_out() {
-            self.first_timeout_seq.get_or_insert(completed.seq);
+    /// Looks up a metric of the whole cluster.
+    #[must_use]
+    pub fn get(&self, keyword: &str, now: Time) -> Option<Number> {
+        match keyword {
+            "elections" => Some(Number::count(self.elections)),
+            "follower-reads" => Some(Number::count(self.follower_reads)),
+            "latency" | "p50" | "p99" => Some(latency_metric(keyword, &self.latencies(now))),
+            _ => self
+                .request_metric(keyword, now)
+                .or_else(|| self.transactions.get(keyword))
+                .or_else(|| self.migration.get(keyword, now))
+                .or_else(|| self.feeds.get(keyword, now)),
         }
-        self.total.add(&completed);
-        match self.stats_by_client.iter_mut().find(|(client_name, _)| client_name == client) {
-            Some((_, stats)) => stats.add(&completed),
-            None => {
-                let mut stats = StatementStats::default();
-                stats.add(&completed);
-                self.stats_by_client.push((client.clone(), stats));
+    }
+
+    fn latencies(&self, now: Time) -> Histogram {
+        let mut latencies = self.workload.latencies(now);
+        latencies.merge(&self.statements.latencies(now));
+        latencies
+    }
+
+    /// Adds up the scripts and the workload. A workload limits throughput to the time that it ran.
+    fn request_metric(&self, keyword: &str, now: Time) -> Option<Number> {
+        let scripted = match keyword {
+            "throughput" if self.workload.has_started() => {
+                Some(rate(self.statements_during_workload, self.workload.active_time(now)))
+            }
+            _ => self.statements.get(keyword, now),
+        };
+        let totals = self.workload.totals();
+        let generated = match keyword {
+            "failed" => Some(Number::count(totals.failed + totals.unknown)),
+            _ => self.workload.get(keyword, now),
+        };
+        let parts = scripted.into_iter().chain(generated);
+        parts.reduce(|a, b| Number { millionths: a.millionths.saturating_add(b.millionths), ..a })
+    }
+
+    fn on_completed(&mut self, completed: CompletedStatement) {
+        let outcome = &completed.outcome;
+        if outcome.is_from_client() {
+            self.statements.complete(outcome, completed.at);
+            self.statements_during_workload +=
+                u64::from(self.workload.is_running() && outcome.result.reply().is_some());
+            if outcome.is_timed_out() {
+                self.first_timeout_seq.get_or_insert(completed.seq);
             }
         }
         if self.completed.len() == MAX_HISTORY {
             self.completed.remove(0);
         }
         self.completed.push(completed);
+    }
+
+    fn on_attempt(
+        &mut self,
+        outcome: AttemptOutcome,
+        at: Time,
+        seq: u32,
+        common: &mut CommonMetrics,
+    ) {
+        let bucket = common.series.bucket_mut(at);
+        match outcome {
+            AttemptOutcome::Succeeded(latency) => {
+                bucket.succeeded += 1;
+                bucket.latency_sum += latency.0;
+                bucket.latency_max = bucket.latency_max.max(latency.0);
+            }
+            AttemptOutcome::Failed => {
+                bucket.failed += 1;
+                self.first_failure_seq.get_or_insert(seq);
+            }
+        }
+    }
+
+    fn on_sharding(
+        &mut self,
+        event: &ShardingEvent<SqlService>,
+        at: Time,
+        common: &mut CommonMetrics,
+    ) {
+        match event {
+            ShardingEvent::RoleChanged { role: Role::Leader, .. } => {
+                self.elections += 1;
+                common.series.bucket_mut(at).elections += 1;
+            }
+            ShardingEvent::Applied { group, index, result }
+                if self.applied.advance(*group, *index) =>
+            {
+                self.migration.on_applied(result, at, &mut common.series);
+                if let ApplyResult::Service(output) = result {
+                    self.on_output(output, at);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_output(&mut self, output: &LogOutput, at: Time) {
+        match output {
+            LogOutput::Shard(applied) => {
+                self.transactions.on_call(applied);
+                self.migration.on_call(applied);
+                self.feeds.on_changes(&applied.effects.changes, at);
+            }
+            LogOutput::Maintained { collected_versions } => {
+                self.transactions.collected_versions += collected_versions;
+            }
+            LogOutput::Metadata(metadata) => {
+                self.migration.on_metadata(metadata, at);
+                self.feeds.on_metadata(metadata, at);
+            }
+        }
     }
 }
 
@@ -149,21 +195,22 @@ impl MetricsCollector for SqlMetrics {
         event: &SqlEvent,
         common: &mut CommonMetrics,
     ) {
-        if let SqlEvent::Workload(event) = event {
-            self.workload.observe(at, event);
+        self.last_event_at = at;
+        if let Some(outcome) = Self::attempt_outcome(event) {
+            self.on_attempt(outcome, at, seq, common);
         }
-        let SqlEvent::Completed(outcome) = event else { return };
-        let bucket = common.series.bucket_mut(at);
-        match outcome.result {
-            StatementResult::Done(_) | StatementResult::Partial { .. } => {
-                bucket.succeeded += 1;
-                bucket.latency_sum += outcome.latency.0;
-                bucket.latency_max = bucket.latency_max.max(outcome.latency.0);
+        match event {
+            SqlEvent::Sharding(event) => self.on_sharding(event, at, common),
+            SqlEvent::Started { client, .. } => self.statements.start(client, at),
+            SqlEvent::Completed(outcome) => {
+                self.on_completed(CompletedStatement { at, seq, outcome: Rc::clone(outcome) });
             }
-            StatementResult::Error(_) => {}
-            StatementResult::TimedOut(_) | StatementResult::Unknown(_) => bucket.failed += 1,
+            SqlEvent::Workload(event) => self.workload.observe(at, event),
+            SqlEvent::Deadlock(_) => self.transactions.deadlocks += 1,
+            SqlEvent::Resolving(_, txn) => self.transactions.on_abandoned(txn.id),
+            SqlEvent::Resharding { progress, .. } => self.migration.on_progress(progress, at),
+            _ => {}
         }
-        self.add(CompletedStatement { at, seq, outcome: outcome.clone() });
     }
 
     /// The metric's maximum over the given clusters.
@@ -172,47 +219,61 @@ impl MetricsCollector for SqlMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let values = clusters.clone().filter_map(|metrics| {
-            metrics
-                .workload
-                .get(keyword, now)
-                .filter(|_| metrics.workload.has_started())
-                .or_else(|| metrics.total.metric(keyword, now))
-        });
-        values.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
+        clusters.clone().filter_map(|it| it.get(keyword, now)).max_by_key(|it| it.millionths)
     }
 
-    /// Classifies an event as a successful query or a timeout. Anything else yields `None`.
+    /// A retry or a deliberate rollback of the workload is neither a success nor a failure.
     fn attempt_outcome(event: &SqlEvent) -> Option<AttemptOutcome> {
         match event {
-            SqlEvent::Completed(outcome) => match outcome.result {
-                StatementResult::Done(_) | StatementResult::Partial { .. } => {
-                    Some(AttemptOutcome::Succeeded(outcome.latency))
-                }
-                StatementResult::TimedOut(_) | StatementResult::Unknown(_) => {
-                    Some(AttemptOutcome::Failed)
-                }
-                StatementResult::Error(_) => None,
+            SqlEvent::Completed(outcome) if outcome.is_from_client() => {
+                Some(match outcome.result.reply() {
+                    Some(_) => AttemptOutcome::Succeeded(outcome.latency),
+                    None => AttemptOutcome::Failed,
+                })
+            }
+            SqlEvent::Workload(TrafficEvent::Ended { outcome, latency, .. }) => match outcome {
+                Outcome::Committed => Some(AttemptOutcome::Succeeded(*latency)),
+                Outcome::Failed(_) | Outcome::Unknown(_) => Some(AttemptOutcome::Failed),
+                Outcome::RolledBack | Outcome::Retrying(_) => None,
             },
             _ => None,
         }
     }
 
-    /// The sequence number of the trace event that best explains the metric's value.
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
+            "failed" => self.first_failure_seq,
             "statement-timeouts" => self.first_timeout_seq,
-            _ if super::keywords::METRICS.iter().any(|(it, _)| *it == keyword) => {
-                self.completed.last().map(|completed| completed.seq)
+            _ if STATEMENT_METRICS.iter().any(|(it, _)| *it == keyword) => {
+                self.completed.iter().rfind(|it| it.outcome.is_from_client()).map(|it| it.seq)
             }
             _ => None,
         }
     }
 
-    /// The metric for the client called `name`, as in `result(ann)`.
+    fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
+        let now = self.last_event_at;
+        let has_no_samples = || self.latencies(now).sample_count() == 0;
+        match keyword {
+            "latency" | "p50" | "p99" => has_no_samples().then_some("no request succeeded"),
+            "failed" => (self.first_failure_seq.is_none() && has_no_samples())
+                .then_some("no request was sent"),
+            "longest-commit-gap" | "abort-rate" => {
+                (self.workload.active_time(now) == Duration::ZERO).then_some("no workload ran")
+            }
+            _ => None,
+        }
+    }
+
+    /// The metric for the scripted client called `name`, as in `result(ann)`.
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
-        let (_, stats) =
-            self.stats_by_client.iter().find(|(client_name, _)| **client_name == *name)?;
-        stats.metric(keyword, stats.last.as_ref().map_or(Time::ZERO, |last| last.at))
+        self.statements.client_metric(keyword, name, self.last_event_at)
+    }
+}
+
+impl MetricHooks for Spec {
+    fn record_sent(metrics: &mut SqlMetrics, message: &Message) {
+        metrics.follower_reads +=
+            u64::from(matches!(message, Message::ShardReply(reply) if reply.is_from_follower));
     }
 }

@@ -4,6 +4,7 @@
 //! command. G0, G1 and G-single are anomalies as named by Adya (1999).
 
 use shardlab_base::text::KeywordDoc;
+use shardlab_runtime::lab::shared_keywords;
 
 /// Keywords that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
@@ -50,7 +51,7 @@ pub const EVENTS: &[KeywordDoc] = &[
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("commits", "committed transactions, in total or for one session"),
+    shared_keywords::COMMITS,
     ("aborts", "aborted transactions, in total or for one session"),
     ("forced-aborts", "transactions aborted by the database, in total or for one session"),
     ("lock-waits", "statements that blocked on another transaction, in total or for one session"),
@@ -60,8 +61,8 @@ pub const METRICS: &[KeywordDoc] = &[
         "drift",
         "the difference between the actual and expected sum of all rows; reveals lost updates",
     ),
-    ("abort-rate", "the fraction of client attempts that aborted, or timed out before commit"),
-    ("unknown-commits", "commit requests whose outcome the client never learned"),
+    shared_keywords::ABORT_RATE,
+    shared_keywords::UNKNOWN_COMMITS,
     ("unfinished-transactions", "client transactions in progress, or with an unknown outcome"),
     ("starved-transactions", "transactions, finished or not, whose client waited a second or more"),
     ("tracked-reads", "reads tracked by serializable snapshot isolation (SSI) during the workload"),

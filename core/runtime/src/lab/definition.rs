@@ -135,6 +135,8 @@ pub struct LabInfo {
     pub operation_modes: &'static [KeywordDoc],
     /// Lab-specific commands. Each description ends with a colon and an example.
     pub commands: &'static [KeywordDoc],
+    /// The keywords that may follow a command, for completion.
+    pub command_options: &'static [(&'static str, &'static [KeywordDoc])],
     /// Events that `when` can wait for.
     pub events: &'static [KeywordDoc],
     /// Invariants that `expect` can assert.
@@ -161,6 +163,8 @@ pub struct LabInfo {
     pub max_clusters: usize,
     /// The alternative to suggest when a scenario uses `traffic` and the lab does not support it.
     pub unsupported_traffic_hint: Option<&'static str>,
+    /// The alternative to suggest for `split` and `merge`, if the lab has its own way to reshard.
+    pub unsupported_split_hint: Option<&'static str>,
     /// The `load` statement can fill a cluster with keys.
     pub holds_keys: bool,
     /// Clusters accept generated `traffic` and scripted client operations.
@@ -194,6 +198,7 @@ impl LabInfo {
         read_modes: &[],
         operation_modes: &[],
         commands: &[],
+        command_options: &[],
         events: &[],
         invariants: &[],
         implicit_invariants: &[],
@@ -207,6 +212,7 @@ impl LabInfo {
         plural_noun: "clusters",
         max_clusters: 16,
         unsupported_traffic_hint: None,
+        unsupported_split_hint: None,
         holds_keys: false,
         has_clients: false,
         simulates_nodes: true,

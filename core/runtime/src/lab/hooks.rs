@@ -97,6 +97,11 @@ pub trait CommandHooks: Setup {
         None
     }
 
+    /// How long the command keeps running, if it says so. Postpones the default end of the run.
+    fn duration(_command: &Self::Command) -> Option<Duration> {
+        None
+    }
+
     /// The client session that runs the command, such as `t1` in `t1: commit`. Unless the scenario
     /// gives a time, such a command runs one second after the previous one of any session.
     fn session(_command: &Self::Command) -> Option<&str> {

@@ -17,6 +17,7 @@ mod placement_view;
 pub mod read_cost;
 mod registry;
 pub mod setup;
+pub mod shared_keywords;
 pub mod strategy;
 
 pub use admin::{AdminCommand, CommandGoal};

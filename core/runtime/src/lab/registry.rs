@@ -12,6 +12,7 @@ use super::{
 };
 use crate::client;
 use crate::scenario::aliases;
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -90,7 +91,7 @@ impl PartialEq for Registration {
     }
 }
 
-/// An ordered list of labs. If two labs define the same keyword, the first one wins.
+/// An ordered list of labs. Labs may share commands, events and metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Registry(&'static [&'static Registration]);
 
@@ -116,6 +117,15 @@ impl Registry {
         list: impl Fn(&LabInfo) -> &'static [T] + Clone,
     ) -> impl Iterator<Item = T> + Clone {
         self.iter().flat_map(move |lab| list(lab.info)).copied()
+    }
+
+    /// Like [`Self::keywords`], but yields a keyword that several labs share only once.
+    pub(crate) fn distinct_keywords(
+        self,
+        list: fn(&LabInfo) -> &'static [KeywordDoc],
+    ) -> impl Iterator<Item = KeywordDoc> + Clone {
+        let mut seen = BTreeSet::new();
+        self.keywords(list).filter(move |(keyword, _)| seen.insert(*keyword))
     }
 
     /// The keyword and description of every planted bug.
@@ -170,21 +180,23 @@ impl Registry {
     }
 
     /// Parses a lab-specific command, if one is next: its keyword, target nodes and the command.
+    /// A shared command goes to the first lab that `is_addressed`, or else to the first that has it.
     pub(crate) fn parse_command(
         self,
+        is_addressed: impl Fn(&Registration) -> bool,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<Option<(&'static str, Vec<String>, LabCommand)>> {
         let next = reader.peek_text();
-        for lab in self.iter() {
-            if let Some((keyword, _)) =
-                lab.info.commands.iter().find(|(keyword, _)| *keyword == next)
-            {
-                reader.next_token();
-                let (nodes, lab_command) = (lab.parse_command)(keyword, reader)?;
-                return Ok(Some((keyword, nodes, lab_command)));
-            }
-        }
-        Ok(None)
+        let candidates = self.iter().filter_map(|lab| {
+            let (keyword, _) = lab.info.commands.iter().find(|(keyword, _)| *keyword == next)?;
+            Some((lab, *keyword))
+        });
+        let Some((lab, keyword)) = candidates.min_by_key(|(lab, _)| !is_addressed(lab)) else {
+            return Ok(None);
+        };
+        reader.next_token();
+        let (nodes, lab_command) = (lab.parse_command)(keyword, reader)?;
+        Ok(Some((keyword, nodes, lab_command)))
     }
 
     /// Parses the mode that follows `by` in a client operation.

@@ -50,6 +50,15 @@ impl Histogram {
         self.max_micros = self.max_micros.max(duration.0);
     }
 
+    /// Adds all samples of `other`.
+    pub fn merge(&mut self, other: &Self) {
+        self.counts.resize(self.counts.len().max(other.counts.len()), 0);
+        self.counts.iter_mut().zip(&other.counts).for_each(|(count, more)| *count += more);
+        self.total += other.total;
+        self.sum_micros += other.sum_micros;
+        self.max_micros = self.max_micros.max(other.max_micros);
+    }
+
     /// Number of samples.
     #[must_use]
     pub fn sample_count(&self) -> u64 {

@@ -633,7 +633,7 @@ fn node_names(scenario: &Scenario) -> BTreeSet<String> {
         let local_names = local_names
             .chain(named_nodes)
             .chain(spec.lab_spec.capabilities().named_servers())
-            .chain(spec.lab_spec.capabilities().initial_group_names());
+            .chain(super::replica_groups::group_names(scenario, spec));
         for name in local_names.chain(unqualified.iter().cloned()) {
             if has_multiple_clusters && !name.contains('.') {
                 names.insert(format!("{cluster}.{name}"));

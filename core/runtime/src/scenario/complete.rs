@@ -149,7 +149,10 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     // The line declares a cluster if it starts with a lab's keyword, such as `raft`.
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
     let lab_completions = lab.map(|lab| (lab.completions)(&preceding[1..])).unwrap_or_default();
+    let mut command_options = labs.keywords(|lab| lab.command_options);
+    let command_options = command_options.find(|(command, _)| preceding.contains(command));
     match preceding.as_slice() {
+        _ if let Some((_, options)) = command_options => offer(options),
         _ if at_command_start => offer(&Vec::from_iter(statement_keywords(labs))),
         ["expect", rest @ ..]
             if rest
@@ -192,7 +195,14 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         [.., "by"] if preceding.iter().any(|word| word.ends_with(':')) => {
             offer(&Vec::from_iter(labs.keywords(|lab| lab.operation_modes)));
         }
-        [.., client] if client.ends_with(':') => offer(OPERATIONS),
+        [.., client] if client.ends_with(':') => {
+            offer(OPERATIONS);
+            let mut commands = Vec::from_iter(labs.distinct_keywords(|lab| lab.commands));
+            commands.retain(|command| {
+                scenario.clusters.iter().any(|it| it.lab_spec.lab().commands.contains(command))
+            });
+            offer(&commands);
+        }
         ["when"] => {
             offer_names(&mut candidates);
             candidates.extend(

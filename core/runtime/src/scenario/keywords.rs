@@ -96,7 +96,7 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
 
 pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
     let lab_keywords =
-        labs.keywords(|lab| lab.cluster_keywords).chain(labs.keywords(|lab| lab.commands));
+        labs.keywords(|lab| lab.cluster_keywords).chain(labs.distinct_keywords(|lab| lab.commands));
     SETUP_KEYWORDS
         .iter()
         .copied()
@@ -192,7 +192,7 @@ const NODE_EVENTS: &[KeywordDoc] = &[
 
 /// Events that `when` can wait for.
 pub fn events(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
-    labs.keywords(|lab| lab.events)
+    labs.distinct_keywords(|lab| lab.events)
         .chain(client::keywords::EVENTS.iter().chain(NODE_EVENTS).copied())
 }
 
@@ -212,7 +212,7 @@ const NODE_METRICS: &[KeywordDoc] = &[
 
 pub fn metrics(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
     let shared = client::keywords::METRICS.iter().chain(NODE_METRICS).chain(super::table::METRICS);
-    labs.keywords(|lab| lab.metrics).chain(shared.copied())
+    labs.distinct_keywords(|lab| lab.metrics).chain(shared.copied())
 }
 
 pub fn invariants(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {

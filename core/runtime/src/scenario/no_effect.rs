@@ -26,6 +26,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
         check_target_exists(scenario, statement, lines, diagnostics);
         // Misuse means naming a replica group where a node is expected, or the reverse.
         let misuse = super::replica_groups::group_misuse_warning(scenario, statement);
+        let misuse = misuse.or_else(|| skipped_cluster_warning(scenario, &statement.command));
         if let Some(message) = misuse.or_else(|| no_effect_reason(scenario, &statement.command)) {
             let is_warning = true;
             report(diagnostics, statement_diagnostic(statement, message, is_warning));
@@ -71,6 +72,20 @@ fn check_target_exists(
         diagnostics,
         Diagnostic { line, start, end, message, suggestion: None, is_warning: false },
     );
+}
+
+/// A command that several labs share reaches the clusters of only one of them.
+fn skipped_cluster_warning(scenario: &Scenario, command: &Command) -> Option<String> {
+    let Command::Lab(TargetedCommand { cluster: None, keyword, command, .. }) = command else {
+        return None;
+    };
+    let ClusterSpec { name, .. } = scenario.clusters.iter().find(|it| {
+        !it.lab_spec.accepts_command(command)
+            && it.lab_spec.lab().commands.iter().any(|(known, _)| known == keyword)
+    })?;
+    Some(format!(
+        "statement has no effect on `{name}`; name the cluster, as in `{name}: {keyword}`"
+    ))
 }
 
 /// Returns `None` if the command has an effect, or if another check reports it.
@@ -130,8 +145,12 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
             | Command::Merge { cluster: cluster_name, .. } => (
                 cluster_name,
                 has_ranges,
-                "`split` and `merge` require range partitioning, such as \
+                targets(cluster_name)
+                    .find_map(|it| it.lab_spec.lab().unsupported_split_hint)
+                    .unwrap_or(
+                        "`split` and `merge` require range partitioning, such as \
              `range 3 nodes, split at \"m\"`",
+                    ),
             ),
             Command::Move { cluster: cluster_name, .. } => (
                 cluster_name,

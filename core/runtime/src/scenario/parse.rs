@@ -10,7 +10,7 @@ use super::check;
 use super::keywords::{OPERATIONS, events, statement_keywords};
 use super::print::print_line;
 use super::{header, parse_command};
-use crate::lab::Registry;
+use crate::lab::{Registration, Registry};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ use shardlab_base::text::Diagnostic;
 use shardlab_base::text::bidi::find_bidi_control;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader};
-use shardlab_base::text::token::{TokenKind, tokenize};
+use shardlab_base::text::token::{Line, TokenKind, tokenize};
 use shardlab_base::{Duration, Time};
 
 pub const MAX_SOURCE_BYTES: usize = 256 * 1024;
@@ -45,6 +45,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
         return (scenario, diagnostics);
     }
     let lines = tokenize(text);
+    let declared = declared_clusters(labs, &lines);
     let mut last_when = When::Start;
     let mut statement_count = 0;
     for line in &lines {
@@ -63,6 +64,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
                 let _ = parse_statement(
                     &mut reader,
                     &mut scenario,
+                    &declared,
                     &mut last_when,
                     &mut timing_token_count,
                 );
@@ -108,6 +110,21 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     (scenario, diagnostics)
 }
 
+/// A cluster's name, which may be empty, and its lab.
+pub(super) type DeclaredCluster<'t> = (&'t str, &'static Registration);
+
+/// Looks ahead for cluster statements, because a command may precede the cluster that it addresses.
+fn declared_clusters<'t>(labs: Registry, lines: &[Line<'t>]) -> Vec<DeclaredCluster<'t>> {
+    let declaration = |line: &Line<'t>| {
+        let name = match &line.tokens[..] {
+            [_, name, colon, ..] if colon.raw == ":" => name.raw,
+            _ => "",
+        };
+        Some((name, labs.declared_by(line.tokens.first()?.raw)?))
+    };
+    lines.iter().filter_map(declaration).take(MAX_STATEMENTS).collect()
+}
+
 /// The number of tokens in the timing clause (such as `at 1s`) of a line that was not parsed.
 fn guess_timing_tokens(first: &str) -> usize {
     if matches!(first, "at" | "after") { 2 } else { 0 }
@@ -116,6 +133,7 @@ fn guess_timing_tokens(first: &str) -> usize {
 fn parse_statement(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
+    declared: &[DeclaredCluster<'_>],
     last_when: &mut When,
     timing_token_count: &mut usize,
 ) -> ParseResult<()> {
@@ -147,7 +165,7 @@ fn parse_statement(
     }
     let span = reader.statement_span();
     let line = reader.line().number;
-    let command = parse_command::parse(labs, reader, subject.as_deref(), is_timed)?;
+    let command = parse_command::parse(labs, declared, reader, subject.as_deref(), is_timed)?;
     reader.finish();
     // An untimed step of a transaction session, such as `t1: commit`, gets a default time.
     let when = if is_timed || !command.is_session_step() {

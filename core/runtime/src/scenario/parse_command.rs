@@ -8,14 +8,14 @@ use super::aliases;
 use super::ast::{Command, DiskChange, TargetedCommand, TrafficSpec};
 use super::header::MAX_VALUE_BYTES;
 use super::keywords::{DISK_OPTIONS, NODE_OPTIONS, OPERATIONS};
-use super::parse::{parse_unitless, unknown_keyword};
+use super::parse::{DeclaredCluster, parse_unitless, unknown_keyword};
 use crate::client::Op;
 use crate::client::OpKind;
 use crate::client::workload::KeyDistribution;
 use crate::client::workload::WritePattern;
 use crate::lab::LabCommand;
 use crate::lab::MessageMutation;
-use crate::lab::Registry;
+use crate::lab::{Registration, Registry};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,6 +48,7 @@ const DECLARATION_KEYWORDS: [&str; 16] = [
 
 pub(super) fn parse(
     labs: Registry,
+    declared: &[DeclaredCluster<'_>],
     reader: &mut Reader<'_, '_>,
     subject: Option<&str>,
     has_timing_clause: bool,
@@ -63,7 +64,12 @@ pub(super) fn parse(
     };
     let keyword = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
     let expected_nodes = "node names, such as `n1 n2`";
-    if let Some((lab_keyword, names, command)) = labs.parse_command(reader)? {
+    let is_addressed = |lab: &Registration| {
+        declared
+            .iter()
+            .any(|(name, it)| *it == lab && subject.is_none_or(|subject| subject == *name))
+    };
+    if let Some((lab_keyword, names, command)) = labs.parse_command(is_addressed, reader)? {
         // `session()` is `Some` for commands that run in a database session, such as `commit`.
         if command.session().is_some() {
             return session_step(reader, subject, (lab_keyword, command));

@@ -199,7 +199,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
         };
         format!("at 1s    c1: {keyword} x{arguments}")
     });
-    let commands = Vec::from_iter(labs.keywords(|lab| lab.commands));
+    let commands = Vec::from_iter(labs.distinct_keywords(|lab| lab.commands));
     add_chapter("Lab-specific commands", &commands, &|(keyword, description)| {
         // A description ends with its example, after `: `.
         format!("at 1s    {}", description.split_once(": ").map_or(keyword, |(_, line)| line))

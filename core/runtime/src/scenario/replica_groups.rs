@@ -8,6 +8,7 @@ use super::check::{LEADER, leader_qualifier, referenced_names};
 use crate::lab::ClusterSpec;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 /// Whether `name` is a replica group in every cluster that it can refer to.
 pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
@@ -44,6 +45,27 @@ fn is_client(scenario: &Scenario, name: &str) -> bool {
     })
 }
 
+/// The first member of a group whose nodes are named after it, as `controller1` is.
+fn named_member(scenario: &Scenario, group: &str) -> Option<String> {
+    let member = format!("{group}1");
+    let mut servers =
+        scenario.clusters.iter().flat_map(|it| it.lab_spec.capabilities().named_servers());
+    servers.any(|server| member.rsplit('.').next() == Some(&server)).then_some(member)
+}
+
+/// The initial groups, and as many more as joining nodes can found.
+pub(super) fn group_names(scenario: &Scenario, cluster: &ClusterSpec) -> Vec<String> {
+    let capabilities = cluster.lab_spec.capabilities();
+    let joining = scenario.statements.iter().flat_map(|it| match &it.command {
+        Command::Join { nodes, .. } => &nodes[..],
+        _ => &[],
+    });
+    let mut names = capabilities.initial_group_names();
+    let founded = (names.len() + 1..).zip(joining).map(|(number, _)| format!("g{number}"));
+    names.extend(founded.take_while(|name| capabilities.is_group(name)));
+    names
+}
+
 /// A warning if the statement uses a group as a node, or a node as a group.
 #[must_use]
 pub fn group_misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<String> {
@@ -72,9 +94,12 @@ pub fn group_misuse_warning(scenario: &Scenario, statement: &Statement) -> Optio
             })
         }
         command => referenced_names(command).find(|name| is_group_only(name)).map(|name| {
+            let member = named_member(scenario, name)
+                .map(|it| format!(", or a node such as `{it}`"))
+                .unwrap_or_default();
             format!(
                 "statement has no effect: `{name}` is a replica group, not a node; use \
-             `{name}.{LEADER}` for its leader"
+             `{name}.{LEADER}` for its leader{member}"
             )
         }),
     }

@@ -56,11 +56,7 @@ const MIN_DEFAULT_END_MICROS: u64 = 10_000_000;
 impl Script {
     #[must_use]
     pub fn new(scenario: Scenario, files: Rc<Files>, key_cache: KeyCache) -> Self {
-        let last_times = scenario.statements.iter().filter_map(|statement| match &statement.when {
-            When::At(at) => Some(at.0),
-            When::Every { from, until, .. } => Some(until.unwrap_or(*from).0),
-            When::Start | When::On { .. } => None,
-        });
+        let last_times = scenario.statements.iter().filter_map(completion_micros);
         let last_statement_micros = last_times.max().unwrap_or(0);
         let end = scenario.end.unwrap_or(Time(
             last_statement_micros.saturating_add(DEFAULT_TAIL_MICROS).max(MIN_DEFAULT_END_MICROS),
@@ -157,6 +153,18 @@ impl Script {
         let next = self.schedule.get(common_len).or_else(|| other.schedule.get(common_len));
         Some(next.map_or(Time::NEVER, |scheduled| scheduled.at))
     }
+}
+
+/// The end of the statement's last execution; `None` for a trigger.
+fn completion_micros(statement: &Statement) -> Option<u64> {
+    let start = match &statement.when {
+        When::Start => Time::ZERO,
+        When::At(at) => *at,
+        When::Every { from, until, .. } => until.unwrap_or(*from),
+        When::On { .. } => return None,
+    };
+    let Command::Lab(targeted) = &statement.command else { return Some(start.0) };
+    Some(start.0.saturating_add(targeted.command.duration().map_or(0, |it| it.0)))
 }
 
 /// Whether the command configures the network (`Link`), a disk, a node's speed (`SetNodeCosts`) or a clock.

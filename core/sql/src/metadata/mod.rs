@@ -49,6 +49,11 @@ impl Metadata {
         Self { catalog: Rc::new(Catalog::new(shards)), required_shards: shards, ..Self::default() }
     }
 
+    #[must_use]
+    pub fn is_changing_schema(&self) -> bool {
+        self.schema_lock.holder().is_some()
+    }
+
     /// The name, table and cursor of each change feed.
     pub fn feeds(&self) -> impl Iterator<Item = (&str, &str, Timestamp)> {
         self.catalog.feeds.iter().map(|(name, feed)| {

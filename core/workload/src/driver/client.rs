@@ -24,6 +24,7 @@ enum State {
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     request: Request,
+    arrived_at: Time,
     txn: u64,
     state: State,
     results: Vec<Vec<Row>>,
@@ -34,9 +35,10 @@ pub(super) struct Client {
 }
 
 impl Client {
-    pub(super) fn new(request: Request) -> Self {
+    pub(super) fn new(request: Request, arrived_at: Time) -> Self {
         Self {
             request,
+            arrived_at,
             txn: 0,
             state: State::Pausing,
             results: Vec::new(),
@@ -143,7 +145,8 @@ impl Client {
         self.will_retry = matches!(outcome, Outcome::Retrying(_));
         self.retries += u32::from(self.will_retry);
         let (client, txn, effects) = (self.request.client, self.txn, self.effects.clone());
-        cx.emit(TrafficEvent::Ended { client, txn, outcome, effects });
+        let latency = cx.now.since(self.arrived_at);
+        cx.emit(TrafficEvent::Ended { client, txn, outcome, latency, effects });
         self.leave_block(resume_at, cx)
     }
 

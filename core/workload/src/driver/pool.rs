@@ -7,7 +7,7 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use shardlab_base::{Duration, Time, fixed};
 use shardlab_sql::{Reply, SqlError};
 
-const MAX_QUEUED_REQUESTS: u32 = 1_000;
+const MAX_QUEUED_REQUESTS: usize = 1_000;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClientPool {
@@ -16,7 +16,8 @@ pub(super) struct ClientPool {
     idle: VecDeque<u32>,
     /// When each pausing client continues.
     wakeups: BTreeSet<(Time, u32)>,
-    queued: u32,
+    /// Arrival times.
+    queued: VecDeque<Time>,
     remaining_arrivals: u64,
     next_arrival: Option<Time>,
     deadline: Option<Time>,
@@ -37,7 +38,7 @@ impl ClientPool {
     }
 
     pub(super) fn stop(&mut self) {
-        (self.queued, self.next_arrival, self.deadline) = (0, None, None);
+        (self.queued, self.next_arrival, self.deadline) = (VecDeque::new(), None, None);
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -46,7 +47,7 @@ impl ClientPool {
 
     pub(super) fn is_exhausted(&self, now: Time) -> bool {
         self.deadline.is_some_and(|deadline| deadline <= now)
-            || self.remaining_arrivals == 0 && self.queued == 0 && self.is_idle()
+            || self.remaining_arrivals == 0 && self.queued.is_empty() && self.is_idle()
     }
 
     pub(super) fn next_wakeup(&self) -> Option<Time> {
@@ -76,19 +77,22 @@ impl ClientPool {
     }
 
     pub(super) fn admit_requests(&mut self, cx: &mut Context<'_>) {
-        while self.queued > 0 && self.assign(Origin::Queue, cx) {
-            self.queued -= 1;
+        while let Some(&arrival) = self.queued.front()
+            && self.assign(Origin::Queue, arrival, cx)
+        {
+            self.queued.pop_front();
         }
         let is_closed_loop = cx.generator.spec.rate_millionths.is_none();
-        while is_closed_loop && self.remaining_arrivals > 0 && self.assign(Origin::New, cx) {
+        while is_closed_loop && self.remaining_arrivals > 0 && self.assign(Origin::New, cx.now, cx)
+        {
             self.remaining_arrivals -= 1;
         }
         while let Some(arrival) = self.next_arrival.filter(|time| *time <= cx.now) {
             self.remaining_arrivals -= 1;
             self.schedule_arrival(arrival, cx);
-            if !self.assign(Origin::New, cx) {
-                let has_room = self.queued < MAX_QUEUED_REQUESTS;
-                self.queued += u32::from(has_room);
+            if !self.assign(Origin::New, cx.now, cx) {
+                let has_room = self.queued.len() < MAX_QUEUED_REQUESTS;
+                self.queued.extend(has_room.then_some(cx.now));
                 cx.emit(if has_room { TrafficEvent::Queued } else { TrafficEvent::Shed });
             }
         }
@@ -105,10 +109,10 @@ impl ClientPool {
     }
 
     /// Gives a request to an idle client, if there is one.
-    fn assign(&mut self, origin: Origin, cx: &mut Context<'_>) -> bool {
+    fn assign(&mut self, origin: Origin, arrival: Time, cx: &mut Context<'_>) -> bool {
         let Some(id) = self.idle.pop_front() else { return false };
         let sequence = self.sequences.entry(cx.generator.spec.workload.dataset()).or_default();
-        let client = Client::new(cx.generator.draw(id, sequence, cx.rng));
+        let client = Client::new(cx.generator.draw(id, sequence, cx.rng), arrival);
         self.begin_attempt(id, client, origin, cx);
         true
     }

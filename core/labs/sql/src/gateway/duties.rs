@@ -7,7 +7,7 @@ use super::Gateway;
 use super::connections::new_job;
 use super::task::Origin;
 use crate::SqlEvent;
-use crate::event::{StatementOutcome, StatementResult};
+use crate::event::{SYSTEM_CLIENT, StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::{CallId, MetadataCall, StatementRequest};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -23,8 +23,6 @@ use shardlab_sql::txn::{Timestamp, TxnRef};
 /// Followers learn a closed timestamp within about this many ticks.
 const CLOSED_LAG_TICKS: u64 = 3;
 const MAX_UNANSWERED_HEARTBEATS: usize = 32;
-/// The client name of duties.
-const SYSTEM_CLIENT: &str = "system";
 const ADD_SHARD: &str = "alter cluster add shard";
 
 #[derive(Clone, Debug, Default)]

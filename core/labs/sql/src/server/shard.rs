@@ -33,6 +33,7 @@ pub struct PendingCall {
     call: Rc<ShardCall>,
     /// The term in which this node accepted the call as leader; `None` for a follower read.
     term: Option<Term>,
+    is_follower: bool,
     received_at: Time,
 }
 
@@ -92,6 +93,7 @@ impl Requests {
             size: response.size(),
             response,
             rows_scanned,
+            is_from_follower: pending.is_follower,
         });
         if let Some(Some((_, reply))) = self.work.charge(
             pending.call.size.rows + rows_scanned,
@@ -121,8 +123,9 @@ pub(super) fn on_call(
     call: Rc<ShardCall>,
     ctx: &mut ProcessContext<'_>,
 ) {
+    let term = server.leader_term(group);
     let pending =
-        PendingCall { from, group, call, term: server.leader_term(group), received_at: ctx.now };
+        PendingCall { from, group, call, term, is_follower: term.is_none(), received_at: ctx.now };
     let (call, handler) = (&*pending.call, &mut server.handler);
     let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
     if !handler.requests.unanswered.insert(pending.key()) {

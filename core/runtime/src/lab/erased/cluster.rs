@@ -22,7 +22,7 @@ use core::fmt::Debug;
 use core::ops::DerefMut;
 use dyn_clone::DynClone;
 use shardlab_base::text::{ParseResult, Reader};
-use shardlab_base::{NodeId, NodeTable};
+use shardlab_base::{Duration, NodeId, NodeTable};
 use shardlab_placement::owners::Owners;
 use shardlab_sim::World;
 use shardlab_storage::{Batch, Key};
@@ -299,6 +299,8 @@ impl DerefMut for LabCommand {
 pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;
+    /// How long the command keeps running, if it says so.
+    fn duration(&self) -> Option<Duration>;
     /// The client session that runs the command, such as `t1` in `t1: commit`.
     fn session(&self) -> Option<&str>;
     fn set_session(&mut self, session: &str);
@@ -322,6 +324,10 @@ dyn_clone::clone_trait_object!(DynCommand);
 impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
     fn lab(&self) -> &'static LabInfo {
         L::INFO
+    }
+
+    fn duration(&self) -> Option<Duration> {
+        L::Spec::duration(&self.0)
     }
 
     fn session(&self) -> Option<&str> {

@@ -1,0 +1,142 @@
+//! The cost of moving shards between groups, and of resharding, which moves rows between shards.
+
+use crate::service::{AppliedCall, LogOutput, SqlService};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::metric::Series;
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::configuration::ShardId;
+use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
+use shardlab_sql::metadata::Metadata;
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct MigrationMetrics {
+    shard_count: Option<usize>,
+    /// Committed rows by table and shard.
+    row_counts: BTreeMap<Rc<str>, BTreeMap<ShardId, u64>>,
+    moves: u64,
+    migrated_rows: u64,
+    migrated_millionths: i64,
+    /// The rows that the latest resharding has reported as copied.
+    reported_rows: u64,
+    is_changing_schema: bool,
+    downtime: Pauses<ShardId>,
+    cut_overs: Pauses<()>,
+}
+
+/// Tracks the longest of several pauses, finished or not.
+#[derive(Clone, Debug)]
+struct Pauses<K> {
+    started: BTreeMap<K, Time>,
+    longest: Option<Duration>,
+}
+
+impl<K> Default for Pauses<K> {
+    fn default() -> Self {
+        Self { started: BTreeMap::new(), longest: None }
+    }
+}
+
+impl<K: Ord> Pauses<K> {
+    fn begin(&mut self, key: K, at: Time) {
+        self.started.entry(key).or_insert(at);
+    }
+
+    fn end(&mut self, key: &K, at: Time) {
+        self.longest = self.longest.max(self.started.remove(key).map(|start| at.since(start)));
+    }
+
+    fn longest(&self, now: Time) -> Option<Number> {
+        let ongoing = self.started.values().map(|start| now.since(*start));
+        ongoing.chain(self.longest).max().map(|pause| Number::time(pause.0))
+    }
+}
+
+impl MigrationMetrics {
+    pub(super) fn on_applied(
+        &mut self,
+        result: &ApplyResult<SqlService>,
+        at: Time,
+        series: &mut Series,
+    ) {
+        series.bucket_mut(at).moved_bytes += copied_bytes(result);
+        match result {
+            ApplyResult::Bootstrapped(bootstrap) => {
+                self.shard_count.get_or_insert(bootstrap.initial_config.owners.len());
+            }
+            ApplyResult::Adopted(transition) => {
+                transition.stopped.iter().for_each(|shard| self.downtime.begin(*shard, at));
+                transition.started.iter().for_each(|shard| self.downtime.end(shard, at));
+            }
+            ApplyResult::Installed(installed) => {
+                self.moves += 1;
+                self.downtime.end(&installed.chunk.shard, at);
+                self.add_migrated(installed.data.row_count());
+            }
+            ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
+                self.downtime.end(shard, at);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_call(&mut self, AppliedCall { call, response, effects, .. }: &AppliedCall) {
+        let (ShardResponse::Receipt(receipt), Some(_)) = (response, effects.ended) else { return };
+        for (table, count) in &receipt.row_counts.tables {
+            self.row_counts.entry(Rc::clone(table)).or_default().insert(call.shard, *count);
+        }
+    }
+
+    pub(super) fn on_metadata(&mut self, metadata: &Metadata, at: Time) {
+        let catalog = &metadata.catalog;
+        self.shard_count = Some(catalog.layout.shard_count());
+        self.row_counts.retain(|name, _| catalog.stored_tables().any(|it| *it.name == **name));
+        self.is_changing_schema = metadata.is_changing_schema();
+        if !self.is_changing_schema {
+            self.cut_overs.end(&(), at);
+        }
+    }
+
+    pub(super) fn on_progress(&mut self, progress: &ReshardProgress, at: Time) {
+        // Each resharding reports zero rows first.
+        self.add_migrated(progress.copied_rows.saturating_sub(self.reported_rows));
+        self.reported_rows = progress.copied_rows;
+        if progress.phase == ReshardPhase::CutOver && self.is_changing_schema {
+            self.cut_overs.begin((), at);
+        }
+    }
+
+    fn add_migrated(&mut self, rows: u64) {
+        let stored = self.row_counts.values().flat_map(BTreeMap::values).sum();
+        self.migrated_rows += rows;
+        self.migrated_millionths += fraction_millionths(rows, rows.max(stored));
+    }
+
+    pub(super) fn get(&self, keyword: &str, now: Time) -> Option<Number> {
+        match keyword {
+            "shard-count" => Some(Number::count(self.shard_count? as u64)),
+            "shard-moves" => Some(Number::count(self.moves)),
+            "rows-migrated" => Some(Number::count(self.migrated_rows)),
+            "migrated-share" => Some(Number::fraction(self.migrated_millionths)),
+            "shard-downtime" => self.downtime.longest(now),
+            "cut-over-pause" => self.cut_overs.longest(now),
+            _ => None,
+        }
+    }
+}
+
+fn copied_bytes(result: &ApplyResult<SqlService>) -> u64 {
+    match result {
+        ApplyResult::Copied(chunk) => chunk.bytes(),
+        ApplyResult::Installed(installed) => installed.chunk.bytes(),
+        ApplyResult::Service(LogOutput::Shard(applied))
+            if matches!(applied.call.request, ShardRequest::Import(_)) =>
+        {
+            applied.call.size.bytes
+        }
+        _ => 0,
+    }
+}

@@ -1,0 +1,45 @@
+//! Transaction outcomes as the shards record them, including those of set-up and index refreshes.
+
+use crate::service::AppliedCall;
+use alloc::collections::BTreeSet;
+use shardlab_base::number::Number;
+use shardlab_sql::shard::ShardRequest;
+use shardlab_sql::txn::{Outcome, TxnId};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct TransactionMetrics {
+    pub(super) deadlocks: u64,
+    pub(super) collected_versions: u64,
+    one_phase_commits: u64,
+    two_phase_commits: u64,
+    abandoned: BTreeSet<TxnId>,
+    /// The abandoned transactions that have since ended on a shard.
+    resolved: BTreeSet<TxnId>,
+}
+
+impl TransactionMetrics {
+    pub(super) fn on_abandoned(&mut self, txn: TxnId) {
+        self.abandoned.insert(txn);
+    }
+
+    pub(super) fn on_call(&mut self, AppliedCall { call, effects, .. }: &AppliedCall) {
+        let Some(outcome) = effects.ended else { return };
+        self.resolved.extend(self.abandoned.take(&call.context.txn.id));
+        if let Outcome::Committed(_) = outcome {
+            self.one_phase_commits += u64::from(call.request.commits_in_one_phase());
+            self.two_phase_commits +=
+                u64::from(matches!(call.request, ShardRequest::Commit { one_phase: false, .. }));
+        }
+    }
+
+    pub(super) fn get(&self, keyword: &str) -> Option<Number> {
+        Some(Number::count(match keyword {
+            "one-phase-commits" => self.one_phase_commits,
+            "two-phase-commits" => self.two_phase_commits,
+            "deadlocks" => self.deadlocks,
+            "resolved-transactions" => self.resolved.len() as u64,
+            "collected-versions" => self.collected_versions,
+            _ => return None,
+        }))
+    }
+}

@@ -1,0 +1,18 @@
+//! Deduplicates traced log entries, which every replica applies, and applies again after a restart.
+
+use alloc::collections::BTreeMap;
+use shardlab_raft::Index;
+use shardlab_raft::host::GroupId;
+
+#[derive(Clone, Debug, Default)]
+pub struct AppliedIndexes(BTreeMap<GroupId, Index>);
+
+impl AppliedIndexes {
+    /// Returns true for the first replica to apply `index`.
+    pub fn advance(&mut self, group: GroupId, index: Index) -> bool {
+        let highest = self.0.entry(group).or_default();
+        let is_new = index > *highest;
+        *highest = (*highest).max(index);
+        is_new
+    }
+}
