@@ -115,6 +115,9 @@ impl ShardStore {
             ShardRequest::Write { writes, claim_keys, commit } => {
                 for write in writes {
                     effects.rows_processed += write.rows.len() as u64;
+                    for position in 0..write.rows.len() {
+                        report_write_progress(context.settings.budget, position)?;
+                    }
                     if *claim_keys && !self.claim_keys(context, write)? {
                         return Ok(ShardResponse::Conflict);
                     }
