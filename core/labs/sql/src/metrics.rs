@@ -50,6 +50,7 @@ pub struct SqlMetrics {
     follower_reads: u64,
     first_failure_seq: Option<u32>,
     first_timeout_seq: Option<u32>,
+    /// Stands in for the current time where the runtime passes none. Heartbeats keep it recent.
     last_event_at: Time,
 }
 
@@ -272,6 +273,10 @@ impl MetricsCollector for SqlMetrics {
 }
 
 impl MetricHooks for Spec {
+    fn record_processing(metrics: &mut SqlMetrics, _: &Message, _: Duration, now: Time) {
+        metrics.last_event_at = now;
+    }
+
     fn record_sent(metrics: &mut SqlMetrics, message: &Message) {
         metrics.follower_reads +=
             u64::from(matches!(message, Message::ShardReply(reply) if reply.is_from_follower));
