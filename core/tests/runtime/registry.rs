@@ -33,6 +33,22 @@ fn an_unregistered_lab_is_a_parse_error() {
 }
 
 #[test]
+fn a_shared_command_goes_to_the_lab_of_its_cluster() {
+    let both = "sql a: 2 shards\nshards b: 3 machines";
+    for (command, clusters, warnings) in [
+        ("pause-move s0", "sql 2 shards", 0),
+        ("pause-move s0", "shards 3 machines", 0),
+        ("a: pause-move s0", both, 0),
+        ("b: pause-move s0", both, 0),
+        ("pause-move s0", both, 1),
+    ] {
+        let (_, diagnostics) = parse(LABS, &format!("at 1s {command}\n{clusters}"));
+        assert!(diagnostics.iter().all(|it| it.is_warning), "{diagnostics:?}");
+        assert_eq!(diagnostics.len(), warnings, "{command}: {diagnostics:?}");
+    }
+}
+
+#[test]
 fn bug_and_invariant_keywords_are_unique_across_labs() {
     for keywords in [Vec::from_iter(LABS.bugs()), Vec::from_iter(keywords::invariants(LABS))] {
         let mut seen = BTreeSet::new();
@@ -59,7 +75,9 @@ fn only_invariant_keywords_resolve_and_known_ones_are_checked_at_end() {
             "unlocked",
             "bank-total",
             "no-orphaned-locks",
-            "serializable-transfers"
+            "serializable-transfers",
+            "isolated-transactions",
+            "cleaned-up"
         ]
     );
 }

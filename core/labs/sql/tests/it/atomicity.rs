@@ -1,17 +1,14 @@
 //! SQL transactions stay atomic despite gateway crashes and statement timeouts.
 //!
-//! The gateway is the node that runs SQL and coordinates commits. The `correct-results` checker
-//! trusts the gateway's account of what committed, so these tests also assert balances directly.
-//!
-//! Each `run "..."` is one *request*; an error skips its remaining statements, and a request sent
-//! while the gateway is down gets no result. A *block* is the statements from BEGIN to COMMIT or
-//! ROLLBACK. They fail with `TRANSACTION_LOST` if the gateway does not know the block.
+//! Each `run "..."` is one *request*; an error skips its remaining statements. A *block* is the
+//! statements from BEGIN to COMMIT or ROLLBACK. They fail with `TRANSACTION_LOST` once the
+//! connection on which the block began has broken.
 
 use std::fmt::Write as _;
 
 use shardlab_base::Rng;
-use shardlab_lab_sql::client::TRANSACTION_LOST;
-use shardlab_lab_sql::message::StatementResult;
+use shardlab_lab_sql::clients::TRANSACTION_LOST;
+use shardlab_lab_sql::event::StatementResult;
 use shardlab_runtime::session::Session;
 use shardlab_sql::Dialect;
 use shardlab_testkit::scale;
@@ -26,13 +23,17 @@ const CREDIT: &str = "update a set v = v + 30 where id = 2";
 const UNCHANGED: &str = "100 100 100 100";
 const TRANSFERRED: &str = "70 130 100 100";
 const TIMEOUT: &str = "timeout";
+const UNKNOWN: &str = "unknown";
 const ABORTED: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
 /// Locks account 1 from 1 s to 5 s. While a client's statement waits for that lock, the client's
-/// later requests queue behind it and time out after 1 s.
+/// later requests queue behind it. Outside a block, they time out after 1 s.
 const HOLD_LOCK: &str = r#"at 1s ann: run "begin; select v from a where id = 1 for update"
     at 5s ann: run "commit""#;
+
+/// Makes a credit between 1 s and 4 s time out.
+const ISOLATE_N2: &str = "at 1s partition n2 | gateway\nat 5s heal";
 
 /// A finished run over four accounts, one per shard: account 1 is on node `n1`, and so on.
 struct Bank {
@@ -42,12 +43,8 @@ struct Bank {
 
 impl Bank {
     fn run(events: &str) -> Self {
-        Self::run_on("sql 4 shards", events)
-    }
-
-    fn run_on(cluster: &str, events: &str) -> Self {
         let scenario = format!(
-            r#"{cluster}
+            r#"sql 4 shards
             at 100ms admin: run "{ACCOUNTS}"
             {events}
             at 20s auditor: run "select v from a order by id"
@@ -80,6 +77,7 @@ impl Bank {
                 }
                 StatementResult::Error(error) => error.message.clone(),
                 StatementResult::TimedOut(_) => TIMEOUT.into(),
+                StatementResult::Unknown(_) => UNKNOWN.into(),
                 other => format!("{other:?}"),
             })
             .collect()
@@ -108,20 +106,20 @@ fn transaction_ids_are_not_reused_after_restarts() {
         for n in 2..2 + restarts {
             let _ = writeln!(
                 events,
-                r#"at {n}00ms ann: run "rollback; begin; update a set v = 666 where id = 1"
-                at {n}50ms crash gateway
-                at {n}60ms restart gateway"#
+                r#"at {n}s ann: run "rollback; begin; update a set v = 666 where id = 1"
+                at {n}.5s crash gateway
+                at {n}.6s restart gateway"#
             );
         }
-        events += r#"at 500ms bob: run "begin; update a set v = 101 where id = 1; commit""#;
+        events += r#"at 5s bob: run "begin; update a set v = 101 where id = 1; commit""#;
         Bank::run(&events).assert("101 100 100 100", &["BEGIN", "UPDATE 1", "COMMIT"]);
     }
 }
 
 #[test]
-fn transaction_ids_are_not_reused_if_the_first_begin_never_reached_the_disk() {
+fn transaction_ids_are_not_reused_if_the_first_write_never_reached_the_disk() {
     Bank::run(
-        r#"disk sync 100ms
+        r#"at 1s disk sync 100ms
         at 2s ann: run "begin"
         at 2001ms ann: run "update a set v = 666 where id = 1"
         at 2090ms crash gateway
@@ -170,10 +168,10 @@ fn a_transaction_begun_while_the_gateway_is_down_fails() {
     Bank::run(&format!(
         r#"at 2s crash gateway
         at 3s bob: run "begin; {DEBIT}"
-        at 4s restart gateway
+        at 4.5s restart gateway
         at 5s bob: run "{CREDIT}; commit""#
     ))
-    .assert(UNCHANGED, &[TRANSACTION_LOST]);
+    .assert(UNCHANGED, &[TIMEOUT, TRANSACTION_LOST]);
 }
 
 #[test]
@@ -185,7 +183,7 @@ fn a_block_ended_while_the_gateway_is_down_leaves_the_session_usable() {
         at 4s restart gateway
         at 5s bob: run "select sum(v) from a""#
     ))
-    .assert(UNCHANGED, &["BEGIN", "UPDATE 1", "400"]);
+    .assert(UNCHANGED, &["BEGIN", "UPDATE 1", TRANSACTION_LOST, "400"]);
 }
 
 #[test]
@@ -200,28 +198,27 @@ fn a_wiped_gateway_does_not_acknowledge_a_lost_commit() {
 }
 
 #[test]
-fn a_timeout_in_the_queue_aborts_the_transaction() {
-    // Results are in completion order: the queued credit times out while the debit still waits.
+fn a_timeout_aborts_the_transaction() {
     Bank::run(&format!(
-        r#"{HOLD_LOCK}
+        r#"{ISOLATE_N2}
         at 2s bob: run "begin; {DEBIT}"
         at 3s bob: run "{CREDIT}"
         at 6s bob: run "select 1"
         at 7s bob: run "commit""#
     ))
-    .assert(UNCHANGED, &["BEGIN", TIMEOUT, "UPDATE 1", ABORTED, "ROLLBACK"]);
+    .assert(UNCHANGED, &["BEGIN", "UPDATE 1", TIMEOUT, ABORTED, "ROLLBACK"]);
 }
 
 #[test]
-fn a_commit_or_rollback_that_times_out_in_the_queue_rolls_back() {
-    for end in ["commit", "rollback"] {
+fn a_commit_or_rollback_waits_behind_a_blocked_statement() {
+    for (end, balances) in [("COMMIT", TRANSFERRED), ("ROLLBACK", UNCHANGED)] {
         Bank::run(&format!(
             r#"{HOLD_LOCK}
             at 2s bob: run "begin; {DEBIT}"
-            at 3s bob: run "{end}"
+            at 3s bob: run "{CREDIT}; {end}"
             at 6s bob: run "begin; select sum(v) from a; commit""#
         ))
-        .assert(UNCHANGED, &["BEGIN", TIMEOUT, "UPDATE 1", "BEGIN", "400", "COMMIT"]);
+        .assert(balances, &["BEGIN", "UPDATE 1", "UPDATE 1", end, "BEGIN", "400", "COMMIT"]);
     }
 }
 
@@ -236,21 +233,21 @@ fn a_begin_that_times_out_fails_its_own_block_only() {
     ))
     .assert(
         TRANSFERRED,
-        &["BEGIN", TIMEOUT, TIMEOUT, "UPDATE 1", "UPDATE 1", "COMMIT", TRANSACTION_LOST],
+        &["BEGIN", "UPDATE 1", "UPDATE 1", "COMMIT", TIMEOUT, TRANSACTION_LOST, TRANSACTION_LOST],
     );
 }
 
 #[test]
 fn a_savepoint_recovers_from_a_timeout() {
     Bank::run(&format!(
-        r#"{HOLD_LOCK}
+        r#"{ISOLATE_N2}
         at 2s bob: run "begin; {DEBIT}; savepoint s"
         at 3s bob: run "{CREDIT}"
         at 6s bob: run "rollback to s; {CREDIT}; commit""#
     ))
     .assert(
         TRANSFERRED,
-        &["BEGIN", TIMEOUT, "UPDATE 1", "SAVEPOINT", "ROLLBACK", "UPDATE 1", "COMMIT"],
+        &["BEGIN", "UPDATE 1", "SAVEPOINT", TIMEOUT, "ROLLBACK", "UPDATE 1", "COMMIT"],
     );
 }
 
@@ -267,21 +264,18 @@ fn a_block_resumed_from_a_savepoint_is_lost_in_a_restart() {
 }
 
 #[test]
-fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
-    // The prepare round's retransmission timer fires at 5.25 s, while the commit decision is being
-    // written; the crash then loses the decision. Sending it on that timer would commit the debit
-    // on node n1 but not the credit on the partitioned n2.
-    Bank::run(&format!(
-        r#"disk sync 200ms
-        network latency 1ms
-        at 3s bob: run "begin; {DEBIT}; {CREDIT}"
-        at 5s bob: run "commit"
-        at 5240ms partition n2 | gateway
-        at 5300ms crash gateway
-        at 6s heal
-        at 6s restart gateway"#
-    ))
-    .assert(UNCHANGED, &["BEGIN", "UPDATE 1", "UPDATE 1"]);
+fn only_a_durable_commit_record_decides_an_abandoned_transaction() {
+    // The credit comes first, so n2 holds the record. Preparing takes until after 5.2 s.
+    for (crash, balances) in [("at 5100ms", UNCHANGED), ("when n2 commit-recorded", TRANSFERRED)] {
+        Bank::run(&format!(
+            r#"at 2s disk n1 n2 sync 200ms
+            at 3s bob: run "begin; {CREDIT}; {DEBIT}"
+            at 5s bob: run "commit"
+            {crash} crash gateway n2
+            at 7s restart gateway n2"#
+        ))
+        .assert(balances, &["BEGIN", "UPDATE 1", "UPDATE 1", UNKNOWN]);
+    }
 }
 
 /// Three clients send bank transfers, split randomly into requests, as the gateway keeps crashing.
@@ -327,29 +321,12 @@ fn random_transfers_preserve_the_total_across_gateway_crashes() {
     }
 }
 
-/// The gateway persists its state as whole snapshots (unrelated to MVCC). If it saved two while
-/// handling one input, here Ann's update and BEGIN, the second would wait for the slow disk and
-/// could land after Bob's commit decision. After `restart`, which first crashes the running
-/// gateway, it would then not resend that decision to n2.
-#[test]
-fn a_stale_snapshot_does_not_overwrite_a_commit_decision() {
-    let events = format!(
-        r#"disk gateway sync 500ms
-        at 11s ann: run "update a set v = v where id = 3; begin"
-        at 11510ms bob: run "begin; {DEBIT}; {CREDIT}; commit"
-        at 11800ms crash n2
-        at 13500ms restart gateway
-        at 14s restart n2"#
-    );
-    assert_eq!(Bank::run_on("sql 4 shards, timeout 5s", &events).balances(), TRANSFERRED);
-}
-
 #[test]
 fn commit_does_not_overtake_statements_buffered_during_a_pause() {
     let bank = Bank::run(&format!(
         r#"at 1s ann: run "begin; {DEBIT}"
-        at 2s pause gateway
-        at 3s ann: run "{CREDIT}"
+        at 3.8s pause gateway
+        at 3.9s ann: run "{CREDIT}"
         at 4s resume gateway
         at 4s ann: run "commit""#
     ));

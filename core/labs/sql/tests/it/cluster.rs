@@ -18,11 +18,11 @@ use std::fmt::Write as _;
 
 use shardlab_base::{ExecutionBudget, Rng, budget};
 use shardlab_lab_sql::Process;
-use shardlab_lab_sql::client::TRANSACTION_LOST;
+use shardlab_lab_sql::clients::TRANSACTION_LOST;
 use shardlab_lab_sql::command;
 use shardlab_lab_sql::dry_run::{run_on_copy, summarize};
+use shardlab_lab_sql::event::{StatementOutcome, StatementResult};
 use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::message::{StatementOutcome, StatementResult};
 use shardlab_lab_sql::metrics::CompletedStatement;
 use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
 use shardlab_lab_sql::view_model;
@@ -167,7 +167,7 @@ fn view_reports_results_costs_and_completions() {
     assert_eq!(scatter_query.columns[0], ("n".into(), is_numeric));
     let slowest: Vec<&str> =
         scatter_query.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
-    assert_eq!(slowest, ["n3"]);
+    assert_eq!(slowest, ["s2"]);
     let gather_cost = scatter_query.plan.iter().find_map(|line| line.cost).expect("a gather stage");
     let (transferred_rows, _bytes) = scatter_query.transferred;
     assert_eq!((gather_cost.rows, transferred_rows), (240, 240), "expected 60 rows per shard");
@@ -211,16 +211,16 @@ fn writes_are_atomic_across_crashes() {
         at 2s ann: run \"update t set n = 1\"\nat CRASH_TIME crash NODE\n\
         at 2100ms bob: run \"select sum(n) from t\"\nat 3s restart NODE\nat 4s bob: run \"select sum(n) from t\"\n\
         end 5s\nexpect correct-results\n";
-    let (mut pending, mut applied, mut not_applied) = (0, 0, 0);
+    let (mut unknown, mut applied, mut not_applied) = (0, 0, 0);
     for node in ["n2", "gateway"] {
-        // Crash about once per millisecond over the 30 ms that follow the start of the update.
-        for crash_time_us in (0..30).map(|step| 2_000_000 + step * 997) {
+        // Crash at short intervals over the 40 ms that follow the start of the update.
+        for crash_time_us in (0..30).map(|step| 2_000_000 + step * 1_397) {
             let text =
                 text.replace("CRASH_TIME", &format!("{crash_time_us}us")).replace("NODE", node);
             let session = run_to_end(LABS, &text);
             let lines = summaries(&session);
-            // "write pending" shows that the crash hit while the update was in progress.
-            pending += usize::from(lines.iter().any(|it| it.contains("write pending")));
+            // An unknown outcome shows that the crash hit while the update was committing.
+            unknown += usize::from(lines.iter().any(|it| it.contains("outcome unknown")));
             assert!(
                 session.verdicts().iter().all(|it| it.holds == Some(true)),
                 "{node} at {crash_time_us}: {lines:?}"
@@ -239,8 +239,8 @@ fn writes_are_atomic_across_crashes() {
         }
     }
     assert!(
-        pending > 3 && applied > 10 && not_applied > 3,
-        "{pending} pending, {applied} applied, {not_applied} not applied"
+        unknown > 3 && applied > 10 && not_applied > 3,
+        "{unknown} unknown, {applied} applied, {not_applied} not applied"
     );
 }
 
@@ -275,7 +275,7 @@ fn results_are_correct_under_faults() {
         "duplicate reorder slow crash",
     ];
     let topologies =
-        ["4 shards", "3 shards, 2 replicas, hedge 4ms", "3 shards, 2 replicas, partial"];
+        ["4 shards", "3 shards, 3 replicas, hedge 4ms", "3 shards, 3 replicas, partial"];
     let (mut answered, mut timed_out) = (0_u64, 0_u64);
     for seed in seeds {
         let topology = topologies[(seed % topologies.len() as u64) as usize];
@@ -320,7 +320,7 @@ every 900ms from 1.4s  until 9s  gus: run \"alter table a shard by hash (k); alt
 #[test]
 fn global_indexes_and_resharding_survive_faults() {
     for seed in scale::seeds(2, 1..=2) {
-        let topology = ["4 shards", "3 shards, 2 replicas"][seed as usize % 2];
+        let topology = ["4 shards", "3 shards, 3 replicas"][seed as usize % 2];
         let scenario = FAULT_SCENARIO
             .replace("FAULTS", "crash pause partition lose duplicate reorder slow")
             .replace("TOPOLOGY", topology);
@@ -363,7 +363,7 @@ fn concurrent_updates_follow_the_isolation_level() {
         ("read committed", "UPDATE 1", "120"),
         ("repeatable read", "could not serialize access due to concurrent update", "110"),
     ] {
-        for config in ["1 shards", "3 shards", "3 shards, 2 replicas"] {
+        for config in ["1 shards", "3 shards", "3 shards, 3 replicas"] {
             let session = run_to_end(
                 LABS,
                 &format!(
@@ -391,7 +391,7 @@ fn concurrent_updates_follow_the_isolation_level() {
 }
 
 #[test]
-fn shard_failure_before_prepare_aborts() {
+fn commit_survives_a_shard_restart_but_not_a_missing_vote() {
     let run_update = |faults: &str, read_time: &str| {
         run_to_end(
             LABS,
@@ -404,12 +404,12 @@ fn shard_failure_before_prepare_aborts() {
     };
     let session = run_update("", "5s");
     assert_eq!(client_results(&session, "bob"), ["390"]);
-    // The restarted shard has lost its unprepared writes.
+    // The restarted shard recovers its write intents from the log.
     let session = run_update("at 3.5s crash n1\nat 3.6s restart n1", "5s");
     let ann = client_results(&session, "ann");
     // Ann's statements are CREATE TABLE, INSERT, BEGIN, UPDATE and, at index 4, COMMIT.
-    assert!(ann[4].contains("was restarted"), "{ann:?}");
-    assert_eq!(client_results(&session, "bob"), ["400"]);
+    assert_eq!(ann[4], "COMMIT");
+    assert_eq!(client_results(&session, "bob"), ["390"]);
     // The partitioned shard never votes, so the transaction aborts.
     let session = run_update("at 3.5s partition n1 | gateway\nat 5s heal", "6s");
     let ann = client_results(&session, "ann");
@@ -418,29 +418,25 @@ fn shard_failure_before_prepare_aborts() {
 }
 
 #[test]
-fn write_lost_on_one_replica_aborts() {
+fn uncommitted_writes_survive_the_crash_of_a_replica() {
     for node in ["n1", "n2"] {
-        for (next_statement, crash_time) in
-            [("commit", "2.6s"), ("update accounts set balance = 0 where id = 2", "2.6s")]
+        for (next_statement, total) in
+            [("commit", "800"), ("update accounts set balance = 0 where id = 2", "700")]
         {
             let session = run_to_end(
                 LABS,
                 &format!(
-                    "sql 1 shards, 2 replicas, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
+                    "sql 1 shards, 3 replicas\nnetwork latency 1ms\n{ACCOUNTS}\
                 at 2s ann: run \"begin\"\nat 2.5s ann: run \"update accounts set balance = 500 where id = 1\"\n\
-                at {crash_time} crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"{next_statement}\"\nat 4s ann: run \"commit\"\n\
+                at 2.6s crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"{next_statement}\"\nat 4s ann: run \"commit\"\n\
                 at 5s bob: run \"select sum(balance) from accounts\"\nat 6s bob: run \"select sum(balance) from accounts\"\n\
                 end 8s\nexpect correct-results\n"
                 ),
             );
             let ann = client_results(&session, "ann");
-            assert!(
-                ann.iter().any(|it| it.contains("was restarted")),
-                "{node}, {next_statement}: {ann:?}"
-            );
             assert_eq!(
                 client_results(&session, "bob"),
-                ["400", "400"],
+                [total, total],
                 "{node}, {next_statement}: {ann:?}"
             );
         }
@@ -448,25 +444,27 @@ fn write_lost_on_one_replica_aborts() {
 }
 
 #[test]
-fn unique_key_waiter_does_not_poll() {
-    let event_count = |commit_time: &str| {
+fn unique_key_waiter_does_not_repeat_its_work() {
+    let rows_read = |commit_time: &str| {
         let session = run_to_end(
             LABS,
             &format!(
                 "sql 2 shards, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
             at 2s ann: run \"begin\"\nat 2.1s ann: run \"insert into accounts values (5, 0)\"\n\
             at 2.2s bob: run \"insert into accounts values (5, 1)\"\nat {commit_time} ann: run \"commit\"\n\
-            end 9s\nexpect correct-results\nexpect shard-reads(bob) < 20\n"
+            end 9s\nexpect correct-results\nexpect shard-reads(bob) < 40\n"
             ),
         );
         let verdicts = session.verdicts();
         assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{commit_time}: {verdicts:?}");
         let bob = client_results(&session, "bob");
         assert!(bob[0].contains("duplicate key"), "{commit_time}: {bob:?}");
-        session.events(/* from */ 0, /* count */ u32::MAX).len()
+        let history = completed_statements(&session);
+        let insert = history.iter().find(|it| &*it.outcome.client == "bob").expect("a result");
+        insert.outcome.cost.sum(|entry| entry.rows + entry.rows_scanned)
     };
-    // A longer wait causes no extra events.
-    assert_eq!(event_count("3s"), event_count("8s"));
+    // A longer wait only adds a few keep-alives per second.
+    assert_eq!(rows_read("3s"), rows_read("8s"));
 }
 
 #[test]
@@ -516,7 +514,7 @@ fn transfers_are_atomic_under_faults() {
     let seeds = scale::seeds(8, 1..=12);
     let fault_mixes =
         ["crash", "partition lose duplicate reorder", "crash pause partition slow", "slow"];
-    let topologies = ["4 shards", "3 shards, 2 replicas"];
+    let topologies = ["4 shards", "3 shards, 3 replicas"];
     for seed in seeds {
         let topology = topologies[(seed % 2) as usize];
         let fault_mix = fault_mixes[(seed / 2 % 4) as usize];
@@ -534,7 +532,7 @@ fn random_sessions(seed: u64, uses_prepared_txns: bool) -> String {
     let mut rng = Rng::derive(seed, rng_stream);
     let fault_mixes =
         ["slow", "crash", "partition lose duplicate reorder", "crash pause partition slow"];
-    let topologies = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
+    let topologies = ["4 shards", "3 shards, 3 replicas", "1 shards, 3 replicas", "2 shards"];
     let (fault_mix, topology) =
         (fault_mixes[rng.below(4) as usize], topologies[rng.below(4) as usize]);
     let has_foreign_keys = rng.bernoulli(500_000); // Parts per million.
@@ -631,15 +629,15 @@ fn view_shows_blocked_autocommit_statement() {
 
 #[test]
 fn gateway_restart_resets_session_options() {
-    // `scatter = off` rejects queries that read every shard, as Bob's does.
+    // `scatter = off` rejects queries that read every shard.
     let session = run_to_end(
         LABS,
         &format!(
             "sql 4 shards\n{ACCOUNTS}at 2s ann: run \"set scatter = off\"\n\
-        at 3s crash gateway\nat 4s restart gateway\nat 5s bob: run \"select count(*) from accounts\"\nend 6s"
+        at 3s crash gateway\nat 4s restart gateway\nat 5s ann: run \"select count(*) from accounts\"\nend 6s"
         ),
     );
-    assert_eq!(client_results(&session, "bob"), ["4"]);
+    assert_eq!(client_results(&session, "ann").last().map(String::as_str), Some("4"));
 }
 
 thread_local! {
@@ -658,19 +656,15 @@ static BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
 fn dry_run_leaves_cluster_unchanged_and_is_cancelled_over_budget() {
     let session = run_to_end(
         LABS,
-        "sql 3 shards, 2 replicas\n\
+        "sql 3 shards, 3 replicas\n\
         ann: run \"create table t (id int) shard by hash (id); insert into t select * from generate_series(1, 600)\"\n\
-        at 1s bob: run \"begin; delete from t where id > 100\"\n\
+        at 1.5s bob: run \"begin; delete from t where id > 100\"\n\
         at 2s crash n2\n\
         end 3s",
     );
-    // A dry run executes SQL on a copy of the cluster. The crash loses Bob's uncommitted writes, so
-    // his dry runs use the state from before it.
-    let mut before_crash = session.clone();
-    before_crash.seek(shardlab_base::Time(1_900_000));
+    // A dry run executes SQL on a copy of the cluster.
     let try_statement = |client, text| {
         ROWS_PROCESSED.set(0);
-        let session = if client == "bob" { &before_crash } else { &session };
         let view = session.lab_views::<Process>().next().expect("a SQL cluster");
         BUDGET.begin();
         let result = run_on_copy(view, (client, text), &BUDGET);

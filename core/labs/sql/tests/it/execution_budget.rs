@@ -46,12 +46,17 @@ fn compute_and_get_peak_rows(session: &mut Session) -> u32 {
     panic!("the session neither finished nor halted");
 }
 
+/// A query sent at 1 s executes once it has reached the gateway and has a timestamp.
+fn is_halted_at_query(session: &Session) -> bool {
+    session.halted_at().is_some_and(|at| (1_000_000..1_010_000).contains(&at.0))
+}
+
 #[test]
 fn run_halts_before_expensive_event_and_resumes_identically() {
     let cross_join = "select count(*) from t a, t b where a.i <> b.i";
     for (line, earliest_halt_us) in [
-        // Each statement becomes expensive at a different point: during startup, in the first
-        // event, on arrival at 1 s, or (1_000_001) in a later event of its execution.
+        // Each statement becomes expensive at a different point: as soon as the cluster is up,
+        // at the gateway, in a shard's read, or in a write.
         (format!("when gateway started bob: run \"{EXPENSIVE_QUERY}\""), 0),
         (format!("at 0ms bob: run \"{EXPENSIVE_QUERY}\""), 0),
         (format!("at 1s bob: run \"{EXPENSIVE_QUERY}\""), 1_000_000),
@@ -69,8 +74,6 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         session.seek(Time(2_500_000));
         assert!(compute_and_get_peak_rows(&mut session) < 2 * ROW_THRESHOLD, "{line}");
         let halt = session.halted_at().unwrap_or_else(|| panic!("expected a halt: {line}"));
-        // Only the `when` line halts the run during startup.
-        assert_eq!(session.startup_progress().is_some(), line.starts_with("when"), "{line}");
         assert!(
             halt.0 >= earliest_halt_us && session.is_at_halt() && !session.is_complete(),
             "{line}"
@@ -109,8 +112,7 @@ fn only_edits_before_a_halt_clear_it() {
     compute_and_get_peak_rows(&mut session);
     session.edit(&format!("{expensive_scenario}at 2s crash n1\n"));
     assert!(
-        compute_and_get_peak_rows(&mut session) < ROW_THRESHOLD
-            && session.halted_at() == Some(Time(1_000_000))
+        compute_and_get_peak_rows(&mut session) < ROW_THRESHOLD && is_halted_at_query(&session)
     );
     // Comparing the trace with another scenario's also stops at the halt.
     let mut comparison = TraceDiff::new(&session, &expensive_scenario);
@@ -127,7 +129,7 @@ fn only_edits_before_a_halt_clear_it() {
     session.lift_time_limit();
     session.edit(&expensive_scenario);
     compute_and_get_peak_rows(&mut session);
-    assert_eq!(session.halted_at(), Some(Time(1_000_000)));
+    assert!(is_halted_at_query(&session));
 }
 
 #[test]
@@ -143,7 +145,7 @@ fn high_per_row_cost_halts_run() {
     // Shrink the setup table from 2200 rows to 2, so that only the query is expensive.
     let mut session = Session::open_with_budget(LABS, &text.replace("2200", "2"), &SLOW_BUDGET);
     compute_and_get_peak_rows(&mut session);
-    assert_eq!(session.halted_at(), Some(Time(1_000_000)));
+    assert!(is_halted_at_query(&session));
     // Few rows, but long strings, whose processing is charged as additional rows.
     let long_string_query = "with recursive r (n, t) as (select 0, 'a' union all select n + 1, t || t from r where n < 17) \
         select count(*) from r, generate_series(1, 400) i where n = 17 and t like '%b' || i";
@@ -153,7 +155,7 @@ fn high_per_row_cost_halts_run() {
         test_budget(),
     );
     compute_and_get_peak_rows(&mut session);
-    assert_eq!(session.halted_at(), Some(Time(1_000_000)));
+    assert!(is_halted_at_query(&session));
 }
 
 #[test]

@@ -1,10 +1,13 @@
 //! Integration tests of `shardlab-lab-sql`.
 
 mod atomicity;
+mod cases;
 mod checkers;
 mod clock;
 mod cluster;
 mod execution_budget;
+mod keywords;
+mod metrics;
 mod plan_faults;
 mod prepared;
 

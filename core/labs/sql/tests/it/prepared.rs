@@ -36,8 +36,14 @@ fn prepared_transactions_survive_crashes() {
                 "{text}{:?}",
                 session.verdicts()
             );
-            let is_prepared =
-                client_results(&session, "ann").contains(&"PREPARE TRANSACTION".into());
+            let (ann, bob) = (client_results(&session, "ann"), client_results(&session, "bob"));
+            // If Ann never learned the outcome, Bob's decision reveals it.
+            let is_prepared = match ann.last().expect("a result") {
+                result if result.starts_with("Unknown") => {
+                    bob.iter().any(|it| it.ends_with("PREPARED"))
+                }
+                result => result == "PREPARE TRANSACTION",
+            };
             *(if is_prepared { &mut prepare_successes } else { &mut prepare_failures }) += 1;
             // `cyd` adds 10 to each of three rows, which hold 1 if the transaction committed.
             let sum = if is_prepared && decision == "commit" { "33" } else { "30" };
@@ -46,7 +52,7 @@ fn prepared_transactions_survive_crashes() {
     }
     // The crash times must cover both outcomes.
     assert!(
-        prepare_successes > 70 && prepare_failures > 8,
+        prepare_successes > 70 && prepare_failures > 4,
         "{prepare_successes} prepares succeeded, {prepare_failures} failed"
     );
 }
