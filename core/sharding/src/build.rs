@@ -44,8 +44,8 @@ pub struct ServerConfig<S: Service> {
     pub poll_interval: Duration,
     /// Send a checksum with each migration's final chunk.
     pub verify_checksums: bool,
-    /// Each shard has its own Raft group. Enables replica movement.
-    pub group_per_shard: bool,
+    /// Allows the controller to move replicas between nodes.
+    pub moves_replicas: bool,
     /// The first replica of each initial group campaigns without waiting for a timeout.
     pub campaign_on_first_boot: bool,
     pub bugs: ProtocolBugs,
@@ -69,7 +69,7 @@ impl<S: Service> ServerConfig<S> {
             initial_state: S::State::default(),
             poll_interval: Duration::millis(100),
             verify_checksums: false,
-            group_per_shard: false,
+            moves_replicas: false,
             campaign_on_first_boot: false,
             bugs: ProtocolBugs::default(),
         }

@@ -433,7 +433,7 @@ impl Spec {
             },
             poll_interval: self.poll_interval,
             verify_checksums: self.verify_checksums,
-            group_per_shard: features.group_per_shard,
+            moves_replicas: features.group_per_shard,
             bugs: bugs.protocol_bugs(),
             ..ShardingConfig::new(layout, node, host)
         };

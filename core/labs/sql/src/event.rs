@@ -80,7 +80,7 @@ impl Hash for StatementOutcome {
             StatementResult::TimedOut(peers) => (2_u8, peers).hash(state),
             StatementResult::Unknown(peers) => (3_u8, peers).hash(state),
             StatementResult::Partial { reply, unresponsive } => {
-                (4_u8, &reply.rows, unresponsive).hash(state)
+                (4_u8, &reply.rows, unresponsive).hash(state);
             }
         }
     }

@@ -72,7 +72,7 @@ impl Hash for LogCommand {
         match self {
             Self::Shard { call, floor } => (0_u8, call, floor).hash(state),
             Self::Maintain { closed, horizon, shards } => {
-                (1_u8, closed, horizon, shards).hash(state)
+                (1_u8, closed, horizon, shards).hash(state);
             }
             Self::SetMetadata(metadata) => (2_u8, metadata.revision).hash(state),
         }
@@ -84,7 +84,7 @@ impl Hash for LogOutput {
         match self {
             Self::Shard(applied) => {
                 (0_u8, applied.call.id, applied.effects.ended, applied.effects.changes.len())
-                    .hash(state)
+                    .hash(state);
             }
             Self::Maintained { collected_versions } => (1_u8, collected_versions).hash(state),
             Self::Metadata(metadata) => (2_u8, metadata.revision).hash(state),

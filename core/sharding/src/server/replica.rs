@@ -32,9 +32,9 @@ pub fn pending_membership<S: Service>(
 }
 
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
-    /// Whether each shard has its own Raft group. Replicas move only in this mode.
-    pub fn group_per_shard(&self) -> bool {
-        self.config.group_per_shard
+    /// Whether the controller may move replicas between nodes.
+    pub fn moves_replicas(&self) -> bool {
+        self.config.moves_replicas
     }
 
     pub(super) fn queue_raft_request(
@@ -50,7 +50,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Whether the configuration places `group` only on other nodes.
     pub(super) fn has_group_left_node(&self, group: GroupId, self_id: NodeId) -> bool {
         let configured_nodes = self.machines(group);
-        self.group_per_shard()
+        self.moves_replicas()
             && !configured_nodes.is_empty()
             && !configured_nodes.contains(&self_id)
     }
@@ -63,7 +63,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     }
 
     pub(super) fn reconcile_membership(&mut self, ctx: &mut ServerContext<'_, H>) {
-        if !self.group_per_shard() {
+        if !self.moves_replicas() {
             return;
         }
         let groups: Vec<GroupId> = self.host.replicas().map(|(group, _)| group).collect();

@@ -234,7 +234,7 @@ impl Job {
             match response {
                 ShardResponse::Failed(error) => return Err(error.clone()),
                 ShardResponse::Receipt(receipt) => {
-                    Rc::make_mut(&mut gateway.estimates).record_counts(shard, &receipt.row_counts)
+                    Rc::make_mut(&mut gateway.estimates).record_counts(shard, &receipt.row_counts);
                 }
                 _ => {}
             }

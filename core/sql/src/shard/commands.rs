@@ -146,7 +146,7 @@ impl ShardStore {
                 return Ok(response);
             }
             ShardRequest::Fence(timestamp) => {
-                self.state.oldest_txn = self.state.oldest_txn.max(*timestamp)
+                self.state.oldest_txn = self.state.oldest_txn.max(*timestamp);
             }
             ShardRequest::Import(writes) => {
                 for write in writes {
@@ -155,7 +155,7 @@ impl ShardStore {
                 }
             }
             ShardRequest::StageSchema { version, ops } => {
-                self.txn_mut(context).staged_schema = Some((*version, ops.clone()))
+                self.txn_mut(context).staged_schema = Some((*version, ops.clone()));
             }
             _ => return Err(protocol_error()),
         }

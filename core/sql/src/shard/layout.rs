@@ -103,7 +103,7 @@ impl SplitRule {
             };
             match split {
                 Split::At { shard, value, .. } if low >= Some(value) => {
-                    shards.retain(|it| it != shard)
+                    shards.retain(|it| it != shard);
                 }
                 Split::Tenant { value, .. } if low == Some(value) && high == low => shards.clear(),
                 _ => {}

@@ -186,7 +186,7 @@ impl ShardStore {
         let mut overlays = Overlays::default();
         if !self.history.is_empty() || !self.state.active.is_empty() {
             fragment.for_each_scan(&mut |table, _| {
-                self.add_overlay(&mut overlays, context, table, context.snapshot)
+                self.add_overlay(&mut overlays, context, table, context.snapshot);
             });
         }
         self.materialize_chunks(fragment, &overlays);

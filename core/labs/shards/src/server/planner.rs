@@ -267,14 +267,14 @@ impl KvHandler {
             .collect();
         // Drop the measurements of groups that this server no longer leads; they would go stale.
         server.handler.load_trackers.retain(|(group, _), _| led_groups.contains(group));
-        if led_groups.is_empty() && server.group_per_shard() {
+        if led_groups.is_empty() && server.moves_replicas() {
             ctx.send(from, Message::NoLoadReport);
         }
         for group in led_groups {
             let Some(replica) = server.local_leader(group) else { continue };
             let (state, is_changing_membership) = (
                 replica.state().clone(),
-                server.group_per_shard() && pending_membership(group, replica).is_some(),
+                server.moves_replicas() && pending_membership(group, replica).is_some(),
             );
             let mut report = server.handler.report(group, &state.store, &policy, ctx.now);
             report.is_settled &= !is_changing_membership;
@@ -331,7 +331,7 @@ impl KvHandler {
             server.handler.planner.polled_at = ctx.now;
             let mut machines: Vec<NodeId> =
                 config.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
-            if server.group_per_shard() {
+            if server.moves_replicas() {
                 machines.extend(
                     state
                         .controller
@@ -342,7 +342,7 @@ impl KvHandler {
             machines.sort();
             machines.dedup();
             for machine in machines {
-                if server.group_per_shard() {
+                if server.moves_replicas() {
                     // Give a new node time to reply before declaring it down.
                     server.handler.planner.first_polled.entry(machine).or_insert(ctx.now);
                 }
@@ -351,7 +351,7 @@ impl KvHandler {
         }
         let summaries = server.handler.planner.summaries(config, ctx.now);
         let mut plan = plan(config, &summaries, &policy);
-        if server.group_per_shard() && plan.commands.is_empty() {
+        if server.moves_replicas() && plan.commands.is_empty() {
             server.handler.planner.plan_placement(&state.controller, &summaries, &mut plan, ctx);
         }
         if !plan.hold_reasons.is_empty()

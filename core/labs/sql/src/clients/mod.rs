@@ -59,17 +59,17 @@ impl Clients {
         match input {
             Input::Request { request: Request::Run(command), .. } => self.run(&command, ctx),
             Input::Request { request: Request::Workload(spec), .. } => {
-                self.set_workload(spec.as_deref(), ctx)
+                self.set_workload(spec.as_deref(), ctx);
             }
             Input::Message { message: Message::Result { connection, seq, outcome }, .. } => {
-                self.pool.on_result(connection, seq, outcome, ctx.now)
+                self.pool.on_result(connection, seq, outcome, ctx.now);
             }
             Input::Message { from, message: Message::Pong(epoch) } => {
-                self.pool.on_pong(from, epoch, ctx)
+                self.pool.on_pong(from, epoch, ctx);
             }
             Input::Timer(Timer::Tick) => self.pool.on_tick(ctx),
             Input::Timer(Timer::Workload) => {
-                self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng))
+                self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng));
             }
             _ => {}
         }
@@ -164,7 +164,7 @@ impl Clients {
             (None, spec) => {
                 self.workload = spec.map(|spec| {
                     Traffic::new(spec, shards, ctx.now).with_stale_reads(has_stale_reads)
-                })
+                });
             }
         }
         self.drive_workload(ctx, |workload, ctx| workload.poll(ctx.now, ctx.rng));

@@ -77,17 +77,17 @@ impl Gateway {
             Message::Statement(request) => self.on_statement(request, ctx),
             Message::Ping(ping) => self.on_ping(ping, ctx),
             Message::ShardReply(reply) => self.update_round(reply.id, ctx, |round, router, ctx| {
-                round.on_reply(from, reply, router, ctx)
+                round.on_reply(from, reply, router, ctx);
             }),
             Message::NotLeader { id, leader } => {
                 self.update_round(id, ctx, |round, router, ctx| {
-                    round.on_not_leader(id, leader, router, ctx)
-                })
+                    round.on_not_leader(id, leader, router, ctx);
+                });
             }
             Message::NotServed { id, holder } => {
                 self.update_round(id, ctx, |round, router, ctx| {
-                    round.on_not_served(id, holder.as_deref(), router, ctx)
-                })
+                    round.on_not_served(id, holder.as_deref(), router, ctx);
+                });
             }
             Message::MetadataReplies(batch) => self.on_metadata_replies(from, &batch, ctx),
             Message::ReportNow(timestamp) => {

@@ -63,7 +63,7 @@ pub(crate) fn boot(
         },
         poll_interval: config.tick(),
         verify_checksums: true,
-        group_per_shard: true,
+        moves_replicas: true,
         campaign_on_first_boot: true,
         ..ServerConfig::new(&config.layout, ctx.id, host)
     };
@@ -90,7 +90,7 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
         },
         Input::Timer(Timer::Sharding(timer)) => server.on_timer(timer, ctx),
         Input::Request { request: Request::Controller(id, command), .. } => {
-            server.on_command(id, command, ctx)
+            server.on_command(id, command, ctx);
         }
         Input::WriteFailed(_) => ctx.halt(),
         Input::Timer(_) | Input::Request { .. } => {}
@@ -158,7 +158,7 @@ impl Handler for SqlHandler {
         match token {
             Token::Shard(pending) => shard::advance(server, pending, ctx),
             Token::Metadata { from, term, calls } => {
-                controller::serve(server, from, term, &calls, ctx)
+                controller::serve(server, from, term, &calls, ctx);
             }
             Token::None => {}
         }

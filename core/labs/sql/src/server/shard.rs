@@ -249,7 +249,7 @@ pub(super) fn on_applied(
             ctx,
         ),
         (Some(applied), None) => {
-            drop(requests.work.charge(applied.effects.rows_processed, None, ctx))
+            drop(requests.work.charge(applied.effects.rows_processed, None, ctx));
         }
         (None, pending) => requests.parked.extend(pending),
     }

@@ -16,6 +16,7 @@ at 150ms bob: run "select 1"
 /// The final statements lock and write every row, so they fail if anything is left blocked.
 const CHECKS: &str = r#"at 4500ms eve: run "update t set v = v + 1; select sum(v) from t"
 end 5s
+expect atomic-commits
 expect result(eve) = 606
 "#;
 

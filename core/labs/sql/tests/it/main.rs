@@ -5,11 +5,13 @@ mod cases;
 mod checkers;
 mod clock;
 mod cluster;
+mod crash_points;
 mod execution_budget;
 mod keywords;
 mod metrics;
 mod plan_faults;
 mod prepared;
+mod sweep;
 
 use shardlab_runtime::lab::Registry;
 use shardlab_testkit::bugs;

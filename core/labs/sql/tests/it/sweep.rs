@@ -57,6 +57,18 @@ const FAULTS: [&str; 4] = [
     "crash tear lose duplicate reorder replay",
 ];
 
+/// Metrics that must be positive over the whole sweep, or it would pass without testing much.
+const COVERAGE: [&str; 8] = [
+    "failed",
+    "one-phase-commits",
+    "two-phase-commits",
+    "resolved-transactions",
+    "collected-versions",
+    "shard-moves",
+    "rows-migrated",
+    "follower-reads",
+];
+
 fn pick<'a, T>(rng: &mut Rng, choices: &'a [T]) -> &'a T {
     &choices[rng.below(choices.len() as u64) as usize]
 }
@@ -87,7 +99,7 @@ fn resharding(rng: &mut Rng, workload: &Workload) -> String {
     format!("at {at}ms {command}\n")
 }
 
-pub(crate) fn scenario(seed: u64) -> String {
+fn scenario(seed: u64) -> String {
     let rng = &mut Rng::derive(seed, 0);
     let workload = if seed.is_multiple_of(25) { &TPCC } else { pick(rng, &WORKLOADS) };
     let (cluster, faults) = (pick(rng, &CLUSTERS), pick(rng, &FAULTS));
@@ -104,6 +116,7 @@ at 11s last: run \"update {table} set {column} = {column}; select 1\"
 end 12s
 expect consistent-tables
 expect isolated-transactions
+expect cleaned-up
 expect statement-timeouts(last) = 0
 expect result(last) = 1
 "
@@ -114,7 +127,7 @@ expect result(last) = 1
 fn all_faults_with_resharding() {
     let totals = sweep(&scale::seeds(12, 1..=2_000), |seed| {
         let session = run_headless(LABS, &scenario(seed));
-        (counters(&session, ["failed"]), violations(&session))
+        (counters(&session, COVERAGE), violations(&session))
     });
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 0), "{totals:?}");
 }
