@@ -83,7 +83,7 @@ fn scripts_give_expected_results() {
                 "{session} {sql} in {script}"
             );
         }
-        assert!(cluster.gateway().transactions.is_idle(), "{script}");
+        assert!(cluster.is_idle(), "{script}");
     }
 }
 
