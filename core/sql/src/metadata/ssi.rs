@@ -267,9 +267,9 @@ impl SsiTracker {
                     let commits_after_out = in_txn.commit_ts.is_none_or(|it| it >= out_commit);
                     // A read-only transaction is safe unless `out_txn` committed before its
                     // snapshot.
-                    let committed_without_writes =
-                        in_txn.commit_ts.is_some() && in_txn.writes.is_empty();
-                    if !commits_after_out || committed_without_writes && out_commit > *in_id {
+                    let is_read_only =
+                        in_txn.read_only || in_txn.commit_ts.is_some() && in_txn.writes.is_empty();
+                    if !commits_after_out || is_read_only && out_commit > *in_id {
                         continue;
                     }
                     if is_abortable(out_txn) {
