@@ -19,6 +19,7 @@ use crate::txn::Timestamp;
 use crate::value::{Row, Value};
 use crate::{Dialect, SqlError, SqlResult, SqlState, csv};
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -66,6 +67,9 @@ fn merge_feeds(responses: impl IntoIterator<Item = ShardResponse>) -> Vec<(usize
             );
         }
     }
+    // Every shard reports the same change to a reference table.
+    let mut seen = BTreeSet::new();
+    merged.retain(|(_, it)| seen.insert((it.timestamp, it.row_id, it.after.row().is_some())));
     merged.sort_by_key(|(_, change)| (change.timestamp, change.after.row().is_some()));
     merged
 }
@@ -219,7 +223,8 @@ impl FeedRead {
                     ));
                 }
                 gateway.session.txn.set_snapshot(gateway.now);
-                let shards = if self.table.is_reference() { 1 } else { gateway.settings.shards };
+                // Even a reference table may have changes from a time when it was sharded.
+                let shards = gateway.settings.shards;
                 JobState::send(change_requests(&self.table, shards, cursor), JobState::Feed(self))
             }
             Phase::AwaitChanges => self.consume(gateway, input.shards),
