@@ -161,10 +161,12 @@ impl Pushdown {
                 receipts.iter().flat_map(|it| &it.images).map(Some),
             );
         }
+        let mut returned: Vec<_> = receipts.iter().flat_map(|it| &it.returned).collect();
+        returned.sort_by_key(|(row_id, _)| *row_id);
         let command = if self.modification.assigned.is_some() { "UPDATE" } else { "DELETE" };
         JobState::Done(Reply {
             columns: self.returned_columns,
-            rows: receipts.iter().flat_map(|it| it.returned.iter().cloned()).collect(),
+            rows: returned.into_iter().map(|(_, row)| Rc::clone(row)).collect(),
             command_tag: format!("{command} {count}"),
             ..Reply::default()
         })

@@ -58,9 +58,8 @@ impl Modification {
             let input = [write.row().map_or(old, |new| new), joined].concat();
             let meter = context.settings.meter();
             let executor = Executor::scalar(context.settings.dialect, &meter);
-            receipt.returned.push(
-                exprs.iter().map(|it| executor.evaluate(it, &input)).collect::<SqlResult<Row>>()?,
-            );
+            let values = exprs.iter().map(|it| executor.evaluate(it, &input));
+            receipt.returned.push((self.row_id(row), values.collect::<SqlResult<Row>>()?));
         }
         if self.returns_images {
             receipt.images.push(old.into());

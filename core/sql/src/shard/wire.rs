@@ -199,8 +199,8 @@ pub struct Receipt {
     pub outcome: Option<Outcome>,
     pub row_counts: RowCounts,
     pub modified_rows: usize,
-    /// The result of a pushed-down RETURNING clause.
-    pub returned: Vec<Row>,
+    /// The result of a pushed-down RETURNING clause, with row IDs.
+    pub returned: Vec<(i64, Row)>,
     /// Before and after images, if `Modification::returns_images` is set.
     pub images: Vec<Row>,
 }
@@ -327,7 +327,9 @@ impl ShardResponse {
             Self::PartialAggregates(block) => WireSize::of(block.rows()),
             Self::Probed(rows) => WireSize::of(rows.iter().map(|it| &it.row)),
             Self::Changes(changes) => WireSize::of(changes.iter().flat_map(|it| it.images())),
-            Self::Receipt(receipt) => WireSize::of(receipt.returned.iter().chain(&receipt.images)),
+            Self::Receipt(receipt) => {
+                WireSize::of(receipt.returned.iter().map(|(_, row)| row).chain(&receipt.images))
+            }
             Self::Locks(statuses) => WireSize::items(statuses.len()),
             _ => WireSize::items(0),
         }
