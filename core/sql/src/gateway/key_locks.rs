@@ -8,12 +8,14 @@
 use super::Gateway;
 use super::dml::as_row_id;
 use super::lock_wait::LockBatch;
-use super::state::JobState;
+use super::state::{JobState, ShardRequests};
 use super::write::{Probe, WriteExecution};
 use crate::SqlResult;
 use crate::parse::statement::ConflictResolution;
-use crate::shard::{ConcurrentChange, LockTarget, ProbedRow, ShardResponse, ShardingRule};
-use crate::value::Value;
+use crate::shard::{
+    ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse, ShardingRule,
+};
+use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -44,6 +46,18 @@ impl TentativeLocks {
         let released =
             self.held.extract_if(.., |address, _| is_released(address)).map(|(_, seq)| seq);
         gateway.roll_back(released.chain(self.queued.take()));
+    }
+}
+
+/// Adds the results of `base_row_probes` to the index entries in `found`.
+pub(super) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<ProbedRow>]) {
+    let by_row_id: BTreeMap<_, _> =
+        base_rows.iter().flatten().map(|it| (it.row.last(), it)).collect();
+    for entry in found.iter_mut().flatten() {
+        if let Some(base) = by_row_id.get(&entry.row.last()) {
+            entry.has_writer |= base.has_writer;
+            entry.is_changed |= base.is_changed;
+        }
     }
 }
 
@@ -106,6 +120,33 @@ impl WriteExecution {
         }
     }
 
+    /// Probes the table for the rows that were found through global indexes. An index entry does not
+    /// show writes to its row's other columns.
+    pub(super) fn base_row_probes(
+        &self,
+        gateway: &Gateway,
+        probes: &[Probe],
+        found: &[Vec<ProbedRow>],
+    ) -> ShardRequests {
+        let mut keys: BTreeMap<(usize, usize), Vec<Row>> = BTreeMap::new();
+        for (probe, entries) in probes.iter().zip(found) {
+            let index = &self.table.indexes[probe.index_position];
+            if index.backing_table.is_none() || self.modifies_conflicting_rows() {
+                continue;
+            }
+            for entry in entries {
+                let shard = gateway.shard_of(&self.table, &entry.row);
+                keys.entry((shard, probe.index_position))
+                    .or_default()
+                    .push(index.key(&entry.row).into());
+            }
+        }
+        let request = |((shard, index), keys)| {
+            (shard, ShardRequest::Probe { table: self.table.name.clone(), index, keys })
+        };
+        keys.into_iter().map(request).collect()
+    }
+
     /// The locks that the write needs before it can trust its probes; empty if it can proceed.
     pub(super) fn locks_after_probes(
         &mut self,
@@ -159,6 +200,9 @@ impl WriteExecution {
                     break;
                 }
             }
+        }
+        if modifies_row {
+            batch.mark_for_write();
         }
         if batch.is_empty() {
             // These locks are no longer tentative.

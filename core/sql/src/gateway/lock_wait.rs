@@ -39,8 +39,14 @@ impl<T> LockBatch<T> {
         (shard, target): (usize, LockTarget),
         mode: LockMode,
     ) {
-        let request = LockRequest { target, mode, seq: gateway.session.txn.next_seq() };
+        let request =
+            LockRequest { target, mode, seq: gateway.session.txn.next_seq(), is_for_write: false };
         self.0.push(BatchedLock { purpose, shard, request });
+    }
+
+    /// Declares that the statement will write the rows that the batch locks.
+    pub(super) fn mark_for_write(&mut self) {
+        self.0.iter_mut().for_each(|lock| lock.request.is_for_write = true);
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -192,6 +192,9 @@ impl RowLocker {
             );
         }
         self.fill_batch(gateway);
+        if !matches!(self.continuation, Continuation::LockingSelect(_)) {
+            self.batch.mark_for_write();
+        }
         Ok(JobState::send(
             self.batch.requests(self.wait_policy == LockWaitPolicy::Wait),
             JobState::LockRows(self),

@@ -7,7 +7,7 @@
 use super::dml::{Continuation, as_row_id};
 use super::foreign_keys::ForeignKeyAction;
 use super::global_index::WriteSet;
-use super::key_locks::{KeyPosition, TentativeLocks};
+use super::key_locks::{KeyPosition, TentativeLocks, merge_base_rows};
 use super::lock_wait::LockBatch;
 use super::on_conflict::{BoundOnConflict, RowConflict};
 use super::state::{JobState, ShardRequests};
@@ -96,6 +96,8 @@ pub(super) enum WritePhase {
     Begin,
     LockKeys(LockBatch<KeyPosition>),
     Probe(Vec<Probe>),
+    /// Awaiting the rows behind the global index entries that these probes found.
+    ProbeBaseRows(Vec<Probe>, Vec<Vec<ProbedRow>>),
     /// Awaiting the locks that the probes showed to be necessary.
     LockConflicts(LockBatch<KeyPosition>),
     /// Evaluating DO UPDATE.
@@ -107,6 +109,14 @@ pub(super) enum WritePhase {
         start_seq: u32,
         actions: Vec<ForeignKeyAction>,
     },
+}
+
+fn probed_rows(responses: Vec<ShardResponse>) -> SqlResult<Vec<Vec<ProbedRow>>> {
+    let rows = |response| match response {
+        ShardResponse::Probed(rows) => Ok(rows),
+        _ => Err(protocol_error()),
+    };
+    responses.into_iter().map(rows).collect()
 }
 
 impl WriteExecution {
@@ -150,7 +160,15 @@ impl WriteExecution {
                 );
                 Ok(self.send(requests, WritePhase::Probe(probes)))
             }
-            WritePhase::Probe(probes) => self.after_probes(gateway, &probes, responses),
+            WritePhase::Probe(probes) => {
+                let found = probed_rows(responses)?;
+                let requests = self.base_row_probes(gateway, &probes, &found);
+                Ok(self.send(requests, WritePhase::ProbeBaseRows(probes, found)))
+            }
+            WritePhase::ProbeBaseRows(probes, mut found) => {
+                merge_base_rows(&mut found, &probed_rows(responses)?);
+                self.after_probes(gateway, &probes, found)
+            }
             WritePhase::LockConflicts(batch) => {
                 Ok(self.restart_after_locks(gateway, batch, responses))
             }
@@ -211,13 +229,8 @@ impl WriteExecution {
         mut self: Box<Self>,
         gateway: &mut Gateway,
         probes: &[Probe],
-        responses: Vec<ShardResponse>,
+        found: Vec<Vec<ProbedRow>>,
     ) -> SqlResult<JobState> {
-        let found = responses.into_iter().map(|response| match response {
-            ShardResponse::Probed(rows) => Ok(rows),
-            _ => Err(protocol_error()),
-        });
-        let found = found.collect::<SqlResult<Vec<_>>>()?;
         let batch = self.locks_after_probes(gateway, probes, &found)?;
         if !batch.is_empty() {
             return Ok(self.send(batch.requests(/* wait */ true), WritePhase::LockConflicts(batch)));

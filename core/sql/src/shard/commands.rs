@@ -188,7 +188,7 @@ impl ShardStore {
         lock: &LockRequest,
         wait: bool,
     ) -> LockStatus {
-        let (id, LockRequest { target, mode, seq }) = (context.txn.id, lock);
+        let (id, LockRequest { target, mode, seq, is_for_write }) = (context.txn.id, lock);
         let blockers =
             self.state.locks.try_acquire(id, target, *mode, *seq).err().unwrap_or_default();
         if wait && !blockers.is_empty() {
@@ -198,6 +198,10 @@ impl ShardStore {
             LockTarget::Row { row_id, table } => self.concurrent_change(context, table, *row_id),
             LockTarget::Key { .. } | LockTarget::Feed(_) => None,
         };
+        // A concurrently changed row may fail its recheck, and then stays locked but unwritten.
+        if *is_for_write && blockers.is_empty() && change.is_none() {
+            self.txn_mut(context).write_locks.entry(target.clone()).or_insert(*seq);
+        }
         LockStatus { blockers: self.txn_refs(&blockers), change }
     }
 

@@ -1,7 +1,7 @@
 //! The uncommitted state of one transaction on one shard.
 
 use super::wire::{ITEM_BYTES, row_bytes};
-use super::{RowWrite, SchemaOp, ShardResponse, TableWrite};
+use super::{LockTarget, RowWrite, SchemaOp, ShardResponse, TableWrite};
 use crate::txn::{SeqSet, Timestamp, TxnRef};
 use crate::value::Row;
 use alloc::collections::BTreeMap;
@@ -18,6 +18,9 @@ pub(super) struct ShardTxn {
     pub(super) txn: TxnRef,
     /// By table and row ID.
     intents: BTreeMap<Rc<str>, BTreeMap<i64, IntentChain>>,
+    /// The rows locked for writing, with the locks' sequence numbers. A statement locks all its rows
+    /// before writing any, but uniqueness checks wait as if it wrote them one by one.
+    pub(super) write_locks: BTreeMap<LockTarget, u32>,
     pub(super) rolled_back: SeqSet,
     /// Set by the prepare phase. The commit timestamp will be later.
     pub(super) prepared_at: Option<Timestamp>,
@@ -55,6 +58,7 @@ impl ShardTxn {
 
     pub(super) fn roll_back(&mut self, rolled_back: &SeqSet) {
         self.rolled_back = rolled_back.clone();
+        self.write_locks.retain(|_, seq| !rolled_back.contains(*seq));
         for chains in self.intents.values_mut() {
             chains.retain(|_, chain| {
                 chain.retain(|(seq, _)| !rolled_back.contains(*seq));
@@ -69,6 +73,11 @@ impl ShardTxn {
 
     pub(super) fn has_written(&self, table: &str, row_id: i64) -> bool {
         self.intents.get(table).is_some_and(|chains| chains.contains_key(&row_id))
+    }
+
+    pub(super) fn is_writing(&self, table: &str, row_id: i64) -> bool {
+        self.has_written(table, row_id)
+            || self.write_locks.contains_key(&LockTarget::Row { row_id, table: table.into() })
     }
 
     /// The latest write to each row of a table.

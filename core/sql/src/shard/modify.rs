@@ -85,7 +85,7 @@ impl ShardStore {
             let target = LockTarget::Row { row_id, table: Rc::clone(&table) };
             let status = self.lock(
                 context,
-                &LockRequest { target, mode, seq: context.seq },
+                &LockRequest { target, mode, seq: context.seq, is_for_write: true },
                 modification.is_single_shard,
             );
             let is_blocked = !status.blockers.is_empty();

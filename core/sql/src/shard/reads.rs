@@ -279,9 +279,7 @@ impl ShardStore {
         keys: &[Row],
     ) -> SqlResult<ShardResponse> {
         let describe = |row: Row| ProbedRow {
-            has_writer: self
-                .other_txns(context)
-                .any(|other| other.has_written(table, row_id(&row))),
+            has_writer: self.other_txns(context).any(|other| other.is_writing(table, row_id(&row))),
             is_changed: self.concurrent_change(context, table, row_id(&row)).is_some(),
             row,
         };

@@ -113,6 +113,8 @@ pub struct LockRequest {
     pub mode: LockMode,
     /// Each lock has its own sequence number, so that it can be released alone.
     pub seq: u32,
+    /// The statement will write the row once it has all its locks.
+    pub is_for_write: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -178,7 +180,7 @@ pub struct Change {
 #[derive(Clone, Debug)]
 pub struct ProbedRow {
     pub row: Row,
-    /// Another transaction has an uncommitted write to the row.
+    /// Another transaction has an uncommitted write to the row, or has locked it for one.
     pub has_writer: bool,
     /// The row was written after the transaction's snapshot.
     pub is_changed: bool,
