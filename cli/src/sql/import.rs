@@ -20,7 +20,7 @@ pub fn copy(
     let ident = |text: &str| Ident { text: text.to_owned(), span: Span { start: 0, end: 0 } };
     let csv = CopyData { text, has_header: !columns.is_empty() };
     let columns = columns.iter().map(|it| ident(it)).collect();
-    cluster.run_statement(&Statement::Insert(Insert::from_copy(ident(table), columns, csv)))
+    cluster.run_statement(Statement::Insert(Insert::from_copy(ident(table), columns, csv)))
 }
 
 /// Whether the cast preserves the text; the postal code 01234 must not become a number.

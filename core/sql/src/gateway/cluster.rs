@@ -116,15 +116,11 @@ impl Cluster {
     /// Runs a script in session 0, stopping at the first error.
     pub fn run(&mut self, text: &str) -> SqlResult<Vec<Reply>> {
         let statements = parse(text, self.gateway.settings.dialect)?;
-        statements.into_iter().map(|(statement, _)| self.run_owned(statement)).collect()
+        statements.into_iter().map(|(statement, _)| self.run_statement(statement)).collect()
     }
 
     /// Runs a statement in session 0. Fails instead of blocking.
-    pub fn run_statement(&mut self, statement: &Statement) -> SqlResult<Reply> {
-        self.run_owned(statement.clone())
-    }
-
-    fn run_owned(&mut self, statement: Statement) -> SqlResult<Reply> {
+    pub fn run_statement(&mut self, statement: Statement) -> SqlResult<Reply> {
         let Progress::Done(reply) = self.start_owned(0, statement) else {
             self.cancel(0);
             return Err(SqlError::new(

@@ -156,14 +156,20 @@ impl Gateway {
         let table = self.resolve_table(&insert.table)?;
         let on_conflict = insert.on_conflict.as_ref();
         let alias = insert.alias.as_ref();
-        let mut binder = Binder::new(&self.catalog, &self.settings);
-        let (plan, scope) = binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
+        let returning = if insert.returning.is_empty() {
+            None
+        } else {
+            let mut binder = Binder::new(&self.catalog, &self.settings);
+            let (plan, scope) =
+                binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
+            binder.bind_returning(&scope, &plan.columns, &insert.returning)?
+        };
         let options = WriteOptions {
             default_resolution: insert.default_resolution,
             on_conflict: on_conflict
                 .map(|it| self.bind_on_conflict(&table, alias, it))
                 .transpose()?,
-            returning: binder.bind_returning(&scope, &plan.columns, &insert.returning)?,
+            returning,
             reads_full_rows: false,
         };
         let positions = if insert.columns.is_empty() {
