@@ -184,6 +184,16 @@ fn mutated_ddl_does_not_panic() {
         "explain ( analyze , format json ) select stddev ( a ) , approx_count_distinct ( b ) from t where b = 2",
         "select var_pop ( a ) over ( ) , uniform ( b , -9223372036854775808 , 1 ) from t where a = null",
         "set join_strategy = lookup",
+        "alter cluster add shard",
+        "alter cluster split shard s1",
+        "alter cluster cancel resharding",
+        "alter table t shard by range ( a ) at ( 1 )",
+        "alter table t split at 2",
+        "alter table t isolate tenant null",
+        "create changefeed f for table t",
+        "fetch changes from f",
+        "fetch changes from f after '1.4294967295'",
+        "drop changefeed f",
     ];
     let vocabulary: Vec<&str> = statements.iter().flat_map(|it| it.split(' ')).collect();
     let (mut rng, mut accepted) = (Rng::derive(16, 1), 0);
@@ -213,6 +223,7 @@ fn mutated_ddl_does_not_panic() {
                     // "does not exist on this shard" would mean that DDL left a shard's tables out
                     // of step with the catalog.
                     assert!(!error.message.contains("does not exist on this"), "{text:?}");
+                    assert_ne!(error.state, SqlState::InternalError, "{text:?}");
                 }
             }
         }

@@ -10,9 +10,8 @@
 
 use shardlab_sql::distributed_planner::JoinStrategy;
 use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
-use shardlab_sql::parse::parse;
-use shardlab_sql::{Cluster, Dialect, Progress, Settings};
-use shardlab_testkit_sql::{cluster, reply, rows};
+use shardlab_sql::{Cluster, Progress, Settings};
+use shardlab_testkit_sql::{cluster, reply, rows, start};
 
 const SHOP: &str = "create table users (id int primary key, email text, age int);
     create table orders (id int primary key, buyer int);
@@ -22,12 +21,6 @@ const SHOP: &str = "create table users (id int primary key, email text, age int)
 fn request_count(cluster: &mut Cluster, text: &str) -> u64 {
     // Each request to a shard has one response.
     reply(cluster, text).traffic.messages / 2
-}
-
-fn start(cluster: &mut Cluster, session: u32, text: &str) -> Progress {
-    let statements = parse(text, Dialect::Postgres).expect(text);
-    let (statement, _) = &statements[0];
-    cluster.start(session, statement)
 }
 
 #[test]

@@ -4,7 +4,8 @@ pub mod concurrent;
 pub mod random;
 pub mod typed;
 
-use shardlab_sql::{Cluster, Dialect, Reply, Settings, Value};
+use shardlab_sql::parse::parse;
+use shardlab_sql::{Cluster, Dialect, Progress, Reply, Settings, Value};
 
 /// An in-process cluster that has executed `setup`.
 pub fn cluster(shards: usize, setup: &str) -> Cluster {
@@ -20,6 +21,12 @@ pub fn reply(cluster: &mut Cluster, sql: &str) -> Reply {
         .unwrap_or_else(|error| panic!("{}", error.render(sql)))
         .pop()
         .unwrap_or_default()
+}
+
+/// Starts one statement, which may block.
+pub fn start(cluster: &mut Cluster, session: u32, sql: &str) -> Progress {
+    let (statement, _) = &parse(sql, Dialect::Postgres).expect(sql)[0];
+    cluster.start(session, statement)
 }
 
 /// The rows of [`reply`] in psql's unaligned format.
