@@ -10,6 +10,7 @@ mod gallery;
 mod golden;
 mod hermitage;
 mod histories;
+mod isolation_specs;
 mod links;
 mod postgres_fixtures;
 mod postgres_isolation;

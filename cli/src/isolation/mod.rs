@@ -3,15 +3,21 @@
 //! A PostgreSQL spec defines sessions whose steps are `(name, SQL)` pairs. A *permutation* is one
 //! interleaving of those steps. A *listing* is a Hermitage test's SQL transcript.
 
+mod database;
 pub mod hermitage;
 pub mod listing;
+mod replicated;
 pub mod spec;
 
 use std::path::{Path, PathBuf};
 
 use shardlab::sql::parse::parse;
-use shardlab::sql::{Cluster, Dialect, Progress, Reply, Settings, SqlError, SqlState};
+use shardlab::sql::parse::statement::Statement;
+use shardlab::sql::value::Row;
+use shardlab::sql::{Dialect, Progress, Reply, SqlError, SqlResult, SqlState};
 
+pub use self::database::Backend;
+use self::database::Database;
 use self::spec::{ErrorClass, IsolationSpec, Permutation, StepOutcome};
 use crate::fs;
 
@@ -43,6 +49,9 @@ pub struct IsolationArgs {
     /// Shard counts to run each specification with.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     pub shards: Vec<usize>,
+    /// Run the specifications over the simulated network, with 3 replicas per shard and 2 gateways.
+    #[arg(long)]
+    pub replicated: bool,
     /// Maximum number of differences to print per specification.
     #[arg(long, alias = "show", default_value_t = 1)]
     pub max_failures: usize,
@@ -93,7 +102,8 @@ pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             let (spec, permutations) = load_spec(&path, &name)?;
             for shards in &args.shards {
-                let results = run_spec(&spec, &permutations, *shards);
+                let backend = Backend { shards: *shards, replicated: args.replicated };
+                let results = run_spec(&spec, &permutations, backend);
                 println!("{}", summary_line(&name, *shards, permutations.len(), &results));
                 for mismatch in results.mismatches.iter().take(args.max_failures) {
                     eprintln!("  {mismatch}");
@@ -117,7 +127,11 @@ pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
     Ok(passed)
 }
 
-fn load_spec(path: &Path, name: &str) -> Result<(IsolationSpec, Vec<Permutation>), IsolationError> {
+/// Reads a spec, and its permutations from `../expected/<name>.out`.
+pub fn load_spec(
+    path: &Path,
+    name: &str,
+) -> Result<(IsolationSpec, Vec<Permutation>), IsolationError> {
     let with_path = |source| IsolationError::Spec { path: path.into(), source };
     let spec = spec::parse_spec(&fs::read(path)?).map_err(with_path)?;
     let folder = path.parent().and_then(Path::parent).unwrap_or(Path::new("."));
@@ -153,15 +167,18 @@ fn summary_line(name: &str, shards: usize, permutations: usize, results: &SpecRe
 
 /// Runs each permutation on a fresh cluster.
 #[must_use]
-pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usize) -> SpecResults {
+pub fn run_spec(
+    spec: &IsolationSpec,
+    permutations: &[Permutation],
+    backend: Backend,
+) -> SpecResults {
     let mut results = SpecResults::default();
     for permutation in permutations {
-        let mut runner = PermutationRunner::new(shards);
+        let mut runner = PermutationRunner::new(backend);
         match runner.run(spec, permutation) {
             Ok(None) => results.matched += 1,
             Ok(Some(_mismatch))
-                if runner.has_serialization_failure()
-                    && runner.check_serializable(spec, shards) =>
+                if runner.has_serialization_failure() && runner.check_serializable(spec) =>
             {
                 let postgres_also_aborted =
                     permutation.events.iter().any(|(_, outcome)| is_serialization_failure(outcome));
@@ -173,6 +190,9 @@ pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usiz
             }
             Ok(Some(mismatch)) => {
                 results.mismatches.push(format!("{}: {mismatch}", permutation.steps.join(" ")));
+            }
+            Err(Unsupported::Sql(error)) if CLUSTER_ERRORS.contains(&error.state) => {
+                results.mismatches.push(format!("{}: {error}", permutation.steps.join(" ")));
             }
             Err(reason) => results.skip(reason.to_string(), 1),
         }
@@ -195,8 +215,8 @@ struct PendingStep {
 }
 
 struct PermutationRunner {
-    cluster: Cluster,
-    /// By session index. The cluster's session IDs are these indexes plus one.
+    database: Box<dyn Database>,
+    /// By session index. The database's session IDs are these indexes plus one.
     pending: Vec<PendingStep>,
     /// Step names and their outcomes, in the order observed.
     events: Vec<(String, StepOutcome)>,
@@ -220,15 +240,19 @@ fn normalize(
     (name.clone(), outcome)
 }
 
-fn dump_tables(cluster: &mut Cluster) -> Vec<Vec<shardlab::sql::value::Row>> {
-    let names: Vec<String> = cluster.gateway().catalog().tables.keys().cloned().collect();
-    let mut sorted_rows = |name: String| {
-        let replies = cluster.run(&format!("select * from {name}")).unwrap_or_default();
-        let mut rows = replies.into_iter().flat_map(|reply| reply.rows).collect::<Vec<_>>();
-        rows.sort();
-        rows
-    };
-    names.into_iter().map(&mut sorted_rows).collect()
+/// The sorted rows of each table that the spec's setup creates.
+fn dump_tables(spec: &IsolationSpec, database: &mut dyn Database) -> SqlResult<Vec<Vec<Row>>> {
+    let mut tables = Vec::new();
+    for text in &spec.setup {
+        for (statement, _) in parse(text, Dialect::Postgres)? {
+            if let Statement::CreateTable(table) = statement {
+                let mut rows = database.run(&format!("select * from {}", table.name.text))?.rows;
+                rows.sort();
+                tables.push(rows);
+            }
+        }
+    }
+    Ok(tables)
 }
 
 fn all_orderings(items: &[usize]) -> Vec<Vec<usize>> {
@@ -246,7 +270,15 @@ fn all_orderings(items: &[usize]) -> Vec<Vec<usize>> {
         .collect()
 }
 
-/// Expected transaction errors. Any other error indicates unsupported SQL.
+/// Timeouts and failures of the cluster itself, which are mismatches.
+const CLUSTER_ERRORS: [SqlState; 4] = [
+    SqlState::QueryCanceled,
+    SqlState::StatementCompletionUnknown,
+    SqlState::SerializationFailure,
+    SqlState::InternalError,
+];
+
+/// Expected transaction errors. An error in neither list indicates unsupported SQL.
 const TXN_ERRORS: [SqlState; 5] = [
     SqlState::SerializationFailure,
     SqlState::DeadlockDetected,
@@ -285,9 +317,13 @@ fn statements(text: &str) -> Result<Vec<String>, Unsupported> {
 }
 
 impl PermutationRunner {
-    fn new(shards: usize) -> Self {
-        let cluster = Cluster::new(Settings { shards, ..Settings::default() });
-        Self { cluster, pending: Vec::new(), events: Vec::new(), started: Vec::new() }
+    fn new(backend: Backend) -> Self {
+        Self {
+            database: backend.open(),
+            pending: Vec::new(),
+            events: Vec::new(),
+            started: Vec::new(),
+        }
     }
 
     /// Returns the first mismatch, if any.
@@ -297,7 +333,9 @@ impl PermutationRunner {
         permutation: &Permutation,
     ) -> Result<Option<String>, Unsupported> {
         for text in &spec.setup {
-            self.cluster.run(text).map_err(Unsupported::Sql)?;
+            for statement in statements(text)? {
+                self.database.run(&statement).map_err(Unsupported::Sql)?;
+            }
         }
         for (index, session) in spec.sessions.iter().enumerate() {
             self.pending.push(PendingStep::default());
@@ -315,14 +353,14 @@ impl PermutationRunner {
             let found =
                 found.filter_map(|(index, session)| Some((index, sql_of_step(session)?))).next();
             let (index, sql) = found.ok_or_else(|| Unsupported::Step(name.clone()))?;
-            if self.cluster.is_blocked(index as u32 + 1) {
+            if self.database.is_blocked(index as u32 + 1) {
                 return Ok(Some(format!("cannot start {name}: its session is blocked")));
             }
             self.started.push(name.clone());
             self.pending[index] =
                 PendingStep { name: name.clone(), remaining_statements: statements(&sql)? };
             self.resume(index, None)?;
-            while let Some((session, reply)) = self.cluster.resume_next_blocked() {
+            while let Some((session, reply)) = self.database.resume_next_blocked() {
                 self.resume(session as usize - 1, Some(reply))?;
             }
         }
@@ -343,9 +381,7 @@ impl PermutationRunner {
                 None if self.pending[index].remaining_statements.is_empty() => return Ok(()),
                 None => {
                     let text = self.pending[index].remaining_statements.remove(0);
-                    let parsed = parse(&text, Dialect::Postgres).map_err(Unsupported::Sql)?;
-                    let Some((statement, _)) = parsed.first() else { continue };
-                    match self.cluster.start(index as u32 + 1, statement) {
+                    match self.database.start(index as u32 + 1, &text) {
                         Progress::Done(reply) => reply,
                         Progress::Blocked => {
                             self.events.push((name, StepOutcome::Blocked));
@@ -370,7 +406,7 @@ impl PermutationRunner {
     }
 
     /// Whether some serial order of the committed sessions yields the same results and final state.
-    fn check_serializable(&mut self, spec: &IsolationSpec, shards: usize) -> bool {
+    fn check_serializable(&mut self, spec: &IsolationSpec) -> bool {
         let has_no_failed_step = |index: usize| {
             let in_session =
                 |name: &str| spec.sessions[index].steps.iter().any(|(step, _)| step == name);
@@ -379,10 +415,10 @@ impl PermutationRunner {
         };
         let committed: Vec<usize> =
             (0..spec.sessions.len()).filter(|index| has_no_failed_step(*index)).collect();
-        let final_rows = dump_tables(&mut self.cluster);
+        let Ok(final_rows) = dump_tables(spec, &mut *self.database) else { return false };
         let observed: Vec<(String, StepOutcome)> = self.normalized_events(spec);
         all_orderings(&committed).into_iter().any(|session_order| {
-            let mut replay = Self::new(shards);
+            let mut replay = Self::new(Backend { shards: 1, replicated: false });
             let names: Vec<String> = session_order
                 .iter()
                 .flat_map(|index| {
@@ -399,7 +435,7 @@ impl PermutationRunner {
             let replayed = replay.normalized_events(spec);
             succeeded
                 && replayed.iter().all(|event| observed.contains(event))
-                && dump_tables(&mut replay.cluster) == final_rows
+                && dump_tables(spec, &mut *replay.database).is_ok_and(|rows| rows == final_rows)
         })
     }
 

@@ -1,0 +1,61 @@
+//! The databases that isolation specs run on.
+
+use shardlab::sql::parse::parse;
+use shardlab::sql::{Cluster, Dialect, Progress, Reply, Settings, SqlResult};
+
+use super::replicated::ReplicatedCluster;
+
+/// The cluster to run a spec on.
+#[derive(Debug, Clone, Copy)]
+pub struct Backend {
+    pub shards: usize,
+    /// Use the SQL lab's networked cluster instead of the in-process one.
+    pub replicated: bool,
+}
+
+impl Backend {
+    pub(super) fn open(self) -> Box<dyn Database> {
+        match self.replicated {
+            true => Box::new(ReplicatedCluster::new(self.shards)),
+            false => {
+                Box::new(Cluster::new(Settings { shards: self.shards, ..Settings::default() }))
+            }
+        }
+    }
+}
+
+/// Numbered sessions that each run one statement at a time.
+pub(super) trait Database {
+    /// Runs a statement to completion in session 0.
+    fn run(&mut self, sql: &str) -> SqlResult<Reply>;
+
+    /// Runs a statement until it completes or waits for another session.
+    fn start(&mut self, session: u32, sql: &str) -> Progress;
+
+    /// The session and result of the oldest blocked statement that can now complete.
+    fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)>;
+
+    fn is_blocked(&self, session: u32) -> bool;
+}
+
+impl Database for Cluster {
+    fn run(&mut self, sql: &str) -> SqlResult<Reply> {
+        Ok(Self::run(self, sql)?.pop().unwrap_or_default())
+    }
+
+    fn start(&mut self, session: u32, sql: &str) -> Progress {
+        match parse(sql, Dialect::Postgres).map(|mut statements| statements.pop()) {
+            Ok(Some((statement, _))) => Self::start(self, session, &statement),
+            Ok(None) => Progress::Done(Ok(Reply::default())),
+            Err(error) => Progress::Done(Err(error)),
+        }
+    }
+
+    fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)> {
+        Self::resume_next_blocked(self)
+    }
+
+    fn is_blocked(&self, session: u32) -> bool {
+        Self::is_blocked(self, session)
+    }
+}
