@@ -383,10 +383,10 @@ impl Job {
         if let Some(ForeignKeyAction { statement, row_count_check }) =
             self.foreign_key_actions.pop()
         {
-            let checks_parent = row_count_check.as_ref().is_some_and(|(count, _)| *count > 0);
+            let required_rows = row_count_check.as_ref().map(|(count, _)| *count);
             (self.pending_reply, self.row_count_check) = (Some(reply), row_count_check);
             return Ok(gateway
-                .take_foreign_key_snapshot(checks_parent, JobState::Plan(Rc::new(statement))));
+                .take_foreign_key_snapshot(required_rows, JobState::Plan(Rc::new(statement))));
         }
         let txn = &gateway.session.txn;
         let autocommits = !txn.in_block && (txn.id.is_some() || txn.is_stale_read);

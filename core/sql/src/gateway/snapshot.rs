@@ -35,6 +35,7 @@ impl Gateway {
     /// Takes a new snapshot if the isolation level calls for one, then enters `next`.
     pub(super) fn take_snapshot(&mut self, next: JobState) -> JobState {
         let txn = &mut self.session.txn;
+        txn.is_checking_children = false;
         match txn.id {
             None => JobState::Snapshot(SnapshotPhase::Begin, Box::new(next)),
             Some(_) if txn.is_read_committed() => {
@@ -51,12 +52,13 @@ impl Gateway {
     /// the latest snapshot, since it also covers child rows that the transaction cannot see.
     pub(super) fn take_foreign_key_snapshot(
         &mut self,
-        checks_parent: bool,
+        required_rows: Option<usize>,
         next: JobState,
     ) -> JobState {
-        match checks_parent {
-            true => self.take_snapshot(next),
-            false => ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next),
+        self.session.txn.is_checking_children = required_rows == Some(0);
+        match required_rows {
+            Some(1..) => self.take_snapshot(next),
+            _ => ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next),
         }
     }
 

@@ -78,6 +78,8 @@ pub(super) struct Transaction {
     pub(super) is_waiting: bool,
     /// A write needed foreign key actions, so no write can tell that it is the last.
     pub(super) has_foreign_key_actions: bool,
+    /// A check for referencing rows is running, which may lock rows that `conflict_snapshot` misses.
+    pub(super) is_checking_children: bool,
     pub(super) snapshot: Timestamp,
     pub(super) conflict_snapshot: Timestamp,
     pub(super) schema_version: Timestamp,
@@ -236,7 +238,11 @@ impl Gateway {
                 primary: txn.primary,
             },
             snapshot: txn.snapshot,
-            conflict_snapshot: txn.conflict_snapshot,
+            conflict_snapshot: if txn.is_checking_children {
+                txn.snapshot
+            } else {
+                txn.conflict_snapshot
+            },
             schema_version: txn.schema_version,
             seq: txn.last_seq,
             rolled_back: txn.rolled_back.clone(),

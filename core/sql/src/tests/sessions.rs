@@ -381,3 +381,22 @@ fn delete_locks_the_right_row_with_a_composite_shard_key() {
         3 select a from p where a = 1 for update";
     assert_eq!(run_script(&mut cluster, script), ["ok", "ok", "ok", "ok", "ok", "waits"]);
 }
+
+#[test]
+fn child_committed_after_the_snapshot_violates_the_foreign_key() {
+    assert_on_all_layouts(
+        "1 create table child (up int references test)
+        1 begin isolation level repeatable read
+        1 select count(*) from child
+        2 insert into child values (1)
+        1 delete from test where id = 1",
+        &[
+            "ok",
+            "ok",
+            "0",
+            "ok",
+            "update or delete on table \"test\" violates foreign key constraint \
+             \"child_up_fkey\" on table \"child\"",
+        ],
+    );
+}
