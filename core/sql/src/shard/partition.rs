@@ -188,7 +188,9 @@ impl TablePartition {
             let new = new.filter(|row| index.includes_row(row));
             let overwritten =
                 new.and_then(|new| entries.put((index_key(index, new), Rc::clone(new))));
-            if let (Some(old), None) = (&old, overwritten) {
+            if let (Some(old), None) = (&old, overwritten)
+                && index.includes_row(old)
+            {
                 entries.delete(&index_key(index, old));
             }
         }

@@ -126,6 +126,13 @@ fn partial_index_is_used_only_if_query_implies_its_predicate() {
 }
 
 #[test]
+fn update_moves_rows_into_and_out_of_a_partial_index() {
+    let mut cluster = digit_pair_cluster("hash (a)");
+    reply(&mut cluster, "create index n_is_5 on t (a) where n = 5; update t set n = n + 1");
+    assert_eq!(rows(&mut cluster, "select b from t where n = 5"), ["4"]);
+}
+
+#[test]
 fn schema_import_keeps_partial_indexes_and_time_zones() {
     let imported = import_schema(
         "CREATE TABLE public.u (mail text, deleted_at timestamp with time zone);
