@@ -7,14 +7,14 @@ const TABLES: &str = "create table t (id int primary key, n int) shard by range 
     insert into t values (1, 0), (11, 0), (21, 0)";
 
 #[test]
-fn only_cross_shard_and_serializable_writes_prepare() {
+fn only_cross_shard_writes_prepare() {
     for (sql, rounds, prepared_shards) in [
         ("insert into t values (2, 0), (3, 0)", 1, 0),
         ("update t set n = 1 where id = 1", 1, 0),
         ("begin; table t; commit", 0, 0),
         ("begin; table t; delete from t where id = 1; insert into t values (2, 0); commit", 1, 0),
         ("begin; delete from t where id = 1; delete from t where id = 11; commit", 2, 2),
-        ("begin isolation level serializable; delete from t where id = 1; commit", 2, 1),
+        ("begin isolation level serializable; delete from t where id = 1; commit", 1, 0),
         ("insert into t values (2, 0), (12, 0)", 3, 2),
         ("insert into everywhere values (1)", 3, 3),
     ] {
