@@ -48,9 +48,9 @@ enum Consumer {
 
 #[derive(Clone, Debug)]
 enum Phase {
-    AwaitCursor,
-    AwaitChanges,
-    AwaitLock(LockBatch<()>),
+    ReadingCursor,
+    ReadingChanges,
+    Locking(LockBatch<()>),
 }
 
 pub(super) fn change_requests(table: &Table, shards: usize, after: Timestamp) -> ShardRequests {
@@ -186,7 +186,7 @@ impl FeedRead {
             name: name.text.clone(),
             table: Rc::clone(table),
             consumer,
-            phase: Phase::AwaitCursor,
+            phase: Phase::ReadingCursor,
         })
     }
 
@@ -195,7 +195,7 @@ impl FeedRead {
     }
 
     fn request_cursor(mut self: Box<Self>, acknowledged: Timestamp) -> JobState {
-        self.phase = Phase::AwaitCursor;
+        self.phase = Phase::ReadingCursor;
         JobState::ask(self.acknowledge(acknowledged), JobState::Feed(self))
     }
 
@@ -203,7 +203,7 @@ impl FeedRead {
         let mut batch = LockBatch::default();
         batch.push(gateway, (), (0, LockTarget::Feed(self.name.as_str().into())), LockMode::Update);
         let requests = batch.requests(/* wait */ true);
-        self.phase = Phase::AwaitLock(batch);
+        self.phase = Phase::Locking(batch);
         JobState::send(requests, JobState::Feed(self))
     }
 
@@ -212,8 +212,8 @@ impl FeedRead {
         gateway: &mut Gateway,
         input: Responses,
     ) -> SqlResult<JobState> {
-        Ok(match core::mem::replace(&mut self.phase, Phase::AwaitChanges) {
-            Phase::AwaitCursor => {
+        Ok(match core::mem::replace(&mut self.phase, Phase::ReadingChanges) {
+            Phase::ReadingCursor => {
                 let cursor = input.timestamp()?;
                 if matches!(self.consumer, Consumer::Client { after: Some(after) } if after < cursor && after != Timestamp::ZERO)
                 {
@@ -227,8 +227,8 @@ impl FeedRead {
                 let shards = gateway.settings.shards;
                 JobState::send(change_requests(&self.table, shards, cursor), JobState::Feed(self))
             }
-            Phase::AwaitChanges => self.consume(gateway, input.shards),
-            Phase::AwaitLock(batch) => {
+            Phase::ReadingChanges => self.consume(gateway, input.shards),
+            Phase::Locking(batch) => {
                 match batch.statuses(input.shards).find(|(_, status)| !status.blockers.is_empty()) {
                     Some((lock, status)) => {
                         let retry = self.request_lock(gateway);
