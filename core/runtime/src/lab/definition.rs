@@ -186,6 +186,8 @@ pub struct LabInfo {
     pub supports_join: bool,
     /// Simulating an event takes several times the usual wall-clock time, as with many Raft groups.
     pub has_heavy_events: bool,
+    /// Kinds of periodic message that message steps and the space-time diagram skip.
+    pub background_messages: &'static [&'static str],
 }
 
 impl LabInfo {
@@ -222,6 +224,7 @@ impl LabInfo {
         acks_without_down_replicas: false,
         supports_join: true,
         has_heavy_events: false,
+        background_messages: &[],
     };
 
     /// The keyword by which diagnostics refer to the lab.

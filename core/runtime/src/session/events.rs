@@ -83,6 +83,27 @@ impl Session {
         matching.take(max_events).collect()
     }
 
+    /// The latest events up to the playback position, oldest first, without timers and background
+    /// messages.
+    #[must_use]
+    pub fn recent_foreground_events(&self, max_events: usize) -> Vec<EventView> {
+        const MAX_LOOKBACK: u32 = 30_000;
+        let (nodes, end) = (&self.timeline.frontier().nodes, self.seq_after(self.now()));
+        let seqs = (end.saturating_sub(MAX_LOOKBACK)..end).rev();
+        let events = seqs.filter_map(|seq| self.timeline.trace().get(seq));
+        let foreground = events.filter(|event| match event.kind {
+            SimEventKind::TimerFired(_) => false,
+            SimEventKind::Delivered { .. } | SimEventKind::Lost { .. } => {
+                !self.sends_background_message(event.cause)
+            }
+            _ => !self.sends_background_message(event.seq),
+        });
+        let mut views: Vec<EventView> =
+            foreground.take(max_events).map(|event| describe::event_view(event, nodes)).collect();
+        views.reverse();
+        views
+    }
+
     /// The events that led to event `seq`, root cause first and the event itself last.
     #[must_use]
     pub fn causal_chain(&self, seq: u32) -> Vec<EventView> {

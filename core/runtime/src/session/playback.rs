@@ -18,7 +18,7 @@ use super::timeline::ExtendLimit;
 use super::{Session, Truncation};
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
-use shardlab_sim::SimEventKind;
+use shardlab_sim::{Event, SimEventKind};
 
 /// Work allowed per seek call in incremental mode.
 const SEEK_BUDGET: ExtendLimit = ExtendLimit { work: 4_000_000, events: 5_000 };
@@ -154,17 +154,28 @@ impl Session {
 
     /// Moves to just after the next event.
     pub fn step_event(&mut self) {
-        self.step_until(/* should_stop */ |_| true);
+        self.step_until(/* should_stop */ |_, _| true);
     }
 
-    /// Moves to just after the next message is delivered or lost.
+    /// Moves to just after the next message is delivered or lost, skipping background messages.
     pub fn step_message(&mut self) {
-        self.step_until(|kind| {
-            matches!(kind, SimEventKind::Delivered { .. } | SimEventKind::Lost { .. })
+        self.step_until(|session, event| {
+            matches!(event.kind, SimEventKind::Delivered { .. } | SimEventKind::Lost { .. })
+                && !session.sends_background_message(event.cause)
         });
     }
 
-    fn step_until(&mut self, should_stop: impl Fn(&SimEventKind<crate::lab::Process>) -> bool) {
+    /// Whether trace event `seq` sends one of its lab's `LabInfo::background_messages`.
+    #[must_use]
+    pub fn sends_background_message(&self, seq: u32) -> bool {
+        let Some(event) = self.timeline.trace().get(seq) else { return false };
+        let SimEventKind::Sent { message, .. } = &event.kind else { return false };
+        let sender = self.timeline.frontier().nodes.get(event.node);
+        let cluster = sender.and_then(|node| self.script.scenario.clusters.get(node.cluster));
+        cluster.is_some_and(|it| it.lab_spec.lab().background_messages.contains(&message.kind()))
+    }
+
+    fn step_until(&mut self, should_stop: impl Fn(&Self, &Event<crate::lab::Process>) -> bool) {
         if self.is_starting() {
             return;
         }
@@ -184,7 +195,7 @@ impl Session {
             }
             events.clear();
             if !self.view.step(&self.script, &mut events)
-                || events.iter().any(|e| should_stop(&e.kind))
+                || events.iter().any(|e| should_stop(self, e))
             {
                 break;
             }

@@ -9,14 +9,12 @@ use leptos::prelude::*;
 use shardlab_layout::point::format_px;
 use shardlab_layout::space_time::{MessageSegment, lifeline_y, message_segment};
 use shardlab_layout::timeline::{TimeScale, ticks};
-use shardlab_ui::player::session::{
-    EventCategory, NodeId, Role, Session, Snapshot, Time, TimelineLane,
-};
+use shardlab_ui::player::session::{EventCategory, NodeId, Role, Session, Snapshot, TimelineLane};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::measure::use_element_size;
 
 const MAX_MESSAGES: usize = 90;
-const LOOKBACK_EVENTS: u32 = 900;
+const LOOKBACK_EVENTS: usize = 900;
 const MAX_LIFELINES: usize = 24;
 const LABEL_WIDTH: f64 = 96.0;
 const AXIS_HEIGHT: f64 = 26.0;
@@ -66,9 +64,7 @@ struct Diagram {
 /// Builds the diagram from the events just before the playhead.
 fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
     let now = session.now().0;
-    let end_seq = session.seq_after(Time(now));
-    let first_seq = end_seq.saturating_sub(LOOKBACK_EVENTS);
-    let events = session.events(first_seq, end_seq - first_seq);
+    let events = session.recent_foreground_events(LOOKBACK_EVENTS);
     // Events are sorted by sequence number.
     let by_seq = |seq: u32| {
         events.binary_search_by_key(&seq, |event| event.seq).ok().map(|index| &events[index])
@@ -116,7 +112,9 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         .map(|message| message.sent_micros)
         .min()
         .unwrap_or(now.saturating_sub(DEFAULT_SPAN_MICROS));
-    for message in snapshot.in_flight.iter().take(MAX_MESSAGES) {
+    let in_flight =
+        snapshot.in_flight.iter().filter(|it| !session.sends_background_message(it.seq));
+    for message in in_flight.take(MAX_MESSAGES) {
         if has_lifeline(message.from) && has_lifeline(message.to) {
             messages.push(MessageArrow {
                 seq: message.seq,
