@@ -19,7 +19,7 @@ mod spec;
 mod workloads;
 
 pub use checker::{TrafficChecker, TrafficInvariant};
-pub use driver::{ADMIN_CLIENT, Action, Traffic};
+pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic};
 pub use event::{Access, Effects, Origin, Outcome, TrafficEvent};
 pub use metrics::{TrafficMetrics, TxnCounts};
 pub use spec::{Isolation, TrafficSpec};

@@ -1,5 +1,7 @@
 //! Workload metrics. Set-up and audits are not counted.
 
+mod recent;
+
 use crate::{Origin, Outcome, TrafficEvent};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
@@ -63,10 +65,12 @@ pub struct TrafficMetrics {
     earlier_windows: Duration,
     commits_in_windows: u64,
     longest_gap: Duration,
+    recent: recent::Recent,
 }
 
 impl TrafficMetrics {
     pub fn observe(&mut self, time: Time, event: &TrafficEvent) {
+        self.recent.observe(time, event);
         match event {
             TrafficEvent::SetupStarted => self.has_started = true,
             TrafficEvent::Started { .. } => {
@@ -105,6 +109,7 @@ impl TrafficMetrics {
             self.starved.insert(client);
         }
         if !matches!(outcome, Outcome::Retrying(_)) {
+            self.recent.add(time, time.since(arrival), outcome);
             self.in_progress.remove(&client);
             self.latencies.add(time.since(arrival));
         }
@@ -152,7 +157,10 @@ impl TrafficMetrics {
     /// Latencies from arrival, whatever the outcome. An unfinished request counts with its age.
     #[must_use]
     pub fn latencies(&self, now: Time) -> Histogram {
-        let mut latencies = self.latencies.clone();
+        self.with_unfinished(self.latencies.clone(), now)
+    }
+
+    fn with_unfinished(&self, mut latencies: Histogram, now: Time) -> Histogram {
         let arrivals = self.in_progress.values().map(|(_, arrival)| arrival).chain(&self.queue);
         arrivals.for_each(|arrival| latencies.add(now.since(*arrival)));
         latencies

@@ -27,7 +27,7 @@ pub enum Action {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
+pub enum Phase {
     New,
     Setup,
     Running,
@@ -112,6 +112,11 @@ impl Traffic {
     #[must_use]
     pub fn spec(&self) -> &TrafficSpec {
         &self.generator.spec
+    }
+
+    #[must_use]
+    pub fn phase(&self) -> Phase {
+        self.phase
     }
 
     /// Stops at the next `poll`. Requests in progress finish, and a final audit follows.
