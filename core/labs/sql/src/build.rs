@@ -48,6 +48,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     unsupported_traffic_hint: Some("generate SQL traffic with `workload`, as in `workload ycsb-a`"),
     named_nodes: &[CLIENTS_NODE],
     has_heavy_events: true,
+    background_messages: crate::message::BACKGROUND_KINDS,
     ..LabInfo::DEFAULT
 };
 

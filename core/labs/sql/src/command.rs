@@ -116,6 +116,13 @@ pub fn reshard_statement(
     format!("alter table \"{table}\" shard by {rule}")
 }
 
+/// The statement that gives one value of the shard key a shard of its own. The engine casts the
+/// literal to the key's type.
+#[must_use]
+pub fn isolate_tenant_statement(table: &str, tenant: &str) -> String {
+    format!("alter table \"{table}\" isolate tenant '{}'", tenant.replace('\'', "''"))
+}
+
 /// Formats SQL as a `run` command with one string literal per line. Double quotes would end a
 /// literal, so they become backticks around identifiers and `\x22` in strings.
 #[must_use]

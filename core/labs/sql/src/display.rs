@@ -12,7 +12,9 @@ use alloc::vec::Vec;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
+use shardlab_raft::Role;
 use shardlab_sharding::display as sharding;
+use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
 use shardlab_sql::metadata::MetadataRequest;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
@@ -336,6 +338,10 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
 #[must_use]
 pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
     let is_notable = match event {
+        // Marks failovers, but not each group's first election.
+        SqlEvent::Sharding(ShardingEvent::RoleChanged { role: Role::Leader, term, .. }) => {
+            term.0 > 1
+        }
         SqlEvent::Sharding(event) => return sharding::marker(event),
         SqlEvent::Completed(outcome) => !matches!(outcome.result, StatementResult::Done(_)),
         SqlEvent::Workload(event) => matches!(

@@ -4,7 +4,7 @@
 //! has no network or clock, and its `ExecutionBudget` reports progress and can cancel it. The UI
 //! can thus learn what a statement costs before adding it to the scenario.
 
-use super::inspect::{metadata, running_gateways, shard_store};
+use super::inspect::{ClusterState, running_gateways};
 use super::{Process, display};
 use alloc::format;
 use alloc::string::String;
@@ -15,6 +15,8 @@ use shardlab_sharding::configuration::ShardId;
 pub use shardlab_sql::limits::DEFAULT_WORK_LIMIT;
 use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::parse;
+use shardlab_sql::shard::ShardStore;
+use shardlab_sql::txn::Timestamp;
 use shardlab_sql::{Cluster, Dialect, Progress, Reply, SqlResult};
 
 /// Runs SQL statements as `client`. Returns the first error or the last result; `None` if they do
@@ -25,17 +27,8 @@ pub fn run_on_copy(
     (client, sql): (&str, &str),
     budget: &'static ExecutionBudget,
 ) -> Option<SqlResult<Reply>> {
-    // A client that is new or busy gets an unused session.
-    let connected =
-        running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));
-    let (gateway, session) = connected.or(running_gateways(view).next().zip(Some(u32::MAX)))?;
-    let engine = gateway.engine().clone();
-    let metadata =
-        metadata(view).cloned().unwrap_or_else(|| Metadata::new(engine.settings.shards).into());
-    let shards = (0..metadata.required_shards as u16)
-        .map(|id| shard_store(view, ShardId(id)).cloned())
-        .collect::<Option<_>>()?;
-    let (mut copy, mut last_result) = (Cluster::from_parts(engine, metadata, shards), None);
+    let (mut copy, session) = copy_cluster(view, client)?;
+    let mut last_result = None;
     copy.set_budget(Some(budget));
     for (statement, _) in parse(sql, Dialect::Postgres).ok()? {
         let Progress::Done(result) = copy.start(session, &statement) else { return None };
@@ -44,6 +37,28 @@ pub fn run_on_copy(
         }
     }
     last_result
+}
+
+/// Returns the copy and the client's session in it.
+fn copy_cluster(view: LabView<'_, Process>, client: &str) -> Option<(Cluster, u32)> {
+    // A client that is new or busy gets an unused session.
+    let connected =
+        running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));
+    let (gateway, session) = connected.or(running_gateways(view).next().zip(Some(u32::MAX)))?;
+    let (state, engine) = (ClusterState::new(view)?, gateway.engine().clone());
+    let is_new = engine.catalog().version == Timestamp::ZERO;
+    let initial = || is_new.then(|| Metadata::new(engine.settings.shards).into());
+    let metadata = state.metadata().cloned().or_else(initial)?;
+    let shard = |id: usize| {
+        // A shard that its group has yet to create is empty.
+        let may_be_missing = metadata.revision == 0 || id >= metadata.catalog.layout.shard_count();
+        state
+            .shard(ShardId(id as u16))
+            .cloned()
+            .or_else(|| may_be_missing.then(ShardStore::default))
+    };
+    let shards = (0..metadata.required_shards).map(shard).collect::<Option<_>>()?;
+    Some((Cluster::from_parts(engine, metadata, shards), session))
 }
 
 #[must_use]

@@ -14,7 +14,7 @@ use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::{HEADER_BYTES, ShardingMessage, ShardingTimer};
 use shardlab_sql::Value;
-use shardlab_sql::metadata::{MetadataReply, MetadataRequest};
+use shardlab_sql::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse, WireSize};
 use shardlab_sql::txn::{Timestamp, TxnContext, TxnRef};
 use shardlab_workload::TrafficSpec;
@@ -167,7 +167,27 @@ impl Hash for MetadataReplies {
 /// The simulated size of one element of a list in a message.
 const ITEM_BYTES: u64 = 16;
 
+/// The kinds of message that an idle cluster sends.
+pub(crate) const BACKGROUND_KINDS: &[&str] =
+    &["heartbeat", "heartbeat ack", "liveness", "keep-alive", "get configuration", "configuration"];
+
 impl Message {
+    /// Whether the message is only a periodic exchange with the metadata service.
+    fn is_metadata_heartbeat(&self) -> bool {
+        use MetadataResponse::{Gossip, Retention};
+        match self {
+            Self::Metadata(calls) => calls
+                .iter()
+                .flat_map(|it| &*it.requests)
+                .all(|it| matches!(it, MetadataRequest::Heartbeat(_) | MetadataRequest::Retention)),
+            Self::MetadataReplies(batch) => {
+                let mut replies = batch.replies.iter().flat_map(|(_, replies)| replies);
+                replies.all(|it| matches!(it.response, Ok(Gossip { .. } | Retention { .. })))
+            }
+            _ => false,
+        }
+    }
+
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -204,6 +224,7 @@ impl Message {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Sharding(message) => message.kind(),
+            _ if self.is_metadata_heartbeat() => "heartbeat",
             Self::Statement(_) => "statement",
             Self::Result { .. } => "result",
             Self::Ping(_) | Self::Pong(_) => "keep-alive",
@@ -224,6 +245,7 @@ impl Message {
     pub fn class(&self) -> MessageClass {
         match self {
             Self::Sharding(message) => message.class(),
+            _ if self.is_metadata_heartbeat() => MessageClass::Heartbeat,
             Self::Shard(_, call) if !call.request.is_read() => MessageClass::Data,
             Self::Statement(_) | Self::Shard(..) => MessageClass::Request,
             Self::ShardReply(reply) if matches!(reply.response, ShardResponse::Failed(_)) => {

@@ -9,7 +9,7 @@
 use crate::Process;
 use crate::dry_run::run_on_copy;
 use crate::event::{SqlEvent, StatementOutcome};
-use crate::inspect::{self, SqlClusterView};
+use crate::inspect::{self, SqlClusterView, WorkloadView};
 use crate::metrics::CompletedStatement;
 use crate::statement_view::{self, CompletionStatus, StatementView};
 use alloc::string::{String, ToString};
@@ -20,6 +20,7 @@ use shardlab_base::{Duration, ExecutionBudget, Time};
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 use shardlab_sim::SimEventKind;
+pub use shardlab_workload::keywords::EXAMPLES as WORKLOAD_EXAMPLES;
 
 /// An entry in the list of completed statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -88,6 +89,23 @@ pub struct SchemaChange {
 #[must_use]
 pub fn cluster(session: &Session, cluster: usize) -> Option<SqlClusterView> {
     inspect::cluster_view(session.lab_view::<Process>(cluster)?)
+}
+
+/// The status of a cluster's latest workload.
+#[must_use]
+pub fn workload(session: &Session, cluster: usize) -> Option<WorkloadView> {
+    inspect::workload_view(session.lab_view::<Process>(cluster)?)
+}
+
+/// The first error in a `workload` command that the user has typed.
+#[must_use]
+pub fn workload_error(session: &Session, command: &str) -> Option<String> {
+    if command.split_whitespace().next() != Some("workload") {
+        return Some("expected a command that starts with `workload`".into());
+    }
+    let text = alloc::format!("sql 1 shard\n{command}");
+    let (_, diagnostics) = shardlab_runtime::scenario::parse(session.labs(), &text);
+    diagnostics.into_iter().find(|it| !it.is_warning).map(|it| it.message)
 }
 
 /// The recently completed statements of a cluster, oldest first.
@@ -180,23 +198,22 @@ pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> 
     })
 }
 
-/// Runs `sql` on a copy of every cluster, and returns the last cluster's error message, if any.
-/// `budget` cancels a statement that takes too much real time.
+/// Runs `sql` on a copy of every cluster, and returns the last cluster's result. `budget` cancels a
+/// statement that takes too much real time.
 ///
-/// `None` does not imply success: it also covers a syntax error, a gateway that is down and a
-/// statement that would block.
+/// `None` if the cost is unknown: the SQL does not parse or would block, or a cluster is partly down.
 #[must_use]
 pub fn dry_run(
     session: &Session,
     client: &str,
     sql: &str,
     budget: &'static ExecutionBudget,
-) -> Option<String> {
-    let mut error = None;
+) -> Option<Result<(), String>> {
+    let mut result = Ok(());
     for view in session.lab_views::<Process>() {
-        error = run_on_copy(view, (client, sql), budget).and_then(Result::err);
+        result = run_on_copy(view, (client, sql), budget)?.map(drop);
     }
-    error.map(|error| error.render(sql))
+    Some(result.map_err(|error| error.render(sql)))
 }
 
 /// Whether trace event `seq` completes a statement of `client`, successfully or not.

@@ -95,7 +95,7 @@ impl Reference {
         if !self.is_deterministic(step) {
             return Finding::Unchecked;
         }
-        match (&step.outcome.result, self.cluster.run_statement(&step.statement)) {
+        match (&step.outcome.result, self.cluster.run_statement((*step.statement).clone())) {
             // Work that fits on the shards may exceed the limits of one node.
             (_, Err(error)) if error.is_interrupted() => Finding::Unchecked,
             (StatementResult::Done(actual), Ok(expected)) => {

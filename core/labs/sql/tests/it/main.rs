@@ -12,6 +12,7 @@ mod metrics;
 mod plan_faults;
 mod prepared;
 mod sweep;
+mod view_models;
 
 use shardlab_runtime::lab::Registry;
 use shardlab_testkit::bugs;

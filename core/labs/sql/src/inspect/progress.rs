@@ -1,0 +1,86 @@
+//! The progress of shard moves and of resharding.
+
+use super::state::ClusterState;
+use crate::display;
+use crate::gateway::Gateway;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_raft::host::GroupId;
+use shardlab_sharding::configuration::{ConfigChange, Configuration, ShardId};
+use shardlab_sharding::display::group_name;
+use shardlab_sql::gateway::ReshardPhase;
+use shardlab_sql::shard::ShardStore;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct MoveView {
+    pub shard: usize,
+    pub from: String,
+    pub to: String,
+    pub copied_rows: u64,
+    /// `None` while the source group is down.
+    pub total_rows: Option<u64>,
+    /// False if the move undoes a cancelled one, or if its source group has left.
+    pub can_cancel: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct ReshardingView {
+    pub statement: String,
+    pub status: String,
+    /// Progress of the initial copy, against an estimate of the rows to scan.
+    pub percent_copied: u64,
+}
+
+impl ReshardingView {
+    pub(super) fn of(gateway: &Gateway) -> Option<Self> {
+        let (text, progress) = gateway.resharding()?;
+        let scanned = (progress.scanned_rows * 100 / progress.total_rows.max(1)).min(100);
+        Some(Self {
+            statement: display::abbreviate(text),
+            status: display::describe_progress(&progress),
+            percent_copied: if progress.phase == ReshardPhase::Copy { scanned } else { 100 },
+        })
+    }
+}
+
+pub(super) struct Move<'w> {
+    pub(super) from: GroupId,
+    to: GroupId,
+    /// The configuration that ordered the move.
+    configuration: &'w Configuration,
+}
+
+impl ClusterState<'_> {
+    /// The shard's latest move, unless its target already serves it.
+    pub(super) fn unfinished_move(&self, shard: ShardId) -> Option<Move<'_>> {
+        let to = self.configuration().owner(shard)?;
+        let change = self.configurations.windows(2).rfind(|it| it[0].owner(shard) != Some(to))?;
+        let (from, configuration) = (change[0].owner(shard)?, &*change[1]);
+        let is_unfinished = match self.holders.get(&shard) {
+            Some((holder, _)) => *holder != to,
+            // The holder is down, so a running target has not received the shard.
+            None => self.stores.contains_key(&to) && !self.stores.contains_key(&from),
+        };
+        is_unfinished.then_some(Move { from, to, configuration })
+    }
+
+    pub(super) fn move_views(&self) -> Vec<MoveView> {
+        self.shard_ids().filter_map(|shard| self.move_view(shard)).collect()
+    }
+
+    fn move_view(&self, shard: ShardId) -> Option<MoveView> {
+        let Move { from, to, configuration } = self.unfinished_move(shard)?;
+        let copy =
+            self.stores.get(&to).and_then(|it| it.incoming.get(&(shard, configuration.epoch)));
+        Some(MoveView {
+            shard: shard.index(),
+            from: group_name(from),
+            to: group_name(to),
+            copied_rows: copy.map_or(0, |it| it.data.row_count()),
+            total_rows: self.shard(shard).map(ShardStore::row_count),
+            can_cancel: !matches!(configuration.reason, ConfigChange::Cancel(..))
+                && self.configuration().group(from).is_some(),
+        })
+    }
+}

@@ -1,0 +1,102 @@
+//! The newest state that any running node has of each part of the cluster.
+
+use crate::Process;
+use crate::config::ClusterConfig;
+use crate::gateway::Gateway;
+use crate::server::SqlServer;
+use crate::service::SqlService;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::lab::LabView;
+use shardlab_sharding::configuration::{CONTROLLER, Configuration, ShardId};
+use shardlab_sharding::store::GroupStore;
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::metadata::Metadata;
+use shardlab_sql::shard::ShardStore;
+
+type Stores<'w> = BTreeMap<GroupId, &'w GroupStore<SqlService>>;
+
+pub(crate) struct ClusterState<'w> {
+    pub(super) view: LabView<'w, Process>,
+    pub(super) config: &'w ClusterConfig,
+    /// Oldest first.
+    pub(super) configurations: &'w [Rc<Configuration>],
+    /// Lacks the groups whose replicas are all down.
+    pub(super) stores: Stores<'w>,
+    /// Each shard's data, and the group that serves it or is handing it off.
+    pub(super) holders: BTreeMap<ShardId, (GroupId, &'w ShardStore)>,
+}
+
+impl<'w> ClusterState<'w> {
+    /// `None` until the cluster has been built.
+    pub(crate) fn new(view: LabView<'w, Process>) -> Option<Self> {
+        let config = view.cluster.nodes().find_map(|node| view.cluster.config(node))?;
+        let polled = running_servers(view).map(|(_, server)| server.configurations());
+        let controllers = running_servers(view).filter_map(|(_, it)| it.replica(CONTROLLER));
+        let histories = polled.chain(controllers.map(|it| it.state().controller.configs_after(0)));
+        let configurations = histories.max_by_key(|it| it.len()).unwrap_or_default();
+        let stores = latest_stores(view);
+        Some(Self { view, config, configurations, holders: holders(&stores), stores })
+    }
+
+    pub(super) fn configuration(&self) -> &'w Configuration {
+        self.configurations.last().unwrap_or(&self.config.layout.initial_config)
+    }
+
+    /// `None` before the first schema change, and while all controllers are down.
+    pub(crate) fn metadata(&self) -> Option<&'w Rc<Metadata>> {
+        self.stores.get(&CONTROLLER)?.state.metadata.as_ref()
+    }
+
+    pub(super) fn catalog(&self) -> Option<&'w Rc<Catalog>> {
+        let cached = running_gateways(self.view).map(|it| it.engine().catalog());
+        cached.chain(self.metadata().map(|it| &it.catalog)).max_by_key(|it| it.version)
+    }
+
+    pub(super) fn shard_ids(&self) -> impl Iterator<Item = ShardId> + use<> {
+        let assigned = self.configuration().owners.len();
+        (0..self.catalog().map_or(assigned, |it| it.layout.shard_count()) as u16).map(ShardId)
+    }
+
+    pub(crate) fn shard(&self, shard: ShardId) -> Option<&'w ShardStore> {
+        self.holders.get(&shard).map(|(_, data)| *data)
+    }
+}
+
+fn latest_stores(view: LabView<'_, Process>) -> Stores<'_> {
+    let mut replicas: Vec<_> = running_servers(view).flat_map(|(_, it)| it.replicas()).collect();
+    replicas.sort_by_key(|(_, replica)| replica.node().applied_index());
+    // A later entry replaces an earlier one of the same group.
+    let mut stores = Stores::new();
+    stores.extend(replicas.into_iter().map(|(group, replica)| (group, &replica.state().store)));
+    stores
+}
+
+fn holders<'w>(stores: &Stores<'w>) -> BTreeMap<ShardId, (GroupId, &'w ShardStore)> {
+    let frozen = stores.values().flat_map(|store| store.outgoing_shards());
+    let mut holders: BTreeMap<_, _> = frozen.map(|it| (it.shard, (it.from, &*it.data))).collect();
+    for (group, store) in stores {
+        let served = store.shards().filter(|(shard, _)| store.serves(*shard));
+        holders.extend(served.map(|(shard, local)| (shard, (*group, &*local.data))));
+    }
+    holders
+}
+
+pub(super) fn running_servers(
+    view: LabView<'_, Process>,
+) -> impl Iterator<Item = (NodeId, &SqlServer)> {
+    view.cluster.nodes().filter_map(move |node| match view.cluster.machine(node)? {
+        Process::Server(server) => Some((node, &**server)),
+        _ => None,
+    })
+}
+
+pub(crate) fn running_gateways(view: LabView<'_, Process>) -> impl Iterator<Item = &Gateway> {
+    view.cluster.nodes().filter_map(move |node| match view.cluster.machine(node)? {
+        Process::Gateway(gateway) => Some(&**gateway),
+        _ => None,
+    })
+}

@@ -1,0 +1,90 @@
+//! The distribution of tables. A *partition* is the part of one table that one shard stores.
+
+use super::state::ClusterState;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::shard::{ShardStore, ShardingRule};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct TableView {
+    pub name: String,
+    /// The comma-separated column names, or "a global index of …".
+    pub caption: String,
+    /// The columns by which the table could be sharded: all of them, or none for a global index.
+    pub shard_key_candidates: Vec<String>,
+    /// The first column of the shard key; `None` for reference tables and global indexes.
+    pub tenant_column: Option<String>,
+    /// The declared sharding rule, such as `by hash of customer`.
+    pub sharding: String,
+    /// The database system whose hash function is emulated, if any.
+    pub vendor: Option<&'static str>,
+    /// Indexed by shard ID; `None` if no running node has the shard.
+    pub partitions: Vec<Option<PartitionSize>>,
+    /// Rows in the known partitions, counting one copy of a reference table.
+    pub total_rows: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PartitionSize {
+    pub rows: u64,
+    pub bytes: u64,
+}
+
+impl ClusterState<'_> {
+    pub(super) fn table_views(&self) -> Vec<TableView> {
+        let Some(catalog) = self.catalog() else { return Vec::new() };
+        let shards: Vec<_> = self.shard_ids().map(|shard| self.shard(shard)).collect();
+        let mut views: Vec<_> = catalog.tables.values().map(|it| table_view(it, &shards)).collect();
+        for table in catalog.tables.values() {
+            let indexes = table.indexes.iter().filter_map(|it| it.backing_table.as_ref());
+            views.extend(indexes.map(|index| TableView {
+                caption: format!("a global index of {}", table.name),
+                shard_key_candidates: Vec::new(),
+                tenant_column: None,
+                ..table_view(index, &shards)
+            }));
+        }
+        views
+    }
+}
+
+fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
+    let size = |shard: &ShardStore| {
+        let partition = shard.partition(&table.name);
+        partition
+            .map(|it| PartitionSize { rows: it.len() as u64, bytes: it.bytes })
+            .unwrap_or_default()
+    };
+    let partitions: Vec<_> = shards.iter().map(|shard| shard.map(size)).collect();
+    let rows = partitions.iter().flatten().map(|it| it.rows);
+    let columns: Vec<String> = table.columns.iter().map(|it| it.name.clone()).collect();
+    let tenant_column = table.sharding.columns.first().filter(|_| !table.is_reference());
+    TableView {
+        name: table.name.clone(),
+        caption: columns.join(", "),
+        tenant_column: tenant_column.and_then(|column| columns.get(*column)).cloned(),
+        shard_key_candidates: columns,
+        sharding: describe_sharding(table),
+        vendor: match table.sharding.rule.declared() {
+            ShardingRule::Vendor(vendor, _) => Some(vendor.keyword()),
+            _ => None,
+        },
+        total_rows: if table.is_reference() { rows.max().unwrap_or(0) } else { rows.sum() },
+        partitions,
+    }
+}
+
+fn describe_sharding(table: &Table) -> String {
+    let key = table.format_column_names(&table.sharding.columns);
+    match table.sharding.rule.declared() {
+        ShardingRule::Reference => "replicated to every shard".into(),
+        ShardingRule::Vendor(vendor, _) => format!("by hash of {key}, using {}", vendor.keyword()),
+        ShardingRule::Subpartitioned(_) => {
+            format!("by {}", table.describe_sharding().to_lowercase())
+        }
+        rule => format!("by {} of {key}", rule.keyword().to_lowercase()),
+    }
+}

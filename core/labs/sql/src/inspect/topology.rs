@@ -1,0 +1,110 @@
+//! Nodes, Raft groups and the placement of logical shards.
+
+use super::state::{ClusterState, running_servers};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::{NodeId, Role};
+use shardlab_raft::host::GroupId;
+use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
+use shardlab_sharding::display::group_name;
+use shardlab_sql::shard::ShardStore;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct NodeView {
+    /// The name in scenario commands, such as `n3` or `a.n3`.
+    pub name: String,
+    pub is_up: bool,
+    /// Whether the node leads the group under which it is listed.
+    pub is_leader: bool,
+    pub is_marked_for_drain: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct GroupView {
+    pub name: String,
+    /// False while the group is joining or leaving.
+    pub accepts_shards: bool,
+    pub replicas: Vec<NodeView>,
+    /// Indexes into `SqlClusterView::shards`.
+    pub shards: Vec<usize>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct ShardView {
+    /// A moving shard stays in its source group until the target serves it.
+    pub group: String,
+    /// Rows of all tables and global indexes; `None` if no running node has the shard.
+    pub rows: Option<u64>,
+}
+
+impl ClusterState<'_> {
+    pub(super) fn node_view(&self, node: NodeId) -> NodeView {
+        NodeView {
+            name: self.view.cluster.node_table().name(node),
+            is_up: self.view.cluster.machine(node).is_some(),
+            is_leader: false,
+            is_marked_for_drain: self.configuration().topology.is_marked_for_drain(node),
+        }
+    }
+
+    pub(super) fn replica_views(&self, group: GroupId, members: &[NodeId]) -> Vec<NodeView> {
+        // A deposed leader may not know of its successor yet.
+        let claims = running_servers(self.view)
+            .filter_map(|(node, server)| Some((server.leader_term(group)?, node)));
+        let leader = claims.max().map(|(_, node)| node);
+        // A drained node keeps leading until its replacement has caught up.
+        let departing = leader.filter(|node| !members.contains(node));
+        let view = |node| NodeView { is_leader: leader == Some(node), ..self.node_view(node) };
+        members.iter().copied().chain(departing).map(view).collect()
+    }
+
+    pub(super) fn shard_views(&self) -> Vec<ShardView> {
+        let view = |shard: ShardId| {
+            let holder = self.holders.get(&shard).map(|(group, _)| *group);
+            let source = || self.unfinished_move(shard).map(|it| it.from);
+            let group = holder.or_else(source).or(self.configuration().owner(shard));
+            ShardView {
+                group: group.map(group_name).unwrap_or_default(),
+                rows: self.shard(shard).map(ShardStore::row_count),
+            }
+        };
+        self.shard_ids().map(view).collect()
+    }
+
+    /// The configured groups, then those that have left but still hold a shard.
+    fn groups(&self) -> Vec<&ReplicaGroup> {
+        let mut groups: Vec<_> = self.configuration().groups.iter().collect();
+        for (id, _) in self.holders.values() {
+            if groups.iter().all(|group| group.id != *id) {
+                groups.extend(self.configurations.iter().rev().find_map(|it| it.group(*id)));
+            }
+        }
+        groups
+    }
+
+    pub(super) fn group_views(&self, shards: &[ShardView]) -> Vec<GroupView> {
+        let view = |group: &ReplicaGroup| {
+            let name = group_name(group.id);
+            GroupView {
+                accepts_shards: self
+                    .configuration()
+                    .group(group.id)
+                    .is_some_and(|it| it.capacity > 0),
+                replicas: self.replica_views(group.id, &group.machines),
+                shards: (0..shards.len()).filter(|shard| shards[*shard].group == name).collect(),
+                name,
+            }
+        };
+        self.groups().into_iter().map(view).collect()
+    }
+
+    pub(super) fn spare_machines(&self) -> Vec<NodeView> {
+        let (cluster, groups) = (self.view.cluster, self.groups());
+        let is_spare = |node: &NodeId| {
+            cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Storage)
+                && groups.iter().all(|group| !group.machines.contains(node))
+        };
+        cluster.nodes().filter(is_spare).map(|node| self.node_view(node)).collect()
+    }
+}

@@ -1,0 +1,65 @@
+//! The status and live metrics of a workload.
+
+use crate::Process;
+use alloc::string::String;
+use serde::Serialize;
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::lab::LabView;
+use shardlab_workload::Phase;
+
+/// The counts cover all workloads of the run so far.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct WorkloadView {
+    pub summary: String,
+    pub status: &'static str,
+    pub can_stop: bool,
+    /// Throughput and p99 cover the last second while traffic runs, and otherwise the whole run.
+    pub is_running: bool,
+    pub commits_per_second: u64,
+    /// `None` without requests.
+    pub p99: Option<Duration>,
+    pub commits: u64,
+    pub retries: u64,
+    pub failed: u64,
+    pub unknown: u64,
+    pub shed: u64,
+    /// The latest failure of the set-up, a transaction or an audit.
+    pub last_error: Option<(Time, String)>,
+}
+
+/// `None` until a workload is started, and after the clients have crashed.
+#[must_use]
+pub fn workload_view(view: LabView<'_, Process>) -> Option<WorkloadView> {
+    let traffic = view.cluster.nodes().find_map(|node| match view.cluster.machine(node)? {
+        Process::Clients(clients) => clients.workload(),
+        _ => None,
+    })?;
+    let (metrics, now) = (&view.lab_metrics()?.workload, view.cluster.now());
+    let whole =
+        |keyword| metrics.get(keyword, now).map_or(0, |it| it.millionths as u64 / 1_000_000);
+    let (totals, is_running) = (metrics.totals(), traffic.phase() == Phase::Running);
+    let (commits_per_second, latencies) = match is_running {
+        true => (metrics.recent_throughput(now), metrics.recent_latencies(now)),
+        false => (whole("throughput"), metrics.latencies(now)),
+    };
+    let (status, can_stop) = match traffic.phase() {
+        Phase::New | Phase::Setup => ("setting up", true),
+        Phase::Running => ("running", true),
+        Phase::Draining | Phase::FinalAudit => ("stopping", false),
+        Phase::Finished => ("stopped", false),
+    };
+    Some(WorkloadView {
+        summary: traffic.spec().summary(),
+        status,
+        can_stop,
+        is_running,
+        commits_per_second,
+        p99: (latencies.sample_count() > 0).then(|| latencies.quantile(990)),
+        commits: totals.committed,
+        retries: totals.retries,
+        failed: totals.failed,
+        unknown: totals.unknown,
+        shed: whole("shed-operations"),
+        last_error: metrics.last_error().map(|(at, event)| (*at, event.describe())),
+    })
+}

@@ -1,0 +1,118 @@
+//! The view models that the page shows, during faults, moves and resharding.
+
+use shardlab_base::{Duration, ExecutionBudget, Time};
+use shardlab_lab_sql::inspect::SqlClusterView;
+use shardlab_lab_sql::{command, view_model};
+use shardlab_runtime::session::Session;
+use shardlab_testkit::{open, run_to_end};
+
+use crate::LABS;
+
+const TABLE: &str = "ann: run \"create table t (id int, n int) shard by hash (id) using citus; \
+    insert into t select i, i from generate_series(1, 20000) i\"";
+
+fn cluster(session: &Session) -> SqlClusterView {
+    view_model::cluster(session, 0).expect("a SQL cluster")
+}
+
+/// Advances in steps of 1 ms, in each of which every row of `TABLE` must be counted once.
+#[track_caller]
+fn advance_until(session: &mut Session, is_done: impl Fn(&SqlClusterView) -> bool) {
+    while !is_done(&cluster(session)) {
+        assert!(session.now() < session.end(), "{:#?}", cluster(session));
+        session.advance(Duration::millis(1));
+        assert_eq!(cluster(session).tables[0].total_rows, 20_000, "at {}", session.now());
+    }
+}
+
+fn loaded(options: &str) -> Session {
+    let mut session = open(LABS, &format!("sql {options}\n{TABLE}\nend 4s"));
+    session.seek(Time(1_000_000));
+    session
+}
+
+#[test]
+fn shows_the_new_leader_and_offline_shards() {
+    let mut session = loaded("4 shards, 2 groups, 3 replicas, 2 gateways");
+    assert_eq!(cluster(&session).groups[0].shards, [0, 2]);
+    session.insert_statement("crash gateway");
+    session.insert_statement("crash n1");
+    advance_until(&mut session, |it| it.groups[0].replicas[1..].iter().any(|it| it.is_leader));
+    session.insert_statement("crash n3");
+    session.insert_statement("crash n5");
+    let view = cluster(&session);
+    assert!(view.gateways.iter().map(|it| it.is_up).eq([false, true]));
+    assert!(view.shards.iter().map(|it| it.rows.is_some()).eq([false, true, false, true]));
+}
+
+#[test]
+fn follows_a_move_and_its_cancellation() {
+    let mut session = loaded("2 shards, 3 replicas");
+    session.insert_statement("move s0 to g2");
+    advance_until(&mut session, |it| it.moves.iter().any(|it| it.copied_rows > 0));
+    session.insert_statement("cancel-move s0");
+    advance_until(&mut session, |it| it.moves.is_empty());
+    session.advance(Duration::seconds(1));
+    assert_eq!(cluster(&session).shards[0].group, "g1");
+    session.insert_statement("move s0 to g2");
+    advance_until(&mut session, |it| it.groups[1].shards == [0, 1]);
+    assert_eq!(cluster(&session).moves, []);
+}
+
+#[test]
+fn follows_the_isolation_of_a_tenant() {
+    let mut session = loaded("2 shards");
+    let sql = command::isolate_tenant_statement("t", "7");
+    session.insert_statement(&command::to_scenario_line("ann", &sql));
+    advance_until(&mut session, |it| it.resharding.is_some());
+    advance_until(&mut session, |it| it.resharding.is_none());
+    let view = cluster(&session);
+    assert_eq!(view.shards[2].rows, Some(1));
+    assert_eq!(view.tables[0].sharding, "by hash of id, using citus");
+}
+
+#[test]
+fn live_throughput_shows_an_outage() {
+    let mut session = open(LABS, "sql 1 shard\nworkload bank, 100/s\nat 2s crash n1\nend 4s");
+    session.seek(Time(2_000_000));
+    assert!((70..130).contains(&view_model::workload(&session, 0).unwrap().commits_per_second));
+    session.seek(session.end());
+    let workload = view_model::workload(&session, 0).unwrap();
+    assert_eq!(workload.commits_per_second, 0);
+    assert!(workload.p99 > Some(Duration::millis(900)) && workload.last_error.is_some());
+}
+
+#[test]
+fn reports_workload_errors() {
+    let scenario =
+        "sql 1 shard\nworkload 10/s, setup \"delete from missing\", \"select 1\"\nend 1s";
+    let session = run_to_end(LABS, scenario);
+    let (_, error) = view_model::workload(&session, 0).unwrap().last_error.unwrap();
+    assert!(error.contains("\"missing\" does not exist"), "{error}");
+    assert!(view_model::workload_error(&session, "workload tpcd").is_some());
+    for (_, example) in view_model::WORKLOAD_EXAMPLES {
+        assert_eq!(view_model::workload_error(&session, example), None);
+    }
+}
+
+#[test]
+fn dry_run_reports_no_spurious_error_under_load() {
+    static BUDGET: ExecutionBudget = ExecutionBudget::new(|_| 0);
+    let mut session = open(LABS, "sql 2 shards, 2 gateways\nworkload bank, 8 clients\nend 1s");
+    let sql = "create table u (id int); insert into u values (1)";
+    assert_eq!(view_model::dry_run(&session, "you", sql, &BUDGET), Some(Ok(())));
+    while session.now() < session.end() {
+        session.advance(Duration::millis(50));
+        assert_eq!(view_model::dry_run(&session, "you", sql, &BUDGET).and_then(Result::err), None);
+    }
+}
+
+#[test]
+fn an_idle_cluster_has_no_markers_or_message_steps() {
+    let mut session =
+        run_to_end(LABS, "sql 2 shards, 3 replicas\nat 2s ann: run \"select 1\"\nend 3s");
+    assert_eq!(session.lanes().protocol_events, []);
+    session.seek(Time(1_000_000));
+    session.step_message();
+    assert!((2_000_000..2_010_000).contains(&session.now().0), "{}", session.now());
+}
