@@ -67,6 +67,13 @@ pub fn bench_seek(text: &str, events: u32, fractions: &[f64]) -> Vec<f64> {
     result
 }
 
+/// The size of the wasm memory. It never shrinks, so this is also the peak.
+#[wasm_bindgen]
+#[must_use]
+pub fn memory_bytes() -> u32 {
+    shardlab_ui::shell::memory_bytes()
+}
+
 /// Panics, so that tests can check the crash screen.
 #[wasm_bindgen]
 pub fn trigger_panic(message: &str) {

@@ -5,6 +5,7 @@ mod commit;
 mod frames;
 mod page_load;
 mod stage;
+mod tpcc;
 
 use std::path::Path;
 
@@ -20,6 +21,7 @@ pub fn run(name: &str, dist: &Path) -> Result<bool, String> {
         "seek" => browser::seek(dist),
         "txn" => browser::isolation_checker(dist),
         "sql" => browser::sql(dist),
+        "tpcc" => tpcc::tpcc(dist),
         // The stage is the page's drawing of the clusters. `&` runs both even if the first fails.
         "stage" => Ok(stage::stage(dist)? & frames::frames(dist)?),
         "page-load" => page_load::page_load(dist),

@@ -55,6 +55,9 @@ enum Benchmark {
     /// CPU time of queries on a million rows, compared with SQLite. Also times TPC-H against DuckDB
     /// and the sqllogictest corpus against SQLite, if DuckDB and the corpus are available.
     Sql,
+    /// Browser only: playback speed and memory use of a minute of TPC-C at 200 transactions per
+    /// second, on 4 shards of 3 replicas.
+    Tpcc,
     /// Browser only: frame rate of the cluster drawing with 50 nodes and 1,000 messages; longest
     /// main-thread task with 1,000 nodes.
     Stage,
@@ -66,7 +69,7 @@ enum Benchmark {
 
 impl Benchmark {
     fn runs_natively(self) -> bool {
-        !matches!(self, Self::Stage | Self::PageLoad)
+        !matches!(self, Self::Tpcc | Self::Stage | Self::PageLoad)
     }
 
     fn runs_in_browser(self) -> bool {
