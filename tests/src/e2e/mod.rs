@@ -64,6 +64,7 @@ const MAIN_FLOWS: &[Flow] = flows![
     link::shares_and_survives_a_reload,
     raft::reelects_after_leader_crash,
     sql::runs_queries,
+    sql::workload_survives_join_and_leader_crash,
     transfers::moves_shards_and_drains_machines,
     sweep::sweeps_seeds_and_shrinks_failures,
     robustness::exposes_script_api,

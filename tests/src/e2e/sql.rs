@@ -172,3 +172,38 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     })?;
     lab.wait_for_text("[data-role=sql-result] td", "5000000")
 }
+
+pub(super) fn workload_survives_join_and_leader_crash(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    let lab = lab::open(ctx, "sql 2 shards, 3 replicas\nend 20s\n")?;
+    let window = &lab.0.window;
+    window.click("[data-role=sql-workload-start]")?;
+    lab.wait_for_scenario_text("workload bank")?;
+    wait_for_more_commits(&lab, 20)?;
+    // The new machine founds a group, for which the cluster splits off a third shard.
+    window.click("[data-role=sql-add-machine]")?;
+    lab.wait_for_scenario_text("join n7")?;
+    lab.wait_for_text("[data-group=g3] [data-shard=s2]", "rows")?;
+    lab.pause()?;
+    window.click("[data-group=g1] [data-leader]")?;
+    window.click("[data-role=sql-power]")?;
+    lab.wait_for_scenario_text("crash n")?;
+    lab.wait_for_text("[data-group=g1]", "no leader")?;
+    window.click("[data-role=play]")?;
+    window.find("[data-group=g1] [data-leader]")?;
+    wait_for_more_commits(&lab, 200)?;
+    lab.wait_for_text("[data-group=g1]", "is down")?;
+    window.click("[data-role=sql-workload-stop]")?;
+    lab.wait_for_text("[data-role=sql-workload]", "stopped")?;
+    lab.pause()?;
+    let lab::LabPage(ctx) = lab;
+    accessibility::audit_both_themes(ctx)
+}
+
+fn wait_for_more_commits(lab: &lab::LabPage<'_, '_>, count: u64) -> Result<(), String> {
+    let script = "return Number(document.querySelector('[data-commits]')?.dataset.commits ?? 0)";
+    let commits = || lab.0.window.run(script, &[]).map(|it| it.as_u64().unwrap_or(0));
+    let goal = commits()? + count;
+    lab.wait_for(&format!("{goal} commits"), |_| Ok(commits()? >= goal))
+}

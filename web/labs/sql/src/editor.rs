@@ -12,56 +12,51 @@ use shardlab_lab_sql::command;
 use shardlab_lab_sql::command::ImportWarning;
 use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::view_model;
-use shardlab_ui::player::session::{Edit, Session, Time};
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{EXECUTION_BUDGET, Player};
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
+use super::cluster::submit_sql;
 use super::dry_run::{self, SqlSubmission};
 
 /// The interactive clients, each with its own SQL session.
 pub const CLIENTS: [&str; 3] = ["you", "second", "third"];
-/// A run with less time left is extended so that the statement can finish.
-const MIN_REMAINING_MICROS: u64 = 1_000_000;
-const EXTENSION_MICROS: u64 = 10_000_000;
 
-/// Dry-runs the SQL on a copy of the shards and returns whether it would block the page. An SQL
-/// error is returned only for a multi-statement script that looks like a schema dump and stays
-/// within the budget, so that none of it runs. Other SQL reports its error as its result when run.
-fn dry_run_exceeds_budget(player: Player, submission: &SqlSubmission) -> Result<bool, String> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cost {
+    Fast,
+    /// The SQL would block the page.
+    Slow,
+    /// The dry run could not finish, for example because a shard is down.
+    Unknown,
+}
+
+/// Dry-runs the SQL on a copy of the shards. An SQL error is returned only for a multi-statement
+/// script that looks like a schema dump and stays within the budget, so that none of it runs. Other
+/// SQL reports its error as its result when run.
+fn measure_cost(player: Player, submission: &SqlSubmission) -> Result<Cost, String> {
+    let SqlSubmission { client, text, statement_count } = submission;
     EXECUTION_BUDGET.begin();
-    let error = player.read(|session| {
-        view_model::dry_run(session, &submission.client, &submission.text, &EXECUTION_BUDGET)
-    });
-    // `end` returns whether the dry run was interrupted for exceeding the budget.
-    let is_slow = EXECUTION_BUDGET.end();
-    match error.filter(|_| {
-        !is_slow && submission.statement_count > 1 && command::may_be_schema_dump(&submission.text)
-    }) {
-        Some(error) => Err(format!(
-            "{error}\nNo statements were run. To start without tables, open the scenario “Your \
+    let result =
+        player.read(|session| view_model::dry_run(session, client, text, &EXECUTION_BUDGET));
+    let was_interrupted = EXECUTION_BUDGET.end();
+    match result {
+        _ if was_interrupted => Ok(Cost::Slow),
+        Some(Err(error)) if *statement_count > 1 && command::may_be_schema_dump(text) => {
+            Err(format!(
+                "{error}\nNo statements were run. To start without tables, open the scenario “Your \
              own schema”."
-        )),
-        None => Ok(is_slow),
+            ))
+        }
+        Some(_) => Ok(Cost::Fast),
+        None => Ok(Cost::Unknown),
     }
 }
 
 /// A sample query on the first non-empty table.
 fn example(cluster_view: &SqlClusterView) -> Option<String> {
-    // `rows` holds the table's row count on each node.
-    let table = cluster_view
-        .tables
-        .iter()
-        .find(|table| table.rows_per_node.iter().any(|rows| *rows > 0))?;
+    let table = cluster_view.tables.iter().find(|table| table.total_rows > 0)?;
     Some(format!("select * from {} limit 5", table.name))
-}
-
-/// Adds the SQL to the scenario as a statement of `client`, 1 µs after the playback position.
-pub fn submit_sql(player: Player, client: &str, text: &str) {
-    let (now, end) = player.read(|session| (session.seek_target().0, session.end().0));
-    if now + MIN_REMAINING_MICROS > end {
-        player.apply_edit(&Edit::End(Time(now + EXTENSION_MICROS)));
-    }
-    player.inject_at(now + 1, &command::to_scenario_line(client, text));
 }
 
 fn utf16_len(text: &str) -> u32 {
@@ -90,7 +85,7 @@ pub fn set_text(textarea: NodeRef<html::Textarea>, text: &str) {
 #[component]
 pub(crate) fn QueryForm(
     player: Player,
-    cluster_view: Memo<Option<SqlClusterView>>,
+    cluster_view: Memo<SqlClusterView>,
     textarea: NodeRef<html::Textarea>,
 ) -> impl IntoView {
     let error = RwSignal::new(None::<String>);
@@ -98,14 +93,15 @@ pub(crate) fn QueryForm(
     let completions = RwSignal::new(Vec::<String>::new());
     let client = RwSignal::new(CLIENTS[0].to_owned());
     let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
-    let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission| {
+    let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission,
+                        cost: Cost| {
         // The player normally halts and asks for confirmation before an event that would block the
         // page; `continue_past_halt` disables that. This is safe if the whole run had already been
         // simulated: only the new SQL can then be slow, and it was either fast in its dry run or
         // confirmed by the user.
         let was_fully_simulated = player.read(Session::is_complete);
         submit_sql(player, &client, &text);
-        if was_fully_simulated {
+        if was_fully_simulated && cost != Cost::Unknown {
             player.continue_past_halt();
         }
         if statement_count == 1 {
@@ -120,7 +116,9 @@ pub(crate) fn QueryForm(
         let submission = awaiting_confirmation.get_untracked();
         awaiting_confirmation.set(None);
         let _ = textarea.get_untracked().map(|textarea| textarea.focus());
-        submission.filter(|_| confirmed).map(execute);
+        if let Some(submission) = submission.filter(|_| confirmed) {
+            execute(submission, Cost::Slow);
+        }
     };
     let validate_and_run = move |textarea: HtmlTextAreaElement| {
         let (mut text, client) = (textarea.value(), client.get_untracked());
@@ -139,9 +137,9 @@ pub(crate) fn QueryForm(
                 // The result appears below the editor.
                 textarea.scroll_into_view();
                 let submission = SqlSubmission { client, text, statement_count };
-                match dry_run_exceeds_budget(player, &submission) {
-                    Ok(false) => execute(submission),
-                    Ok(true) => awaiting_confirmation.set(Some(submission)),
+                match measure_cost(player, &submission) {
+                    Ok(cost @ (Cost::Fast | Cost::Unknown)) => execute(submission, cost),
+                    Ok(Cost::Slow) => awaiting_confirmation.set(Some(submission)),
                     Err(message) => {
                         warnings.set(Vec::new());
                         error.set(Some(message));
@@ -165,8 +163,7 @@ pub(crate) fn QueryForm(
         let Some(textarea) = textarea.get_untracked() else { return };
         let (before, _) = split_at_caret(&textarea);
         cluster_view.with(|cluster_view| {
-            let (_, candidates) =
-                command::completions(&before, cluster_view.as_ref().map_or(&[], |it| &it.tables));
+            let (_, candidates) = command::completions(&before, &cluster_view.tables);
             completions.set(candidates);
         });
     };
@@ -181,9 +178,7 @@ pub(crate) fn QueryForm(
         let _ = field.set_selection_range(utf16_len(&text), utf16_len(&text));
         completions.set(Vec::new());
     };
-    let example = Memo::new(move |_| {
-        cluster_view.with(|cluster_view| cluster_view.as_ref().and_then(example))
-    });
+    let example = Memo::new(move |_| cluster_view.with(example));
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
         run();

@@ -1,16 +1,22 @@
-//! Views of the distributed SQL lab: data distribution, editor, results, plans and per-shard
-//! timing.
+//! Views of the distributed SQL lab: workloads, topology, data distribution, editor, results and
+//! plans.
 
+pub mod actions;
+mod cluster;
 pub mod dry_run;
 pub mod editor;
 pub mod plan;
+pub mod progress;
 pub mod result_table;
 pub mod statements;
+mod table_chart;
 pub mod tables;
+pub mod topology;
+pub mod workload;
 
 use leptos::prelude::*;
+use shardlab_lab_sql::Process;
 use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::{Process, view_model};
 use shardlab_layout::unit;
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
@@ -20,13 +26,14 @@ use wasm_bindgen::JsCast;
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
     // A sheet renders a cluster as HTML instead of an SVG drawing.
-    sheet: Some(|player, cluster, is_thumbnail| {
-        view! { <ClusterPanel player cluster is_thumbnail /> }.into_any()
+    sheet: Some(|player, index, is_thumbnail| {
+        view! { <ClusterPanel player index is_thumbnail /> }.into_any()
     }),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
-    time_series_metrics: &["query-time", "bytes-moved"],
+    time_series_metrics: &["throughput", "latency", "failed"],
     // Events offered in the "Run until" field of the playback controls.
-    run_until_suggestions: &["statement-completed", "statement-timed-out"],
+    run_until_suggestions: &["statement-completed", "statement-timed-out", "leader", "resharding"],
+    run_until_event_kinds: &["leader", "resharding"],
     stage_label: Some("SQL"),
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
@@ -34,17 +41,29 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// One gateway (query coordinator) with its shards. Only the first SQL cluster has a query editor.
+/// Only the first SQL cluster has the query editor and the workload form, which address all of them.
 #[component]
-fn ClusterPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
-    let cluster_view = player.watch(move |session| view_model::cluster(session, cluster));
-    let is_first = player.read(Session::clusters_of::<Process>).first() == Some(&cluster);
+fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoView {
+    let cluster = cluster::Cluster::new(player, index);
+    let is_first = player.read(Session::clusters_of::<Process>).first() == Some(&index);
     let textarea = (is_first && !is_thumbnail).then(NodeRef::new);
+    let open_transactions = move || {
+        let text = cluster.view.read().open_transaction_descriptions.join(", ");
+        (!text.is_empty()).then(|| view! { <p data-role="sql-open-transactions">{text}"."</p> })
+    };
     view! {
         <section class="sheet sql" data-sheet="sql" tabindex="-1">
-            {move || cluster_view.read().as_ref().map(|cluster_view| overview(player, cluster, cluster_view))}
-            {textarea.map(|textarea| view! { <editor::QueryForm player cluster_view textarea /> })}
-            <statements::Statements player cluster textarea is_thumbnail />
+            <div class="sql-header">
+                <h3>{move || cluster.view.with(title)}</h3>
+                {(!is_thumbnail).then(|| view! { <actions::AddMachine cluster /> })}
+                {textarea.map(|_| view! { <workload::WorkloadForm player /> })}
+            </div>
+            <workload::WorkloadStatus cluster />
+            {(!is_thumbnail).then(|| view! { <topology::Topology cluster /><progress::Operations cluster /> })}
+            {open_transactions}
+            <tables::Tables cluster />
+            {textarea.map(|textarea| view! { <editor::QueryForm player cluster_view=cluster.view textarea /> })}
+            <statements::Statements player cluster=index textarea is_thumbnail />
         </section>
     }
 }
@@ -83,28 +102,14 @@ fn Halted(player: Player) -> impl IntoView {
     }
 }
 
-fn overview(
-    player: Player,
-    cluster: usize,
-    cluster_view: &SqlClusterView,
-) -> impl IntoView + use<> {
-    // `shards` has one element per replica of each shard.
-    let count = match cluster_view.shards.len() / cluster_view.replicas.max(1) as usize {
+fn title(cluster: &SqlClusterView) -> String {
+    let shards = match cluster.shards.len() {
         1 => "1 shard".to_owned(),
-        n => format!("{n} shards"),
+        count => format!("{count} shards"),
     };
-    let count = match cluster_view.replicas {
-        1 => count,
-        n => format!("{count}, each on {n} nodes"),
+    let size = match cluster.replicas {
+        1 => shards,
+        count => format!("{shards} × {count} replicas"),
     };
-    let title = if cluster_view.name.is_empty() {
-        count
-    } else {
-        format!("{}: {count}", cluster_view.name)
-    };
-    view! {
-        <h3>{title}</h3>
-        {tables::node_status_list(player, cluster_view)}
-        {tables::table_charts(player, cluster, cluster_view)}
-    }
+    if cluster.name.is_empty() { size } else { format!("{}: {size}", cluster.name) }
 }

@@ -10,7 +10,7 @@ use shardlab_ui::player::Player;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlElement, MouseEvent};
 
-use super::editor;
+use super::cluster::submit_sql;
 
 const MAX_INDENT_DEPTH: usize = 12;
 
@@ -132,7 +132,7 @@ fn plan_rows(
                 if let Some(sql_panel) = button.and_then(|it| it.closest(".sheet").ok()?) {
                     let _ = sql_panel.unchecked_into::<HtmlElement>().focus();
                 }
-                editor::submit_sql(player, FORCED_PLAN_CLIENT, &text);
+                submit_sql(player, FORCED_PLAN_CLIENT, &text);
                 // Skip the completion of the `SET`, and pause at that of the query.
                 player.run_until_event("query completed", |session, event| {
                     view_model::completes_query(session, event.seq, FORCED_PLAN_CLIENT)
@@ -173,7 +173,7 @@ fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
         unit::with_commas(cost.rows),
         unit::time(cost.latency.0 as f64),
     );
-    view! { <li>{format!("n{} scanned {scanned} and returned {returned} in {elapsed}", cost.index + 1)}</li> }
+    view! { <li>{format!("s{} scanned {scanned} and returned {returned} in {elapsed}", cost.index)}</li> }
 }
 
 /// Query costs before and after. Changes of more than 10% are highlighted.

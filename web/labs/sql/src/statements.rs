@@ -3,6 +3,8 @@
 //! The `Player` controls playback of the simulation. A statement's `seq` is the sequence number of
 //! its completion event. A thumbnail is a small, non-interactive preview.
 
+use std::cmp::Reverse;
+
 use leptos::either::Either;
 use leptos::html;
 use leptos::prelude::*;
@@ -18,6 +20,7 @@ use super::plan::{CostTable, Plans};
 use super::result_table::ResultTable;
 
 const MAX_LISTED_WHILE_PLAYING: usize = 8;
+const MAX_LATENCY_BARS: usize = 16;
 
 /// The recent statements, and the details of the selected or newest one.
 #[component]
@@ -193,7 +196,7 @@ fn work_summary(cost: &CostEntry) -> String {
     format!("{} scanned, {rows} transferred ({bytes})", unit::rows(cost.rows_scanned))
 }
 
-/// A latency bar for each shard.
+/// A latency bar for each shard or, in a large cluster, for the slowest ones.
 fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
     let max_latency = shards.iter().filter_map(|shard| shard.cost).map(|it| it.latency.0).max();
     let max_latency = max_latency.unwrap_or(0).max(1);
@@ -220,8 +223,14 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
             view! { <li class=class><b>{shard.name.clone()}</b><i><i style:width=width></i></i><span>{label}</span></li> },
         )
     };
-    // A shard's name may list several nodes, and then needs a wider column than one like `n12`.
-    let name_len = shards.iter().map(|shard| shard.name.len()).max().unwrap_or(0);
-    let name_width = (name_len > 3).then(|| format!("{}ch", name_len + 1));
-    view! { <ul class="sql-lanes" style=("--name-width", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(bar).collect_view()}</ul> }
+    let mut shown: Vec<&ShardCostView> = shards.iter().collect();
+    if shown.len() > MAX_LATENCY_BARS {
+        shown.retain(|shard| shard.cost.is_some());
+        shown.sort_by_key(|shard| Reverse(shard.cost.map(|it| it.latency)));
+    }
+    let faster = shown.len().saturating_sub(MAX_LATENCY_BARS);
+    view! {
+        <ul class="sql-lanes" aria-label="Shards" data-role="sql-lanes">{shown.into_iter().take(MAX_LATENCY_BARS).map(bar).collect_view()}</ul>
+        {(faster > 0).then(|| view! { <p class="muted">{format!("The slowest shards are shown; {faster} more were queried.")}</p> })}
+    }
 }

@@ -1,0 +1,72 @@
+//! The handle through which views read one cluster and add commands for it to the scenario.
+
+use leptos::prelude::*;
+use shardlab_lab_sql::inspect::SqlClusterView;
+use shardlab_lab_sql::{command, view_model};
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{Edit, Time};
+
+/// Resharding has its own client, which leaves the editor's clients free for queries.
+pub(crate) const ADMIN_CLIENT: &str = "admin";
+/// The simulated time that must remain for a SQL statement to finish.
+const STATEMENT_MICROS: u64 = 1_000_000;
+/// The simulated time that must remain to show the effect of any other command.
+const COMMAND_MICROS: u64 = 3_000_000;
+const EXTENSION_MICROS: u64 = 10_000_000;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Cluster {
+    pub player: Player,
+    pub index: usize,
+    pub view: Memo<SqlClusterView>,
+}
+
+impl Cluster {
+    pub(crate) fn new(player: Player, index: usize) -> Self {
+        let view = Memo::new(move |_| {
+            player.text.track();
+            player.coarse_revision.track();
+            player.read(|session| view_model::cluster(session, index)).unwrap_or_default()
+        });
+        Self { player, index, view }
+    }
+
+    /// Memoizes a part of the view model. A part that has just disappeared yields its default.
+    pub(crate) fn select<T: Default + PartialEq + Send + Sync + 'static>(
+        self,
+        part: impl Fn(&SqlClusterView) -> Option<T> + Send + Sync + 'static,
+    ) -> Memo<T> {
+        Memo::new(move |_| self.view.with(&part).unwrap_or_default())
+    }
+
+    pub(crate) fn run_command(self, command: &str) {
+        let command = self.view.read_untracked().scoped_command(command);
+        play_command(self.player, &command);
+    }
+
+    pub(crate) fn run_sql(self, client: &str, text: &str) {
+        let client = self.view.read_untracked().scoped_client(client);
+        submit_sql(self.player, &client, text);
+        self.player.play();
+    }
+}
+
+/// Adds a command to the scenario and plays on to show its effect.
+pub(crate) fn play_command(player: Player, command: &str) {
+    inject(player, command, COMMAND_MICROS);
+    player.play();
+}
+
+/// Adds the SQL to the scenario as a statement of `client`.
+pub(crate) fn submit_sql(player: Player, client: &str, text: &str) {
+    inject(player, &command::to_scenario_line(client, text), STATEMENT_MICROS);
+}
+
+/// Inserts `line` 1 µs after the playback position, so that no past event is recomputed.
+fn inject(player: Player, line: &str, min_remaining_micros: u64) {
+    let (now, end) = player.read(|session| (session.seek_target().0, session.end().0));
+    if now + min_remaining_micros > end {
+        player.apply_edit(&Edit::End(Time(now + EXTENSION_MICROS)));
+    }
+    player.inject_at(now + 1, line);
+}
