@@ -2,14 +2,13 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_ui::player::SelectedItem;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
 
 use crate::cluster::{ADMIN_CLIENT, Cluster, play_command};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Target {
+pub enum Target {
     Node(String),
     Shard(usize),
 }
@@ -54,12 +53,10 @@ fn node_actions(cluster: Cluster, name: String) -> impl IntoView {
         move |label: Signal<String>, name: &str| format!("{} {name}", label.get().to_lowercase());
     let on_power = move |()| player.inject_statement(&command(power, &node.get().name));
     let on_drain = move |()| cluster.run_command(&command(drain, short_name(&node.get().name)));
-    let inspect = move |()| player.selection.set(vec![SelectedItem::Node(node.get().name)]);
     view! {
         <b>{title}</b>
         <Button label=power class="small" data_role="sql-power" on_press=on_power />
         {is_storage.then(|| view! { <Button label=drain class="small" data_role="sql-drain" on_press=on_drain /> })}
-        <Button label="Inspect" class="small" data_role="sql-inspect" on_press=inspect />
     }
 }
 

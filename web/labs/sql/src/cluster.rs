@@ -15,7 +15,7 @@ const COMMAND_MICROS: u64 = 3_000_000;
 const EXTENSION_MICROS: u64 = 10_000_000;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Cluster {
+pub struct Cluster {
     pub player: Player,
     pub index: usize,
     pub view: Memo<SqlClusterView>,

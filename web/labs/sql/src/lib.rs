@@ -2,7 +2,7 @@
 //! plans.
 
 pub mod actions;
-mod cluster;
+pub mod cluster;
 pub mod dry_run;
 pub mod editor;
 pub mod plan;

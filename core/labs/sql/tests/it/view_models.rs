@@ -8,7 +8,7 @@ use shardlab_testkit::{open, run_to_end};
 
 use crate::LABS;
 
-const TABLE: &str = "ann: run \"create table t (id int, n int) shard by hash (id) using citus; \
+const TABLE: &str = "at 100ms ann: run \"create table t (id int, n int) shard by hash (id) using citus; \
     insert into t select i, i from generate_series(1, 20000) i\"";
 
 fn cluster(session: &Session) -> SqlClusterView {
