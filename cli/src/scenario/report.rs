@@ -34,7 +34,7 @@ pub struct RunReport {
     /// never exercised, as (name, reason).
     pub unexercised_invariants: Vec<Vec<(&'static str, &'static str)>>,
     pub metrics: Vec<MetricView>,
-    /// Faults and captions (the scenario's narration), sorted by time in microseconds.
+    /// Faults, alerts and captions (the scenario's narration), sorted by time in microseconds.
     pub timeline: Vec<(u64, String)>,
     /// The static warnings, rendered with their source lines.
     pub rendered_warnings: String,
@@ -265,7 +265,8 @@ const MAX_TIMELINE_ENTRIES: usize = 24;
 fn timeline(session: &Session) -> Vec<(u64, String)> {
     let lanes = session.lanes();
     let captions = lanes.captions.into_iter().map(|mark| (mark.at.0, format!("\"{}\"", mark.text)));
-    let faults = lanes.faults.into_iter().map(|mark| (mark.at.0, mark.text));
+    let faults =
+        lanes.faults.into_iter().chain(session.alerts()).map(|mark| (mark.at.0, mark.text));
     let mut entries: Vec<_> = faults.chain(captions).collect();
     entries.sort_by_key(|(time_us, _)| *time_us);
     entries

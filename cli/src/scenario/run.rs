@@ -7,11 +7,12 @@ use shardlab::session::Session;
 
 use super::ScenarioError;
 use super::load::open;
-use super::report::{RunReport, open_validated, run_scenario};
+use super::report::{RunReport, format_table, open_validated, run_scenario};
 use super::vary;
 use crate::error::{BatchError, check_all};
 use crate::fs;
 
+const TIME_INTERVALS: usize = 20;
 const TRACE_BATCH_SIZE: u32 = 4_096;
 
 /// Arguments of `shardlab run`.
@@ -29,6 +30,9 @@ pub struct RunArgs {
     /// Include metrics that are zero.
     #[arg(long)]
     all: bool,
+    /// Print throughput and failures over time.
+    #[arg(long, conflicts_with = "json")]
+    over_time: bool,
     /// Write every event to this file, one per line.
     #[arg(long)]
     trace: Option<PathBuf>,
@@ -56,8 +60,15 @@ fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
     {
         print!("{table}");
     }
-    if let Some(trace) = &args.trace {
-        write_trace(trace, &name, &seeded)?;
+    if args.over_time || args.trace.is_some() {
+        let mut session = open(&name, &seeded)?;
+        session.run_to_end();
+        if args.over_time {
+            print!("{}", rates_over_time(&session));
+        }
+        if let Some(file) = &args.trace {
+            fs::write(file, trace(&session))?;
+        }
     }
     Ok(report.holds)
 }
@@ -66,10 +77,29 @@ fn print(report: &RunReport, args: &RunArgs) {
     if args.json { println!("{}", report.json()) } else { print!("{}", report.render(args.all)) }
 }
 
-fn write_trace(trace_file: &Path, scenario_path: &str, text: &str) -> Result<(), ScenarioError> {
-    let mut session = open(scenario_path, text)?;
-    session.run_to_end();
-    Ok(fs::write(trace_file, trace(&session))?)
+/// A table with a row per time interval, and two columns per cluster.
+fn rates_over_time(session: &Session) -> String {
+    let names = session.scenario().cluster_names().flat_map(|cluster| {
+        ["throughput", "failed"].map(|metric| match cluster {
+            "" => metric.to_owned(),
+            _ => format!("{metric}({cluster})"),
+        })
+    });
+    let columns: Vec<_> = names.filter_map(|name| session.series(&name)).collect();
+    let Some(first) = columns.first() else { return String::new() };
+    let step = first.values.len().div_ceil(TIME_INTERVALS).max(1);
+    let starts = (0..first.values.len() as u64)
+        .step_by(step)
+        .map(|bucket| format!("{:.2} s", (bucket * first.bucket_width.0) as f64 / 1e6));
+    let mut rows: Vec<_> =
+        std::iter::once("from".to_owned()).chain(starts).map(|label| vec![label]).collect();
+    for series in &columns {
+        rows[0].push(series.name.clone());
+        for (row, rates) in rows[1..].iter_mut().zip(series.values.chunks(step)) {
+            row.push(format!("{:.0}/s", rates.iter().sum::<f64>() / rates.len() as f64));
+        }
+    }
+    format_table(&rows)
 }
 
 /// One line per event: sequence number, time, the sequence number of the event that caused it, node

@@ -3,6 +3,7 @@
 //! A *request* is a scripted statement or a workload transaction with its retries. Each log entry
 //! counts once, when the first replica applies it.
 
+mod errors;
 mod feeds;
 mod migration;
 mod statements;
@@ -17,6 +18,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Role;
+use shardlab_runtime::lab::metrics::Alert;
 use shardlab_runtime::lab::{AttemptOutcome, MetricHooks, MetricsCollector};
 use shardlab_runtime::metric::{CommonMetrics, Histogram};
 use shardlab_sharding::app::ApplyResult;
@@ -46,6 +48,7 @@ pub struct SqlMetrics {
     transactions: transactions::TransactionMetrics,
     migration: migration::MigrationMetrics,
     feeds: feeds::FeedLag,
+    errors: errors::ErrorLog,
     elections: u64,
     follower_reads: u64,
     first_failure_seq: Option<u32>,
@@ -95,6 +98,13 @@ impl SqlMetrics {
         let scripted = match keyword {
             "throughput" if self.workload.has_started() => {
                 Some(rate(self.statements_during_workload, self.workload.active_time(now)))
+            }
+            // Beside a workload's metrics, these would seem to describe the workload.
+            "shards-touched" | "rows-moved" | "bytes-moved" | "rows-read" | "query-time"
+            | "scatters" | "shard-reads"
+                if self.workload.has_started() =>
+            {
+                None
             }
             _ => self.statements.get(keyword, now),
         };
@@ -197,6 +207,7 @@ impl MetricsCollector for SqlMetrics {
         common: &mut CommonMetrics,
     ) {
         self.last_event_at = at;
+        self.errors.observe(event, at);
         if let Some(outcome) = Self::attempt_outcome(event) {
             self.on_attempt(outcome, at, seq, common);
         }
@@ -212,6 +223,10 @@ impl MetricsCollector for SqlMetrics {
             SqlEvent::Resharding { progress, .. } => self.migration.on_progress(progress, at),
             _ => {}
         }
+    }
+
+    fn alerts(&self, _: Time) -> Vec<Alert> {
+        self.errors.alerts()
     }
 
     /// The metric's maximum over the given clusters.

@@ -73,7 +73,7 @@ pub trait MetricsCollector: Default {
     }
 }
 
-/// A monitored value crossed its threshold.
+/// A monitored value crossed its threshold, or a new kind of error occurred.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Alert {
     pub at: Time,

@@ -292,6 +292,8 @@ pub enum When {
         event: String,
         /// Fires on every occurrence, not only the first.
         repeats: bool,
+        /// Earlier events are ignored.
+        from: Time,
         delay: Duration,
     },
 }

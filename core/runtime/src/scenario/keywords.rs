@@ -49,7 +49,10 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     ("at", "run a command at a given time"),
     ("every", "repeat a command at a fixed interval"),
     ("after", "run a command at an offset from the previous statement"),
-    ("when", "run a command when an event occurs"),
+    (
+        "when",
+        "run a command when an event first occurs; `from 2s` after the event ignores earlier ones",
+    ),
     (
         "crash",
         "crash nodes; `leader` names the current leader, and `g1.leader` the leader of a replica \

@@ -210,8 +210,8 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
             match last.clone() {
                 When::Start => Ok(When::At(Time(offset.0))),
                 When::At(time) => Ok(When::At(time + offset)),
-                When::On { node, event, repeats, delay } => {
-                    Ok(When::On { node, event, repeats, delay: delay + offset })
+                When::On { node, event, repeats, from, delay } => {
+                    Ok(When::On { node, event, repeats, from, delay: delay + offset })
                 }
                 When::Every { .. } => {
                     reader.fail(String::from("`after` cannot follow a repeating statement"))
@@ -252,11 +252,14 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 return reader.fail_unknown_keyword("event", event, &Vec::from_iter(events(labs)));
             }
             let repeats = reader.accept("again");
+            let from =
+                if reader.accept("from") { Time(reader.duration("a time")?.0) } else { Time::ZERO };
             let delay = Duration::ZERO;
             Ok(When::On {
                 node,
                 event: String::from(aliases::resolve(aliases::TRIGGERS, event.raw)),
                 repeats,
+                from,
                 delay,
             })
         }

@@ -633,10 +633,11 @@ impl Run {
         let Some((keyword, event_node)) = event_trigger else { return fired };
         for (trigger, statement_index) in (0..).zip(&script.triggers) {
             let Some(statement) = script.statement(*statement_index) else { continue };
-            let When::On { node, event: expected, repeats, delay } = &statement.when else {
+            let When::On { node, event: expected, repeats, from, delay } = &statement.when else {
                 continue;
             };
             let is_match = expected == keyword
+                && at >= *from
                 && node.as_ref().is_none_or(|name| self.nodes.resolve(name).contains(&event_node));
             if is_match && (*repeats || !self.fired_triggers.contains(&trigger)) {
                 if !self.fired_triggers.contains(&trigger) {

@@ -396,14 +396,11 @@ impl Timeline {
         let mut operations = alloc::vec![OperationBar::default(); buckets];
         let mut bucket_width = Duration::ZERO;
         let mut protocol_events = self.markers.protocol_events.clone();
-        for (cluster, metrics) in self.frontier.metrics.clusters().iter().enumerate() {
-            let name = self.frontier.nodes.cluster_name(cluster);
-            for Alert { at, text, is_resolved } in metrics.lab.alerts(self.frontier.now()) {
-                let text = if name.is_empty() { text } else { alloc::format!("{name}: {text}") };
-                let index = protocol_events.partition_point(|marker| marker.at <= at);
-                protocol_events
-                    .insert(index, MarkerView { at, seq: None, text, is_recovery: is_resolved });
-            }
+        for alert in self.alerts() {
+            let index = protocol_events.partition_point(|marker| marker.at <= alert.at);
+            protocol_events.insert(index, alert);
+        }
+        for metrics in self.frontier.metrics.clusters() {
             bucket_width = metrics.common.series.bucket_width();
             for (bar, bucket) in operations.iter_mut().zip(metrics.common.series.buckets()) {
                 bar.succeeded += bucket.succeeded;
@@ -419,6 +416,18 @@ impl Timeline {
             bucket_width,
             verdicts: Vec::new(),
         }
+    }
+
+    pub(super) fn alerts(&self) -> Vec<MarkerView> {
+        let mut markers = Vec::new();
+        for (cluster, metrics) in self.frontier.metrics.clusters().iter().enumerate() {
+            let name = self.frontier.nodes.cluster_name(cluster);
+            for Alert { at, text, is_resolved } in metrics.lab.alerts(self.frontier.now()) {
+                let text = if name.is_empty() { text } else { alloc::format!("{name}: {text}") };
+                markers.push(MarkerView { at, seq: None, text, is_recovery: is_resolved });
+            }
+        }
+        markers
     }
 
     /// Rejected administrative commands, with reasons.

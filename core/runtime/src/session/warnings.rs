@@ -10,9 +10,9 @@
 //! A *no-op* is an execution of a statement that changed nothing. A *trigger* is a statement that
 //! runs `when` an event occurs.
 
-use super::Session;
 use super::metric_source::DisplayUnit;
 use super::name::resolve_prefix;
+use super::{MarkerView, Session};
 use crate::lab::CommandGoal;
 use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_misuse_warning;
@@ -41,11 +41,18 @@ impl Session {
         let mut warnings = Vec::new();
         if self.is_complete() {
             self.warn_no_ops(&mut warnings);
+            self.warn_unfired_crashes(&mut warnings);
             self.warn_rejected(&mut warnings);
             self.warn_incomplete(&mut warnings);
             self.warn_unit_mismatches(&mut warnings);
         }
         warnings
+    }
+
+    /// The alerts that the clusters have raised so far, such as the first occurrence of an error.
+    #[must_use]
+    pub fn alerts(&self) -> Vec<MarkerView> {
+        self.timeline.alerts()
     }
 
     /// One-based line on which a source span starts.
@@ -139,6 +146,22 @@ impl Session {
                 false => format!("statement had no effect: {reason}"),
             };
             warn(warnings, statement, message);
+        }
+    }
+
+    /// A crash that never happened would make the run look fault tolerant.
+    fn warn_unfired_crashes(&self, warnings: &mut Vec<Diagnostic>) {
+        for (index, statement) in (0..).zip(&self.script.scenario.statements) {
+            if let (When::On { event, .. }, Command::Crash(_)) =
+                (&statement.when, &statement.command)
+                && !self.timeline.frontier().has_fired(&self.script, index)
+            {
+                warn(
+                    warnings,
+                    statement,
+                    format!("statement never ran: no matching `{event}` event occurred"),
+                );
+            }
         }
     }
 

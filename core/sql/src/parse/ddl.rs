@@ -334,7 +334,10 @@ impl Parser<'_> {
             Some("list") => ShardMethod::List(self.parse_value_lists("in")?),
             Some(_) => ShardMethod::Reference,
             None => {
-                self.expect_keyword("colocate")?;
+                if !self.eat_keyword("colocate") {
+                    return Err(self
+                        .unexpected("COLOCATE WITH, or a method such as HASH before the columns"));
+                }
                 self.expect_keyword("with")?;
                 ShardMethod::ColocateWith(self.parse_table_name()?)
             }

@@ -167,7 +167,13 @@ impl SqlInvariant {
         match self {
             Self::CorrectResults => results.describe(),
             Self::AtomicCommits => commits.violations.describe("violation").unwrap_or_else(|| {
-                format!("{} checked, {audited} audited", pluralize(commits.count, "commit"))
+                let is_partial = audit.as_ref().is_some_and(|it| it.has_unavailable_shard);
+                let caveat = if is_partial {
+                    "; the others are unavailable and may have lost data"
+                } else {
+                    ""
+                };
+                format!("{} checked, {audited} audited{caveat}", pluralize(commits.count, "commit"))
             }),
             Self::CleanedUp => audit
                 .as_ref()

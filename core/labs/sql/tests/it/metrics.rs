@@ -106,3 +106,24 @@ fn scripts_and_the_workload_feed_the_same_series() {
         assert_eq!(total.round() as u64, count, "{name}");
     }
 }
+
+#[test]
+fn repeated_errors_raise_one_alert() {
+    let session = check("sql 1 shard\nworkload \"select typo\", 5 transactions\nexpect failed = 5");
+    let [alert] = &session.alerts()[..] else { panic!("{:?}", session.alerts()) };
+    assert!(alert.text.contains("typo") && alert.text.contains("4 similar"), "{alert:?}");
+}
+
+#[test]
+fn a_trigger_can_skip_the_set_up() {
+    let run = |from| {
+        shardlab_testkit::run(
+            crate::LABS,
+            &format!(
+                "sql 2 shards\nworkload bank, 50/s, for 1s\nwhen commit-recorded from {from} crash gateway\nend 3s"
+            ),
+        )
+    };
+    assert!(run("500ms").lanes().faults[0].at.0 >= 500_000);
+    assert!(run("2500ms").runtime_warnings()[0].message.contains("never ran"));
+}

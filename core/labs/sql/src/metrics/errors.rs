@@ -1,0 +1,61 @@
+//! Raises an alert for each new kind of error, so that a count of failures has an explanation.
+
+use crate::event::SqlEvent;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_runtime::lab::metrics::Alert;
+use shardlab_workload::{Outcome, TrafficEvent};
+
+const MAX_KINDS: usize = 16;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct ErrorLog {
+    /// The first occurrence and the count of each message. Keys omit digits, such as row values.
+    kinds: BTreeMap<String, (Alert, u64)>,
+}
+
+impl ErrorLog {
+    pub(super) fn observe(&mut self, event: &SqlEvent, at: Time) {
+        let Some(text) = describe_error(event) else { return };
+        let kind = text.replace(|it: char| it.is_ascii_digit(), "");
+        if let Some((_, count)) = self.kinds.get_mut(&kind) {
+            *count += 1;
+        } else if self.kinds.len() < MAX_KINDS {
+            self.kinds.insert(kind, (Alert { at, text, is_resolved: false }, 1));
+        }
+    }
+
+    pub(super) fn alerts(&self) -> Vec<Alert> {
+        let with_count = |(first, count): &(Alert, u64)| match count - 1 {
+            0 => first.clone(),
+            more => Alert { text: format!("{} (and {more} similar)", first.text), ..*first },
+        };
+        let mut alerts: Vec<_> = self.kinds.values().map(with_count).collect();
+        alerts.sort_by_key(|alert| alert.at);
+        alerts
+    }
+}
+
+fn describe_error(event: &SqlEvent) -> Option<String> {
+    Some(match event {
+        SqlEvent::Completed(outcome) if outcome.result.reply().is_none() => {
+            let command = outcome.text.split_whitespace().next()?.to_uppercase();
+            format!(
+                "{command} by {}: {}",
+                outcome.client,
+                crate::display::describe_outcome(outcome)
+            )
+        }
+        SqlEvent::Workload(TrafficEvent::SetupFailed { error }) => {
+            format!("workload set-up: {error}")
+        }
+        SqlEvent::Workload(TrafficEvent::Ended {
+            outcome: Outcome::Failed(error) | Outcome::Unknown(error),
+            ..
+        }) => format!("workload: {error}"),
+        _ => return None,
+    })
+}
