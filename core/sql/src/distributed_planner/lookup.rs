@@ -91,7 +91,8 @@ impl Planner<'_> {
         for (pos, index) in table.indexes.iter().enumerate().filter(|_| shards.len() > 1) {
             let Some(index_table) = &index.backing_table else { continue };
             let key = scan.columns[index.columns[0]];
-            if !self.has_equality_bounds(key, conditions)
+            if index.scope == IndexScope::GlobalAsync && !self.allows_stale_indexes
+                || !self.has_equality_bounds(key, conditions)
                 || !implies_index_predicate(index, &scan.columns, conditions)
             {
                 continue;

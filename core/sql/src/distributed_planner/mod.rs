@@ -143,6 +143,8 @@ pub struct Planner<'p> {
     /// The strategy for every join that supports it, overriding the cost model's choice.
     pub forced_join: Option<JoinStrategy>,
     pub rewrites: Rewrites,
+    /// Whether the plan may use asynchronous indexes, which can miss recent rows.
+    pub allows_stale_indexes: bool,
     stages: Vec<Stage>,
     /// EXPLAIN trees of the subqueries planned so far.
     subquery_explains: Vec<ExplainNode>,
@@ -174,6 +176,7 @@ impl<'p> Planner<'p> {
             dialect,
             explain_enabled,
             forced_join: None,
+            allows_stale_indexes: false,
             rewrites: Rewrites::default(),
             stages: Vec::new(),
             subquery_explains: Vec::new(),

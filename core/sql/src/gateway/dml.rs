@@ -77,6 +77,16 @@ impl Gateway {
         column_info: &[ColumnInfo],
         is_explain: bool,
     ) -> SqlResult<QueryExecution> {
+        self.plan_read_with(plan, column_info, is_explain, /* allows_stale_indexes */ false)
+    }
+
+    fn plan_read_with(
+        &self,
+        plan: LogicalPlan,
+        column_info: &[ColumnInfo],
+        is_explain: bool,
+        allows_stale_indexes: bool,
+    ) -> SqlResult<QueryExecution> {
         let plan = push_down_filters(plan, /* extra conditions */ Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
         let keep_explain_tree = is_explain || self.settings.keep_explain_trees;
@@ -89,6 +99,7 @@ impl Gateway {
         );
         (planner.forced_join, planner.rewrites) =
             (self.session.options.forced_join, self.session.options.rewrites);
+        planner.allows_stale_indexes = allows_stale_indexes;
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings);
         if self.is_serializable() {
@@ -117,7 +128,9 @@ impl Gateway {
         }
         let mut binder = Binder::new(&self.catalog, &self.settings);
         let bound = binder.bind(query)?;
-        let read = self.plan_read(bound.plan, &binder.columns, explain.is_some())?;
+        let may_be_stale = !self.is_serializable() && !self.session.txn.has_foreign_key_actions;
+        let read =
+            self.plan_read_with(bound.plan, &binder.columns, explain.is_some(), may_be_stale)?;
         if explain.is_none() {
             self.cache_plan(query, &read, &bound.output_names);
         }

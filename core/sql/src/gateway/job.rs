@@ -356,6 +356,10 @@ impl Job {
         next: Continuation,
         input: Responses,
     ) -> SqlResult<JobState> {
+        // Subqueries in RETURNING and DO UPDATE are planned after the statement's main read.
+        if matches!(next, Continuation::Write(_)) && !read.predicate_locks.is_empty() {
+            gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
+        }
         let step = read.advance(input.shards);
         self.rows_processed += read.rows_processed.take();
         match (step?, next) {

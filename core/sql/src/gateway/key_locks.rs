@@ -62,7 +62,22 @@ pub(super) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<Pro
 }
 
 impl WriteExecution {
-    fn tolerates_conflict(&self) -> bool {
+    /// The lock on a conflicting row. Removing the row or its key must block foreign key checks.
+    fn conflict_lock_mode(&self, gateway: &Gateway) -> LockMode {
+        let table = &self.table;
+        let may_move = gateway.settings.shards > 1 && !table.is_reference();
+        let is_key = |column: &usize| {
+            may_move && table.sharding.columns.contains(column)
+                || table.indexes.iter().any(|it| it.unique && it.references_column(*column))
+        };
+        match &self.options.on_conflict {
+            _ if !self.modifies_conflicting_rows() => LockMode::Share,
+            Some(clause) if !clause.assigned_columns().iter().any(is_key) => LockMode::NoKeyUpdate,
+            _ => LockMode::Update,
+        }
+    }
+
+    pub(super) fn tolerates_conflict(&self) -> bool {
         self.options.on_conflict.is_some()
             || self.options.default_resolution != ConflictResolution::Fail
     }
@@ -179,12 +194,7 @@ impl WriteExecution {
                 let address = (gateway.shard_of(&self.table, &old.row), target);
                 modified.extend(modifies_row.then(|| address.clone()));
                 if (modifies_row || old.has_writer) && !self.locks.held.contains_key(&address) {
-                    batch.push(
-                        gateway,
-                        position,
-                        address,
-                        if modifies_row { LockMode::NoKeyUpdate } else { LockMode::Share },
-                    );
+                    batch.push(gateway, position, address, self.conflict_lock_mode(gateway));
                 }
                 let fails_serialization = old.is_changed
                     && self.tolerates_conflict()

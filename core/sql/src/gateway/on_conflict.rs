@@ -46,6 +46,10 @@ pub(super) struct BoundOnConflict {
 }
 
 impl BoundOnConflict {
+    pub(super) fn assigned_columns(&self) -> &[usize] {
+        self.update.as_ref().map_or(&[], |(columns, _)| columns)
+    }
+
     pub(super) fn is_do_update(&self) -> bool {
         self.update.is_some()
     }

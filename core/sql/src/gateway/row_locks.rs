@@ -63,6 +63,8 @@ pub(super) struct RowLocker {
     /// For each concurrently updated input row: its position in `locked`, and its row ID in each
     /// of `targets`.
     pending_rechecks: Vec<(usize, Vec<i64>)>,
+    /// The result of the last recheck, until `upgrade_locks` has seen it.
+    rechecked: Vec<Row>,
 }
 
 /// Whether an UPDATE changes a column of a unique index. `row` holds the old values, the row ID and
@@ -110,6 +112,7 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
         next: 0,
         locked: Vec::new(),
         pending_rechecks: Vec::new(),
+        rechecked: Vec::new(),
     };
     JobState::Read(read, Continuation::LockRows(Box::new(locker)))
 }
@@ -135,6 +138,7 @@ impl RowLocker {
             if let Some((position, _)) =
                 self.pending_rechecks.iter().find(|(_, changed_ids)| *changed_ids == row_ids)
             {
+                self.rechecked.push(Rc::clone(&row));
                 self.locked[*position].push(row);
             }
         }
@@ -182,6 +186,7 @@ impl RowLocker {
             gateway.session.txn.recheck_rows = self.recheck_rows();
             return Ok(JobState::Read(self.recheck_query.clone(), Continuation::LockRows(self)));
         }
+        self.upgrade_locks(gateway);
         let locked = self.locked.iter().map(Vec::len).sum::<usize>() as u64;
         let wanted = self.limit.unwrap_or(u64::MAX).saturating_sub(locked);
         self.batch_end = self.next + wanted.min((self.rows.len() - self.next) as u64) as usize;
@@ -199,6 +204,21 @@ impl RowLocker {
             self.batch.requests(self.wait_policy == LockWaitPolicy::Wait),
             JobState::LockRows(self),
         ))
+    }
+
+    /// Restarts locking if an UPDATE changes the key of a row only in its latest version.
+    fn upgrade_locks(&mut self, gateway: &Gateway) {
+        for latest in core::mem::take(&mut self.rechecked) {
+            let row_ids = self.row_ids(&latest);
+            if self.changes_key(gateway, &latest)
+                && let Some(index) = self.rows.iter().position(|row| self.row_ids(row) == row_ids)
+                && !self.changes_key(gateway, &self.rows[index])
+            {
+                self.rows[index] = latest;
+                self.next = 0;
+                self.locked.clear();
+            }
+        }
     }
 
     fn fill_batch(&mut self, gateway: &mut Gateway) {

@@ -12,6 +12,7 @@ use crate::catalog::Catalog;
 use crate::metadata::MetadataRequest;
 use crate::parse::statement::Statement;
 use crate::shard::{SchemaOp, ShardRequest};
+use crate::txn::restart_error;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec;
@@ -24,6 +25,9 @@ pub(super) enum SchemaPhase {
     /// Enters the inner state once no other transaction is running.
     Drain(Box<JobState>),
     AwaitDrain(Box<JobState>),
+    /// A transaction whose gateway lost its lease is not drained, and may commit until the fence is in
+    /// place. The change therefore reads at a timestamp issued after the fence.
+    AwaitSnapshot(Box<JobState>),
     Stage(Rc<Catalog>, SchemaOps, Box<JobState>),
     Commit(Rc<Catalog>, Box<JobState>),
     Committed(Box<JobState>),
@@ -96,11 +100,24 @@ impl Gateway {
             }
             SchemaPhase::AwaitDrain(next) => {
                 txn.set_snapshot(input.timestamp()?);
-                self.session.trace.snapshot = Some(txn.snapshot);
-                JobState::Send(
+                JobState::send(
                     to_all_shards(self.settings.shards, &ShardRequest::Fence(txn.snapshot)),
-                    next,
+                    JobState::ask(
+                        MetadataRequest::Timestamp,
+                        JobState::Schema(SchemaPhase::AwaitSnapshot(next)),
+                    ),
                 )
+            }
+            SchemaPhase::AwaitSnapshot(next) => {
+                let snapshot = input.timestamp()?;
+                if snapshot.term != txn.snapshot.term {
+                    return Err(restart_error(
+                        "the controller failed over during the schema change",
+                    ));
+                }
+                txn.set_snapshot(snapshot);
+                self.session.trace.snapshot = Some(snapshot);
+                *next
             }
             SchemaPhase::Stage(mut catalog, ops, next) => {
                 let version = txn.snapshot;

@@ -17,6 +17,7 @@ use crate::bind::RowProjection;
 use crate::catalog::{Index, Table};
 use crate::error::{SqlError, SqlResult};
 use crate::executor::KeyInterner;
+use crate::metadata::PredicateLock;
 use crate::parse::statement::ConflictResolution;
 use crate::shard::{ProbedRow, RowWrite, ShardRequest, ShardResponse};
 use crate::txn::protocol_error;
@@ -234,6 +235,12 @@ impl WriteExecution {
         let batch = self.locks_after_probes(gateway, probes, &found)?;
         if !batch.is_empty() {
             return Ok(self.send(batch.requests(/* wait */ true), WritePhase::LockConflicts(batch)));
+        }
+        if self.tolerates_conflict() && found.iter().any(|rows| !rows.is_empty()) {
+            // Skipping a new row amounts to reading the one that it conflicts with.
+            let reads =
+                found.iter().flatten().map(|it| PredicateLock::on_row(&self.table.name, &it.row));
+            gateway.session.txn.certify_reads(reads.collect());
         }
         if self.options.on_conflict.is_none() {
             self.resolve_conflicts(probes, found)?;

@@ -86,6 +86,7 @@ pub struct MetadataService {
     waits_for: BTreeMap<TxnId, Vec<TxnId>>,
     ssi: ssi::SsiTracker,
     drain: schema_lock::Drain,
+    postponed_drains: u32,
     estimates: Rc<Estimates>,
 }
 
@@ -104,6 +105,7 @@ impl MetadataService {
             waits_for: BTreeMap::new(),
             ssi: ssi::SsiTracker::default(),
             drain: schema_lock::Drain::default(),
+            postponed_drains: 0,
             estimates: Rc::default(),
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! New transactions are held back rather than rejected, like Vitess's buffering during a cut-over.
 //! If an open transaction outlasts the drain timeout, traffic resumes until that one has ended.
+//! The timeout then doubles, so that overlapping long transactions cannot starve the change.
 
 use super::{MetadataResponse, MetadataService};
 use crate::catalog::Catalog;
@@ -41,6 +42,7 @@ impl MetadataService {
     pub(super) fn lock_schema(&mut self, txn: TxnId) -> MetadataResponse {
         let lock = self.durable.schema_lock;
         if !lock.is_held && txn > lock.latest {
+            self.postponed_drains = 0;
             self.durable_mut().schema_lock = SchemaLock { latest: txn, is_held: true, ..lock };
         }
         self.check_schema_lock(txn)
@@ -73,8 +75,10 @@ impl MetadataService {
     }
 
     pub(super) fn is_draining(&mut self, now: Time) -> bool {
-        if matches!(self.drain, Drain::Started(since) if now.since(since) >= self.config.drain_timeout)
-        {
+        let timeout =
+            self.config.drain_timeout.0.saturating_mul(2_u64.saturating_pow(self.postponed_drains));
+        if matches!(self.drain, Drain::Started(since) if now.since(since).0 >= timeout) {
+            self.postponed_drains += 1;
             self.drain = Drain::Postponed(self.last_txn);
         }
         matches!(self.drain, Drain::Started(_) | Drain::Complete(_))
@@ -109,7 +113,7 @@ impl MetadataService {
             return Err(SqlError::new(SqlState::StatementCompletionUnknown, message));
         }
         self.check_schema_lock(txn)?;
-        if self.drain != Drain::Complete(catalog.version) {
+        if !matches!(self.drain, Drain::Complete(drained) if drained <= catalog.version) {
             return Err(restart_error("the controller failed over during the schema change"));
         }
         self.drain = Drain::Off;

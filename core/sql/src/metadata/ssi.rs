@@ -18,7 +18,7 @@ use crate::executor::{PhysicalExpr, may_satisfy};
 use crate::optimizer::compile_scalar;
 use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
 use crate::txn::{Timestamp, TxnId, restart_error};
-use crate::value::Row;
+use crate::value::{Row, Value};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -31,6 +31,8 @@ const SERIALIZATION_FAILURE: &str =
 pub struct PredicateLock {
     table: Rc<str>,
     conditions: Vec<PhysicalExpr>,
+    /// Restricts the lock to one row.
+    row_id: Option<Value>,
 }
 
 /// A table and a row's before or after image. `None` is an unknown row and matches every predicate.
@@ -84,7 +86,8 @@ pub(crate) fn predicate_locks(plan: &LogicalPlan) -> Vec<PredicateLock> {
 }
 
 fn collect_locks(plan: &LogicalPlan, locks: &mut Vec<PredicateLock>) {
-    let lock = |table: &str, conditions| PredicateLock { table: table.into(), conditions };
+    let lock =
+        |table: &str, conditions| PredicateLock { table: table.into(), conditions, row_id: None };
     match &plan.operation {
         LogicalOp::Scan(table) => locks.push(lock(&table.name, Vec::new())),
         LogicalOp::Filter(input, conditions) => match &input.operation {
@@ -116,9 +119,16 @@ impl SsiTxn {
 }
 
 impl PredicateLock {
+    pub(crate) fn on_row(table: &str, row: &Row) -> Self {
+        Self { table: table.into(), conditions: Vec::new(), row_id: row.last().cloned() }
+    }
+
     fn covers(&self, (table, row): &WrittenRow) -> bool {
         self.table == *table
-            && row.as_ref().is_none_or(|row| may_satisfy(row, &self.conditions, Dialect::Postgres))
+            && row.as_ref().is_none_or(|row| {
+                self.row_id.as_ref().is_none_or(|id| row.last() == Some(id))
+                    && may_satisfy(row, &self.conditions, Dialect::Postgres)
+            })
     }
 }
 

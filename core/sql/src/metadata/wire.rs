@@ -63,7 +63,7 @@ pub enum MetadataRequest {
     },
     /// Holds back new transactions, and returns a timestamp once the others have ended.
     Drain(TxnId),
-    /// The commit point of a schema change. The catalog's version is the result of `Drain`.
+    /// The commit point of a schema change. The catalog's version is a timestamp after `Drain`.
     CommitSchema {
         txn: TxnId,
         catalog: Rc<Catalog>,

@@ -14,10 +14,11 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::display::group_name;
 use shardlab_sharding::store::GroupStore;
+use shardlab_sql::catalog::ForeignKeyConstraint;
 use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::shard::{ShardStore, TablePartition};
 use shardlab_sql::txn::Timestamp;
-use shardlab_sql::value::Row;
+use shardlab_sql::value::{Row, Value};
 
 /// A shard's number and the state of one of its replicas.
 type Replica<'c> = (usize, &'c ShardStore);
@@ -56,6 +57,16 @@ pub(super) fn run(
     let first_unapplied = commits.first_unapplied();
     for versions in commits.history.current.tables.values() {
         commits.violations.record(None, check_table(versions, &replicas, first_unapplied));
+        for key in versions.table.foreign_keys.iter().filter(|_| first_unapplied == Timestamp::MAX)
+        {
+            let parent = commits
+                .history
+                .current
+                .tables
+                .values()
+                .find(|it| it.table.name == key.referenced_table);
+            commits.violations.record(None, check_foreign_key(versions, key, parent));
+        }
     }
     audit
 }
@@ -90,6 +101,31 @@ fn check_migrations(group: &GroupStore<SqlService>) -> Check {
         return Ok(());
     }
     Err(format!("{} has an unfinished migration", group_name(group.id())))
+}
+
+fn check_foreign_key(
+    child: &TableVersions,
+    key: &ForeignKeyConstraint,
+    parent: Option<&TableVersions>,
+) -> Check {
+    let project = |row: &Row, columns: &[usize]| -> Row {
+        columns.iter().map(|it| row[*it].clone()).collect()
+    };
+    let parents: BTreeSet<Row> = parent
+        .into_iter()
+        .flat_map(TableVersions::latest)
+        .map(|(.., row)| project(row, &key.referenced_columns))
+        .collect();
+    let mut references = child.latest().map(|(.., row)| project(row, &key.columns));
+    match references.find(|it| !it.iter().any(Value::is_null) && !parents.contains(it)) {
+        Some(orphan) => Err(format!(
+            "{} references the missing key {} of {}",
+            child.table.name,
+            format_row(&orphan),
+            key.referenced_table
+        )),
+        None => Ok(()),
+    }
 }
 
 fn check_table(

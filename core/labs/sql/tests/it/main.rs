@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-sql`.
 
+mod anomalies;
 mod atomicity;
 mod cases;
 mod checkers;
