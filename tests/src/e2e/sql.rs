@@ -150,7 +150,8 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     let endless = "every 10ms from 1s until 2900ms bob: run \"select count(*) from generate_series(1, 1000000) a \
         where exists (select 1 from generate_series(a, a + 1000000) b where b < 0)\"\n";
     let lab = lab::open(ctx, &format!("{SQL_SCENARIO}{endless}"))?;
-    lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1 s")?;
+    // The statement takes a few milliseconds to reach the gateway and obtain a snapshot.
+    lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1.00")?;
     lab.wait_for_text("[data-role=halted] [data-role=sql-rows-processed]", "The limit is 200")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
     // With the dry run cancelled, the notice can only warn that the statement blocks the page.
@@ -162,7 +163,9 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     accessibility::audit_both_themes(ctx)?;
     let long =
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
-    let lab = lab::open(ctx, &format!("{}{long}", SQL_SCENARIO.replace("3s", "2s")))?;
+    // At the default cost per row, the gateway would compute for longer than the run lasts.
+    let scenario = SQL_SCENARIO.replace("3s", "2s").replace("3 shards", "3 shards, row 0us");
+    let lab = lab::open(ctx, &format!("{scenario}{long}"))?;
     // After the dry run, the notice quotes the slow statement, followed by its result.
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
     lab.wait_for_text("[data-role=halted]", "1 of 1 expectations passed")?;

@@ -13,6 +13,7 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::Role;
+use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::display as sharding;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::gateway::{ReshardPhase, ReshardProgress};
@@ -342,6 +343,9 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
         SqlEvent::Sharding(ShardingEvent::RoleChanged { role: Role::Leader, term, .. }) => {
             term.0 > 1
         }
+        SqlEvent::Sharding(ShardingEvent::Applied {
+            result: ApplyResult::Configured(it), ..
+        }) if it.epoch == 1 => false,
         SqlEvent::Sharding(event) => return sharding::marker(event),
         SqlEvent::Completed(outcome) => !matches!(outcome.result, StatementResult::Done(_)),
         SqlEvent::Workload(event) => matches!(

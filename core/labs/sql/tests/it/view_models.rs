@@ -66,6 +66,8 @@ fn follows_the_isolation_of_a_tenant() {
     session.insert_statement(&command::to_scenario_line("ann", &sql));
     advance_until(&mut session, |it| it.resharding.is_some());
     advance_until(&mut session, |it| it.resharding.is_none());
+    // The shards apply the commit after the gateway has replied.
+    session.advance(Duration::millis(100));
     let view = cluster(&session);
     assert_eq!(view.shards[2].rows, Some(1));
     assert_eq!(view.tables[0].sharding, "by hash of id, using citus");
