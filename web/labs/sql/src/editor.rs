@@ -21,6 +21,9 @@ use super::dry_run::{self, SqlSubmission};
 
 /// The interactive clients, each with its own SQL session.
 pub const CLIENTS: [&str; 3] = ["you", "second", "third"];
+/// Playback pauses this long after a write. Secondary shards apply a commit after the client has
+/// its reply, and their row counts would otherwise lag.
+const SETTLE_MICROS: u64 = 20_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cost {
@@ -93,6 +96,12 @@ pub(crate) fn QueryForm(
     let completions = RwSignal::new(Vec::<String>::new());
     let client = RwSignal::new(CLIENTS[0].to_owned());
     let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
+    let write_completed_at = RwSignal::new(None::<u64>);
+    Effect::new(move || {
+        if let Some(at) = write_completed_at.get() {
+            untrack(|| player.seek(at + SETTLE_MICROS));
+        }
+    });
     let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission,
                         cost: Cost| {
         // The player normally halts and asks for confirmation before an event that would block the
@@ -106,7 +115,11 @@ pub(crate) fn QueryForm(
         }
         if statement_count == 1 {
             player.run_until_event("statement completed", move |session, event| {
-                view_model::completes_statement(session, event.seq, &client)
+                let is_done = view_model::completes_statement(session, event.seq, &client);
+                if is_done && !view_model::completes_query(session, event.seq, &client) {
+                    write_completed_at.try_set(Some(event.at.0));
+                }
+                is_done
             });
         } else {
             player.play();
