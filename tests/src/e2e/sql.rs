@@ -168,7 +168,8 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     let lab = lab::open(ctx, &format!("{scenario}{long}"))?;
     // After the dry run, the notice quotes the slow statement, followed by its result.
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
-    lab.wait_for_text("[data-role=halted]", "1 of 1 expectations passed")?;
+    // The count includes an invariant that is checked without an `expect`.
+    lab.wait_for_text("[data-role=halted]", "2 of 2 expectations passed")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-run-anyway]")?;
     lab.wait_for("the statement to finish", |lab| {
         Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty())
