@@ -6,6 +6,7 @@ use crate::routing_hint::RoutingHint;
 use crate::service::Service;
 use crate::store::{GroupStore, ShardPhase};
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
@@ -49,9 +50,21 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.remote_leader(group, self_id).or_else(hinted).or_else(first)
     }
 
-    /// Guesses that the group's next replica is its leader.
+    /// Guesses that the group's next replica is its leader. Former nodes are tried too, because a
+    /// group moves its replicas only after the shard migrations of earlier configurations.
     pub fn guess_next_leader(&mut self, group: GroupId) {
-        let machines = self.machines(group);
+        let mut machines = Vec::new();
+        for node in self
+            .configurations
+            .iter()
+            .rev()
+            .filter_map(|it| it.group(group))
+            .flat_map(|it| it.machines.iter())
+        {
+            if !machines.contains(node) {
+                machines.push(*node);
+            }
+        }
         let current = self.leaders.get(&group);
         let index = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
         if let Some(next) = machines.get((index + 1) % machines.len().max(1)) {

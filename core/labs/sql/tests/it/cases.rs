@@ -209,3 +209,18 @@ fn any_shard_serves_a_reference_table() {
         expect statement-timeouts(eve) = 0"#,
     );
 }
+
+#[test]
+fn a_shard_reaches_a_group_whose_only_replica_is_about_to_move() {
+    check(&format!(
+        r#"sql 4 shards, 3 groups
+        {ACCOUNTS}
+        at 300ms crash n3
+        at 500ms leave g1
+        at 510ms drain n3
+        at 1300ms restart n3
+        at 9s eve: run "select sum(v) from a"
+        expect result(eve) = 400
+        expect cleaned-up"#
+    ));
+}

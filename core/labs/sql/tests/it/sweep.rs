@@ -126,6 +126,9 @@ expect result(last) = 1
 #[test]
 fn all_faults_with_resharding() {
     let totals = sweep(&scale::seeds(12, 1..=2_000), |seed| {
+        if scale::is_replay() {
+            println!("{}", scenario(seed));
+        }
         let session = run_headless(LABS, &scenario(seed));
         (counters(&session, COVERAGE), violations(&session))
     });
