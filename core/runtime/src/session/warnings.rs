@@ -155,6 +155,7 @@ impl Session {
             if let (When::On { event, .. }, Command::Crash(_)) =
                 (&statement.when, &statement.command)
                 && !self.timeline.frontier().has_fired(&self.script, index)
+                && group_misuse_warning(&self.script.scenario, statement).is_none()
             {
                 warn(
                     warnings,
