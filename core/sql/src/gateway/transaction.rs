@@ -16,6 +16,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
 use shardlab_base::Time;
 
 pub(super) const TXN_ABORTED_MESSAGE: &str =
@@ -51,11 +52,19 @@ pub struct TxnTrace {
     pub commit: Option<CommitInfo>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitInfo {
     pub timestamp: Timestamp,
     /// The shards that were sent writes.
     pub shards: Vec<usize>,
+}
+
+impl Hash for CommitInfo {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.timestamp.hash(state);
+        // A slice of `usize` hashes as raw bytes, whose number depends on the target.
+        self.shards.iter().for_each(|shard| shard.hash(state));
+    }
 }
 
 #[derive(Clone, Debug, Default)]
