@@ -105,8 +105,7 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
     ensure(*misordered == json!([]), format!("words are out of order: {misordered}"))?;
     // A bidi override is rejected and must not affect the diagnostic.
     lab.set_text("ring 3 nodes\nat 1s caption \"a\u{202e}b\"\n")?;
-    // `.editor-diagnostic` is the error message that the editor shows on the offending line.
-    let is_left_to_right = "const words = document.querySelector('.bad .editor-diagnostic')?.firstChild;
+    let is_left_to_right = "const words = document.querySelector('.editor-problem > span')?.firstChild;
         if (!words) return false;
         const left = (at) => { const range = new Range(); range.setStart(words, at); range.setEnd(words, at + 1); return range.getBoundingClientRect().left; };
         return left(0) < left(1)";

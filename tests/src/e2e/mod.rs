@@ -59,6 +59,8 @@ const MAIN_FLOWS: &[Flow] = flows![
     gallery::card_opens_its_scenario,
     loading::every_lab_plays,
     playback::seeks_by_mouse_and_keyboard,
+    playback::stage_comes_first,
+    playback::waits_at_captions,
     editing::node_actions_support_undo,
     editing::shows_diagnostics,
     link::shares_and_survives_a_reload,
@@ -204,8 +206,19 @@ impl<'a> TestContext<'a> {
         Self { window, address, notes: Vec::new(), page_started: false }
     }
 
-    /// Opens the page with cleared storage. `url_suffix` is appended to the base URL.
+    /// Opens the page with all panels expanded and no other stored state.
+    /// `url_suffix` is appended to the base URL.
     pub fn open(&mut self, url_suffix: &str) -> Result<(), String> {
+        self.reset()?;
+        for panel in ["script", "inspector", "timeline"] {
+            self.window
+                .run(&format!("localStorage.setItem('shardlab.open.{panel}', 'yes')"), &[])?;
+        }
+        self.reopen(url_suffix)
+    }
+
+    /// Opens the page as a first-time visitor sees it.
+    pub fn open_as_new_visitor(&mut self, url_suffix: &str) -> Result<(), String> {
         self.reset()?;
         self.reopen(url_suffix)
     }

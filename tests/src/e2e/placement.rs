@@ -317,7 +317,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
 }
 
 pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
+    let lab = lab::open(ctx, "ids a: snowflake, 3 nodes, 1000/s each, 100 ids")?;
     lab.expand_section("ids")?;
     lab.0.window.click("[data-role='id']")?;
     // A Twitter Snowflake ID, whose high bits hold its creation time.

@@ -116,3 +116,29 @@ pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), St
     window.click("[data-role='play']")?;
     window.find(".lab [data-message]").map(drop)
 }
+
+pub(super) fn stage_comes_first(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open_as_new_visitor("#gallery=four-to-five&at=0")?;
+    let lab = LabPage(ctx);
+    lab.wait_until_open()?;
+    let script =
+        "const { width, height } = document.querySelector('.stage-view').getBoundingClientRect();
+        return width * height / innerWidth / innerHeight";
+    let share = lab.0.window.run(script, &[])?;
+    ensure(share.as_f64() >= Some(0.65), format!("the stage has {share} of the window"))?;
+    lab.select_node("b.n1")?;
+    lab.0.window.find(".lab:not(.no-inspector)")?;
+    lab.0.window.key("Escape")?;
+    lab.0.window.find(".lab.no-inspector").map(drop)
+}
+
+pub(super) fn waits_at_captions(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let captions = "at 200ms caption \"This caption lasts one simulated millisecond.\"\nat 201ms caption \"Next.\"";
+    let lab = lab::open(ctx, &format!("{RING_SCENARIO}{captions}"))?;
+    lab.wait_for_text("[data-role='steps-position']", "2 steps")?;
+    let started = std::time::Instant::now();
+    lab.0.window.click("[data-role='play']")?;
+    lab.wait_for_text("[data-role='caption']", "This caption")?;
+    lab.wait_for_text("[data-role='caption']", "Next.")?;
+    ensure(started.elapsed().as_millis() > 2_500, "the caption was too brief to read")
+}

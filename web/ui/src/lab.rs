@@ -4,7 +4,7 @@
 //! page, in which the clusters are drawn, and the *inspector* shows details of the selected item.
 //! A `Session` is a scenario and its run; a `Player` is the reactive handle that plays it back.
 
-use crate::player::session::{MessageClass, NodeSnapshot, Session};
+use crate::player::session::{MessageClass, NodeSnapshot, Session, Time};
 use crate::player::{Player, SelectedItem};
 use crate::views::action::ScenarioAction;
 use crate::widgets::notice::Notice;
@@ -61,8 +61,6 @@ pub struct LabUi {
     pub inspector_panels: &'static [Panel],
     /// Panels shown above the verdicts, which are the results of the scenario's `expect` lines.
     pub result_panels: &'static [Panel],
-    /// Shard key analysis tools, offered even if the lab has no cluster in the session.
-    pub shard_key_panels: &'static [Panel],
     /// The inspector for a selection, if this lab handles it.
     pub inspect: fn(Player, &SelectedItem) -> Option<AnyView>,
     /// Returns `None` for nodes of other labs.
@@ -87,6 +85,8 @@ pub struct LabUi {
     pub supports_key_lookup: bool,
     /// Whether metrics default to their values at the playback position, not over the whole run.
     pub has_live_metrics: bool,
+    /// The end of the scenario's set-up, which playback skips.
+    pub setup_end: fn(&Session) -> Time,
     /// The metrics by which this lab's clusters are compared side by side. By default, clusters
     /// with a workload are compared by request latency.
     pub comparison: Option<&'static ComparisonSpec>,
@@ -103,7 +103,6 @@ impl LabUi {
         time_series_metrics: &[],
         inspector_panels: &[],
         result_panels: &[],
-        shard_key_panels: &[],
         inspect: |_, _| None,
         node_details: |_, _| None,
         charts: |_| ().into_any(),
@@ -115,6 +114,7 @@ impl LabUi {
         run_until_event_kinds: &[],
         supports_key_lookup: false,
         has_live_metrics: false,
+        setup_end: |_| Time::ZERO,
         comparison: None,
     };
 

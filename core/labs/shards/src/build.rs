@@ -62,6 +62,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     operation_modes: keywords::READ_MODES,
     read_modes: keywords::READ_MODES,
     commands: shardlab_sharding::keywords::COMMANDS,
+    background_messages: &["get configuration", "configuration"],
     ..LabInfo::DEFAULT
 };
 

@@ -30,6 +30,7 @@ pub mod metrics;
 mod read_cost;
 pub mod server;
 pub mod service;
+pub mod setup;
 pub mod spec;
 pub mod statement_view;
 pub mod view_model;

@@ -35,6 +35,10 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
                 <span class="muted wide-only">{move || format!(" of {}", unit::time(end_micros.get() as f64))}</span>
             </p>
             <SpeedSlider player=player />
+            <button type="button" class="button plain small auto-speed" data-role="auto-speed"
+                title="Skip idle time, slow down at key moments and wait at captions"
+                aria-pressed=move || player.auto_speed.get().to_string()
+                on:click=move |_| player.auto_speed.update(|is_on| *is_on = !*is_on)>"Auto speed"</button>
             <RunUntil player=player />
         </div>
     }
@@ -57,12 +61,12 @@ fn SpeedSlider(player: Player) -> impl IntoView {
                 prop:value=move || player.speed_index.get().to_string()
                 on:input=move |event| {
                     if let Ok(index) = event_target_value(&event).parse() {
-                        player.speed_index.set(index);
+                        player.set_speed(index);
                     }
                 }
                 on:keydown=|event| event.stop_propagation()
             />
-            <output>{move || speed::label(player.speed_index.get())}</output>
+            <output hidden=player.auto_speed>{move || speed::label(player.speed_index.get())}</output>
         </label>
     }
 }

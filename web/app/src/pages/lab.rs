@@ -16,6 +16,7 @@ use wasm_bindgen::JsCast;
 
 use super::scenarios;
 use super::shortcuts::{self, PageCommand};
+use super::side_panels::PanelState;
 use crate::lab::branches::{BranchStage, Branches, SavedBranch};
 use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
@@ -51,7 +52,6 @@ use shardlab_ui::widgets::live_region::LiveRegion;
 use shardlab_ui::widgets::media::use_media_query;
 use shardlab_ui::widgets::menu::Menu;
 use shardlab_ui::widgets::notice::{Notice, NoticeBar, NoticeLevel};
-use shardlab_ui::widgets::preferences::use_preference;
 use shardlab_ui::widgets::seed::NewSeed;
 use shardlab_ui::widgets::splitter::{PanelWidth, Splitter};
 use shardlab_ui::widgets::tabs::Tabs;
@@ -75,17 +75,29 @@ pub fn Lab(
     let help_open = RwSignal::new(false);
     let script_width = PanelWidth::stored("width.script", 360.0, SCRIPT_WIDTHS);
     let inspector_width = PanelWidth::stored("width.inspector", 340.0, INSPECTOR_WIDTHS);
-    // On medium screens the results view starts with the side panels closed, unless a preference is
-    // stored.
-    let width = window().inner_width().ok().and_then(|it| it.as_f64()).unwrap_or_default();
-    let starts_collapsed =
-        player.stage_mode.get_untracked() == StageMode::Results && (801.0..1200.0).contains(&width);
-    let (script_open, toggle_script) = use_side_panel("open.script", !starts_collapsed);
-    let (inspector_open, toggle_inspector) = use_side_panel("open.inspector", !starts_collapsed);
+    let [script, inspector, timeline] =
+        ["open.script", "open.inspector", "open.timeline"].map(PanelState::stored);
+    inspector.open_on_selection(player);
+    // The builder takes the script's place in the drawer.
+    let builder_open = RwSignal::new(false);
+    let script_open = Memo::new(move |_| script.is_open.get() && !builder_open.get());
+    let toggle_script = move |()| {
+        if !(builder_open.get_untracked() && script.is_open.get_untracked()) {
+            script.toggle();
+        }
+        builder_open.set(false);
+    };
+    let has_tabs = use_media_query("(max-width: 800px)");
     // A phone's header has no room for the seed button, which moves under the script.
     let is_phone = use_media_query("(max-width: 600px)");
     let seed = player.watch_text(|session| session.scenario().seed);
-    let tab = RwSignal::new("script");
+    let tab = RwSignal::new(match (builder_open.get_untracked(), script_open.get_untracked()) {
+        (true, _) => "build",
+        (_, true) => "script",
+        _ => "results",
+    });
+    let shows_builder =
+        Memo::new(move |_| if has_tabs.get() { tab.get() == "build" } else { builder_open.get() });
     // On a phone, selecting the log tab also expands the log.
     let is_log_tab = Memo::new(move |_| tab.get() == "log");
     let mode = player.stage_mode;
@@ -95,7 +107,7 @@ pub fn Lab(
     let selected_series =
         RwSignal::new(player.read(|session| default_series(player.labs, session)));
     let scenario_title = player.watch_text(Session::title);
-    let scenario_summary = player.watch_text(Session::summary);
+
     let share = move || {
         let url_state = url_state_of(player, /* embed */ false);
         let text = url::absolute(&url_state);
@@ -116,7 +128,8 @@ pub fn Lab(
         }
     };
     let focus_editor = move || {
-        script_open.set(true);
+        script.is_open.set(true);
+        builder_open.set(false);
         tab.set("script");
         request_animation_frame(|| {
             if let Ok(Some(field)) = document().query_selector(".editor-field") {
@@ -192,22 +205,15 @@ pub fn Lab(
         count => format!("{count} saved"),
     });
     let narration = screen_reader_announcement(player);
-    let captions_hidden = RwSignal::new(false);
+
     let on_edit_from_here = move |()| {
         notice.set(Some(Notice::new(
             NoticeLevel::Info,
             "Statements scheduled after this time were removed. Undo restores them.",
         )));
     };
-    // Offer key lookup if a lab in use supports it. Also offer it by default if no lab in use has
-    // time series, which means that none simulates time, as in an empty scenario.
     let has_key_lookup = player.watch_text(move |session| {
-        player.labs.used_by(session).all(|lab_ui| lab_ui.time_series_metrics.is_empty())
-            || player.labs.used_by(session).any(|lab_ui| lab_ui.supports_key_lookup)
-    });
-    // Live metrics are read at the playback position rather than over the whole run.
-    let has_live_metrics = player.watch_text(move |session| {
-        player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
+        player.labs.used_by(session).any(|lab_ui| lab_ui.supports_key_lookup)
     });
     // False if no key-holding node is simulated, as when a scenario only computes key placement.
     let has_machines = player.watch_text(|session| {
@@ -233,11 +239,9 @@ pub fn Lab(
         <div
             class="lab"
             class:embed=embed
-            class:has-live-metrics=move || has_live_metrics.get()
             class:no-machines=move || !has_machines.get()
-            class:captioned=move || has_captions.get()
-            class:no-script=move || !script_open.get()
-            class:no-inspector=move || !inspector_open.get()
+            class:no-script=move || !script_open.get() && !builder_open.get()
+            class:no-inspector=move || !inspector.is_open.get()
             data-tab=move || tab.get()
             style=("--script-width", move || format!("{}px", script_width.pixels.get() as i64))
             style=("--inspector-width", move || format!("{}px", inspector_width.pixels.get() as i64))
@@ -249,7 +253,6 @@ pub fn Lab(
                     <a class="wordmark" href="#" title="Back to the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
                     <div class="header-title">
                         <h1>{move || scenario_title.get()}</h1>
-                        <p>{move || scenario_summary.get()}</p>
                     </div>
                     <div class="header-tools">
                         <Button label="Undo" icon="undo" icon_only=true class="plain" shortcut="Ctrl+Z" data_role="undo"
@@ -258,58 +261,71 @@ pub fn Lab(
                             disabled=player.watch_text(|session| !session.can_redo()) on_press=move |()| player.redo() />
                         <Show when=move || !is_phone.get()><NewSeed player=player /></Show>
                         <Menu label="Export" icon="export"><Exports player=player notice=notice /></Menu>
-                        <Button label="Toggle script" icon="code" icon_only=true class="plain only-wide" data_role="toggle-script"
+                        <Button label="Build" icon="plus" class="plain only-wide" data_role="toggle-builder"
+                            pressed=builder_open on_press=move |()| builder_open.update(|open| *open = !*open) />
+                        <Button label="Script" icon="code" class="plain only-wide" data_role="toggle-script"
                             pressed=script_open on_press=toggle_script />
-                        <Button label="Toggle inspector" icon="panel" icon_only=true class="plain only-wide" data_role="toggle-inspector"
-                            pressed=inspector_open on_press=toggle_inspector />
+                        <Button label="Inspector" icon="panel" class="plain only-wide" data_role="toggle-inspector"
+                            pressed=inspector.is_open on_press=move |()| inspector.toggle() />
                         <Button label="Keyboard shortcuts" icon="keys" icon_only=true class="plain only-wide" shortcut="?" data_role="show-shortcuts"
                             on_press=move |()| help_open.update(|open| *open = !*open) />
                         <ThemeSwitch />
                         <Button label="Share" icon="share" class="main" shortcut="S" data_role="share" on_press=move |()| share() />
                     </div>
                 </header>
+                <section class="brief" aria-label="Question and result">
+                    <Question player=player />
+                </section>
             </Show>
             <NoticeBar notice=notice />
             // The controls come first in tab order; the grid places them below the stage.
-            <footer class="lab-footer">
+            <footer class="lab-footer" class:collapsed=move || !timeline.is_open.get()>
                 <PlaybackControls player=player />
                 <Deferred><Timeline player=player selected_series=selected_series /></Deferred>
+                <Button label="Expand timeline" icon="down" icon_only=true class="plain timeline-toggle" data_role="toggle-timeline"
+                    pressed=timeline.is_open on_press=move |()| timeline.toggle() />
             </footer>
             <main class="lab-body">
                 <Show when=move || !embed>
-                    <section class="side script-side" id="panel-script" aria-label="Script">
+                    <section class="side build-side" id="panel-build" aria-label="Build" hidden=move || !shows_builder.get()>
+                    </section>
+                    <section class="side script-side" id="panel-script" aria-label="Script" hidden=shows_builder>
                         <Deferred><Script player=player /></Deferred>
                         <Show when=move || is_phone.get()>
                             <p class="seed-row muted">"Seed "{seed}<NewSeed player=player /></p>
                         </Show>
                         <Collapsible name="book" title="Language reference" open=false><LanguageReference player=player /></Collapsible>
                     </section>
-                    <Splitter label="Width of the script" width=script_width />
+                    <Splitter label="Width of the drawer" width=script_width />
                 </Show>
                 <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage">
-                    <Show when=move || mode.get() != StageMode::Nodes fallback=move || {
-                        view! {
-                            <div class="stages" class:two=move || compared_branch.with(Option::is_some)>
-                                <Deferred><Stage player=player /></Deferred>
-                                <For each=move || compared_branch.get() key=SavedBranch::clone let:branch>
-                                    <BranchStage player=player branch=branch />
-                                </For>
-                            </div>
-                        }
-                    }>
-                        <Show when=move || mode.get() == StageMode::Messages><SpaceTime player=player /></Show>
-                        <Show when=move || mode.get() == StageMode::History><HistoryView player=player /></Show>
-                        <Show when=move || mode.get() == StageMode::Results><Results player=player variance=variance /></Show>
-                        <SimulationProgress player=player />
-                    </Show>
-                    <HaltNotice player=player />
-                    <div class="stage-tools">
-                        <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()><Legend player=player /></Show>
-                        <StageSwitch player=player has_machines=has_machines />
+                    <div class="stage-view">
+                        <Show when=move || mode.get() != StageMode::Nodes fallback=move || {
+                            view! {
+                                <div class="stages" class:two=move || compared_branch.with(Option::is_some)>
+                                    <Deferred><Stage player=player /></Deferred>
+                                    <For each=move || compared_branch.get() key=SavedBranch::clone let:branch>
+                                        <BranchStage player=player branch=branch />
+                                    </For>
+                                </div>
+                            }
+                        }>
+                            <Show when=move || mode.get() == StageMode::Messages><SpaceTime player=player /></Show>
+                            <Show when=move || mode.get() == StageMode::History><HistoryView player=player /></Show>
+                            <Show when=move || mode.get() == StageMode::Results><Results player=player variance=variance /></Show>
+                            <SimulationProgress player=player />
+                        </Show>
+                        <HaltNotice player=player />
+                        <div class="stage-tools">
+                            <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()><Legend player=player /></Show>
+                            <StageSwitch player=player has_machines=has_machines />
+                        </div>
+                        <MissingFilePrompt player=player notice=notice />
                     </div>
-                    <Caption player=player hidden=captions_hidden />
-                    <CaptionSteps player=player hidden=captions_hidden on_edit_from_here=on_edit_from_here />
-                    <MissingFilePrompt player=player notice=notice />
+                    <div class="narration" hidden=move || !has_captions.get()>
+                        <Caption player=player />
+                        <CaptionSteps player=player on_edit_from_here=on_edit_from_here />
+                    </div>
                 </section>
                 <Show when=move || !embed>
                     <Splitter label="Width of the inspector" width=inspector_width right=true />
@@ -320,14 +336,15 @@ pub fn Lab(
                             <Show when=move || has_key_lookup.get()>
                                 <Collapsible name="where" title="Key lookup" open=false><KeyLookup player=player /></Collapsible>
                                 <Collapsible name="keys" title="Import keys" open=false><KeyImportPanel player=player notice=notice /></Collapsible>
-                                {player.labs.views.iter().flat_map(|lab_ui| lab_ui.shard_key_panels).map(panel_view).collect_view()}
                             </Show>
                         </div>
                         <div id="panel-results" class="side-section">
                             {panels(|lab_ui| lab_ui.result_panels)}
                             <Collapsible name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><NextScenario player=player /></Collapsible>
                             <Collapsible name="sweep" title="Seed sweep" open=false><SweepPanel player=player /></Collapsible>
-                            <Collapsible name="metrics" title="Metrics"><Deferred><Metrics player=player variance=variance /></Deferred></Collapsible>
+                            <Collapsible name="metrics" title="Metrics">
+                                <Show when=move || inspector.is_open.get() || has_tabs.get()><Deferred><Metrics player=player variance=variance /></Deferred></Show>
+                            </Collapsible>
                         </div>
                         <div id="panel-log" class="side-section">
                             <RunUntil player=player narrow=true />
@@ -343,7 +360,7 @@ pub fn Lab(
             <Show when=move || !embed>
                 <nav class="tabs-container" aria-label="Panels"><Tabs
                     label="Panels"
-                    tabs=vec![("script", "Script"), ("inspect", "Inspect"), ("results", "Verdicts"), ("log", "Log")]
+                    tabs=vec![("build", "Build"), ("script", "Script"), ("inspect", "Inspect"), ("results", "Verdicts"), ("log", "Log")]
                     selected=tab
                 /></nav>
             </Show>
@@ -359,16 +376,17 @@ pub fn Lab(
     }
 }
 
-/// Whether a side panel is open, and a toggle that stores the choice under `name`.
-fn use_side_panel(name: &'static str, default: bool) -> (RwSignal<bool>, Callback<()>) {
-    let (stored, set_stored) = use_preference(name);
-    let initial = stored.get_untracked();
-    let open = RwSignal::new(if initial.is_empty() { default } else { initial != "no" });
-    let toggle = Callback::new(move |()| {
-        open.update(|open| *open = !*open);
-        set_stored.set(if open.get_untracked() { "yes" } else { "no" }.to_owned());
-    });
-    (open, toggle)
+/// The scenario's summary, with its opening question emphasized.
+#[component]
+fn Question(player: Player) -> impl IntoView {
+    let summary = player.watch_text(Session::summary);
+    move || {
+        let mut question = Some(summary.get()).filter(|it| !it.is_empty())?;
+        let explanation = question.split_off(question.find('?').map_or(0, |index| index + 1));
+        Some(
+            view! { <p class="question" data-role="question"><strong>{question}</strong>{explanation}</p> },
+        )
+    }
 }
 
 /// The buttons that select the stage mode. Modes with nothing to show are hidden.
@@ -509,6 +527,7 @@ pub fn open_player(labs: &'static Labs, text: &str, url_state: &UrlState) -> Pla
     let player = Player::open(labs, text);
     let end = player.read(|session| session.end().0);
     player.speed_index.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
+    player.auto_speed.set(true);
     shardlab_ui::shell::save_scenario_for_crash(text);
     if let Some(at) = url_state.time_micros {
         player.seek(at);

@@ -9,3 +9,4 @@ pub mod lab;
 pub mod preview;
 pub mod scenarios;
 pub mod shortcuts;
+mod side_panels;

@@ -10,11 +10,11 @@ use shardlab_ui::player::{Player, session::MarkerView};
 use shardlab_ui::widgets::button::Button;
 
 #[component]
-pub fn Caption(player: Player, #[prop(into, optional)] hidden: Signal<bool>) -> impl IntoView {
+pub fn Caption(player: Player) -> impl IntoView {
     let text = player
         .watch_snapshot(|snapshot| snapshot.caption.as_ref().map(|caption| caption.text.clone()));
     view! {
-        <Show when=move || text.get().is_some() && !hidden.get()>
+        <Show when=move || text.get().is_some() && player.shows_captions.get()>
             <p class="caption" data-role="caption">{move || text.get()}</p>
         </Show>
     }
@@ -48,7 +48,6 @@ pub fn seek_adjacent_caption(player: Player, forward: bool) -> bool {
 #[component]
 pub fn CaptionSteps(
     player: Player,
-    hidden: RwSignal<bool>,
     /// Called after the user chooses "Edit from here".
     #[prop(into)]
     on_edit_from_here: Callback<()>,
@@ -73,8 +72,9 @@ pub fn CaptionSteps(
         player.drop_future_statements();
         on_edit_from_here.run(());
     };
-    let toggle_label =
-        Memo::new(move |_| if hidden.get() { "Show captions" } else { "Hide captions" }.to_owned());
+    let toggle_label = Memo::new(move |_| {
+        if player.shows_captions.get() { "Hide captions" } else { "Show captions" }.to_owned()
+    });
     let at_end = Memo::new(move |_| steps_reached.get() == count() && ended.get());
     let at_start = Memo::new(move |_| {
         player.clock.get() == 0
@@ -85,11 +85,11 @@ pub fn CaptionSteps(
             <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
                 <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
                     disabled=at_start on_press=move |()| { seek_adjacent_caption(player, false); } />
-                <span class="steps-position" data-role="steps-position" class:muted=move || hidden.get()>{position}</span>
+                <span class="steps-position" data-role="steps-position" class:muted=move || !player.shows_captions.get()>{position}</span>
                 <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
                     disabled=at_end on_press=move |()| { seek_adjacent_caption(player, true); } />
                 <Button label="Edit from here" icon="branch" class="plain small" data_role="edit-from-here" on_press=edit_from_here />
-                <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
+                <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| player.shows_captions.update(|shown| *shown = !*shown) />
             </div>
         </Show>
     }

@@ -17,8 +17,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <Generators player=player cluster=cluster is_thumbnail=is_thumbnail /> }.into_any()
     }),
-    // Listed with the shard key analysis tools, even if the scenario has no ID generators.
-    shard_key_panels: &[Panel {
+    inspector_panels: &[Panel {
         name: "ids",
         title: "ID decoder",
         initially_open: false,

@@ -38,6 +38,7 @@ pub const UI: LabUi = LabUi {
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
     starter_declaration: "sql a: 4 shards",
+    setup_end: shardlab_lab_sql::setup::end,
     ..LabUi::DEFAULT
 };
 

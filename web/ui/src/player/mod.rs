@@ -7,6 +7,7 @@
 //! (the "current time"). A *verdict* is the result of an `expect` statement, and a *narrated*
 //! scenario is one with captions.
 
+mod pacing;
 pub mod playback;
 pub mod selection;
 pub mod speed;
@@ -58,6 +59,10 @@ pub struct Player {
     pub rendering_throttled: RwSignal<bool>,
     /// The playback speed, as an index into `SPEEDS`.
     pub speed_index: RwSignal<usize>,
+    /// Varies the speed with the run's activity, and waits at captions.
+    pub auto_speed: RwSignal<bool>,
+    pub shows_captions: RwSignal<bool>,
+    pacer: StoredValue<pacing::Pacer>,
     pub breakpoint: RwSignal<Option<playback::Breakpoint>>,
     /// A "run until" query that had not matched by the end of the run.
     pub unmatched_run_until: RwSignal<Option<String>>,
@@ -148,6 +153,9 @@ impl Player {
             playing: RwSignal::new(false),
             rendering_throttled: RwSignal::new(false),
             speed_index: RwSignal::new(speed::REAL_TIME_INDEX),
+            auto_speed: RwSignal::new(false),
+            shows_captions: RwSignal::new(true),
+            pacer: StoredValue::default(),
             breakpoint: RwSignal::new(None),
             unmatched_run_until: RwSignal::new(None),
             selection: RwSignal::new(Vec::new()),
@@ -280,6 +288,9 @@ impl Player {
         crate::shell::save_scenario_for_crash(&text);
         if self.text.get_untracked() != text {
             self.text.set(text);
+            // A user who operates the cluster needs its idle time, and prompt responses.
+            self.auto_speed.set(false);
+            self.pacer.set_value(pacing::Pacer::default());
             // Bypass throttling, so that no view mixes the new text with old state.
             self.revision.set(self.read(Session::revision));
         }

@@ -165,9 +165,7 @@ impl Player {
         state.pending_ms += elapsed;
         // With reduced motion, advance in discrete steps.
         if playing && (!reduced_motion || state.pending_ms >= REDUCED_MOTION_STEP_MS) {
-            let micros =
-                state.pending_ms * 1000.0 * speed::SPEEDS[self.speed_index.get_untracked()]
-                    + state.fractional_micros;
+            let micros = self.frame_advance(state.pending_ms) + state.fractional_micros;
             state.pending_ms = 0.0;
             state.fractional_micros = micros.fract();
             self.advance(micros as u64);
@@ -308,6 +306,7 @@ impl Player {
             self.seek(0);
         }
         self.frame_state.update_value(|state| state.just_started = true);
+        self.pacer.write_value().continue_from(self.clock.get_untracked());
         self.playing.set(true);
         self.request_frames();
     }
@@ -330,6 +329,7 @@ impl Player {
 
     /// Clamps to the end of the run.
     pub fn seek(self, micros: u64) {
+        self.pacer.write_value().continue_from(micros);
         self.mutate(|session| {
             let end = session.end();
             session.seek(Time(micros.min(end.0)));
@@ -421,6 +421,12 @@ impl Player {
             .get_untracked()
             .saturating_add_signed(steps)
             .min(speed::SPEEDS.len() - 1);
-        self.speed_index.set(next);
+        self.set_speed(next);
+    }
+
+    /// Switches to the constant speed `SPEEDS[index]`.
+    pub fn set_speed(self, index: usize) {
+        self.speed_index.set(index);
+        self.auto_speed.set(false);
     }
 }

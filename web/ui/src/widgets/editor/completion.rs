@@ -17,47 +17,48 @@ pub struct CompletionItem {
 pub fn CompletionList(
     /// The items and the selected index.
     completions: RwSignal<(Vec<CompletionItem>, usize)>,
-    /// Line and column to anchor the popup to; `None` hides it.
-    anchor: Memo<Option<(usize, usize)>>,
+    /// The text before the caret, an invisible copy of which positions the popup; `None` hides it.
+    anchor: Memo<Option<String>>,
     on_accept: Callback<CompletionItem>,
 ) -> impl IntoView {
     view! {
         <Show when=move || anchor.get().is_some()>
-            <ul
-                class="editor-completions"
-                role="listbox"
-                aria-label="Completions"
-                data-role="completions"
-                style:left=move || format!("calc(var(--gutter) + {}ch)", anchor.get().unwrap_or_default().1)
-                style:top=move || format!("calc({} * var(--line-height) + 8px)", anchor.get().unwrap_or_default().0 + 1)
-            >
-                {move || {
-                    let (items, selected) = completions.get();
-                    items
-                        .into_iter()
-                        .enumerate()
-                        // Scroll the list so that the selected item stays visible.
-                        .skip((selected + 1).saturating_sub(MAX_VISIBLE_ITEMS))
-                        .take(MAX_VISIBLE_ITEMS)
-                        .map(|(index, item)| {
-                            let accepted = item.clone();
-                            view! {
-                                <li
-                                    role="option"
-                                    aria-selected=(index == selected).to_string()
-                                    on:pointerdown=move |event| {
-                                        event.prevent_default();
-                                        on_accept.run(accepted.clone());
-                                    }
-                                >
-                                    <code>{item.text}</code>
-                                    <span>{item.detail}</span>
-                                </li>
-                            }
-                        })
-                        .collect_view()
-                }}
-            </ul>
+            <div class="editor-popup">
+                <div class="editor-popup-spacer">{anchor}</div>
+                <ul
+                    class="editor-completions"
+                    role="listbox"
+                    aria-label="Completions"
+                    data-role="completions"
+                >
+                    {move || {
+                        let (items, selected) = completions.get();
+                        items
+                            .into_iter()
+                            .enumerate()
+                            // Scroll the list so that the selected item stays visible.
+                            .skip((selected + 1).saturating_sub(MAX_VISIBLE_ITEMS))
+                            .take(MAX_VISIBLE_ITEMS)
+                            .map(|(index, item)| {
+                                let accepted = item.clone();
+                                view! {
+                                    <li
+                                        role="option"
+                                        aria-selected=(index == selected).to_string()
+                                        on:pointerdown=move |event| {
+                                            event.prevent_default();
+                                            on_accept.run(accepted.clone());
+                                        }
+                                    >
+                                        <code>{item.text}</code>
+                                        <span>{item.detail}</span>
+                                    </li>
+                                }
+                            })
+                            .collect_view()
+                    }}
+                </ul>
+            </div>
         </Show>
     }
 }

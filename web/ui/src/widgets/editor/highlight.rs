@@ -149,10 +149,8 @@ fn render_line(line: &Line) -> impl IntoView + use<> {
     let segments =
         segments.map(|segment| view! { <span class=segment.class>{segment.text}</span> });
     let segments = segments.collect_view();
-    let diagnostic = line.diagnostic.clone();
-    let diagnostic =
-        diagnostic.map(|(text, _)| view! { <span class="editor-diagnostic">{text}</span> });
-    view! { <div class=class>{segments}{diagnostic}</div> }
+
+    view! { <div class=class>{segments}</div> }
 }
 
 #[cfg(test)]

@@ -170,7 +170,9 @@ pub fn Editor(
     };
     let popup_anchor = Memo::new(move |_| {
         completions.with(|(items, _)| {
-            items.first().map(|completion| line_and_column(&draft.get(), completion.start))
+            items
+                .first()
+                .and_then(|completion| draft.read().get(..completion.end).map(str::to_owned))
         })
     });
     let select_range = move |(start, end): (usize, usize)| {
@@ -199,7 +201,6 @@ pub fn Editor(
                         spellcheck="false"
                         autocomplete="off"
                         autocapitalize="off"
-                        wrap="off"
                         prop:value=move || draft.get()
                         on:beforeinput=before_input
                         on:input=on_input
@@ -264,15 +265,6 @@ fn utf16_to_byte_offset(text: &str, units: usize) -> usize {
     text.len()
 }
 
-/// Both results are zero-based.
-fn line_and_column(text: &str, byte: usize) -> (usize, usize) {
-    let byte =
-        (0..=byte.min(text.len())).rev().find(|offset| text.is_char_boundary(*offset)).unwrap_or(0);
-    let before = &text[..byte];
-    let line = before.matches('\n').count();
-    (line, before.rsplit('\n').next().unwrap_or("").chars().count())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -281,7 +273,5 @@ mod tests {
     fn converts_offsets() {
         assert_eq!(utf16_to_byte_offset("aé𝄞b", 4), 7);
         assert_eq!(utf16_to_byte_offset("ab", 99), 2);
-        assert_eq!(line_and_column("one\ntwo", 6), (1, 2));
-        assert_eq!(line_and_column("é", 1), (0, 0));
     }
 }

@@ -1,0 +1,97 @@
+//! Automatic speed: follows the run's `Schedule` and waits at captions.
+
+use std::ops::Range;
+
+use leptos::prelude::*;
+use shardlab_layout::pacing::{Schedule, reading_time_ms};
+
+use super::session::{MarkerView, MessageClass, Session, Time, TimelineLanes};
+use super::{Player, StageMode, speed};
+
+/// A timeline lane with more markers than this shows routine events, not key moments.
+const MAX_KEY_MOMENTS: usize = 8;
+
+#[derive(Default)]
+pub(super) struct Pacer {
+    schedule: Option<Schedule>,
+    /// Playback does not wait at captions before this time.
+    unread_from: u64,
+    remaining_wait_ms: f64,
+}
+
+impl Pacer {
+    /// Ends the wait when the user seeks or resumes. A caption at time zero is still to be read.
+    pub(super) fn continue_from(&mut self, micros: u64) {
+        self.unread_from = if micros == 0 { 0 } else { micros.saturating_add(1) };
+        self.remaining_wait_ms = 0.0;
+    }
+
+    fn waits_at_caption(&mut self, captions: &[MarkerView], now: u64, elapsed_ms: f64) -> bool {
+        self.remaining_wait_ms -= elapsed_ms;
+        if let Some(caption) =
+            captions.iter().rfind(|it| (self.unread_from..=now).contains(&it.at.0))
+        {
+            self.unread_from = caption.at.0 + 1;
+            self.remaining_wait_ms = reading_time_ms(&caption.text);
+        }
+        self.remaining_wait_ms > 0.0
+    }
+}
+
+impl Player {
+    /// The simulated microseconds that a frame of `elapsed_ms` advances by.
+    pub(super) fn frame_advance(self, elapsed_ms: f64) -> f64 {
+        let base = speed::SPEEDS[self.speed_index.get_untracked()];
+        let (now, mut pacer) = (self.clock.get_untracked(), self.pacer.write_value());
+        if !self.auto_speed.get_untracked()
+            || self.breakpoint.with_untracked(Option::is_some)
+            || self.stage_mode.get_untracked() == StageMode::Results
+        {
+            pacer.continue_from(now);
+            return elapsed_ms * 1e3 * base;
+        }
+        let lanes = self.timeline_lanes.read_untracked();
+        if self.shows_captions.get_untracked()
+            && pacer.waits_at_caption(&lanes.captions, now, elapsed_ms)
+        {
+            return 0.0;
+        }
+        let pace = self.read(|session| {
+            let schedule = pacer.schedule.get_or_insert_with(|| {
+                let start = self.labs.used_by(session).map(|lab| (lab.setup_end)(session)).min();
+                Schedule::new(start.unwrap_or_default().0..session.end().0)
+            });
+            schedule.scan(session.frontier_time().0, |window| activity(session, window));
+            schedule.pace(now, base, &key_moments(&lanes))
+        });
+        (elapsed_ms * 1e3 * pace.speed).min((pace.until - now) as f64)
+    }
+}
+
+fn key_moments(lanes: &TimelineLanes) -> Vec<u64> {
+    let sparse = [&lanes.faults, &lanes.protocol_events]
+        .into_iter()
+        .filter(|lane| lane.len() <= MAX_KEY_MOMENTS);
+    let mut times: Vec<u64> = sparse.flatten().chain(&lanes.captions).map(|it| it.at.0).collect();
+    times.sort_unstable();
+    times
+}
+
+/// From the sending of the first message that arrives in `window` to the arrival of the last one.
+fn activity(session: &Session, window: Range<u64>) -> Option<Range<u64>> {
+    let events = session.seq_after(Time(window.start))..session.seq_after(Time(window.end));
+    let mut flights = events.filter_map(|seq| flight_time(session, seq));
+    let first = flights.next()?;
+    Some(first.start..flights.next_back().map_or(first.end, |last| last.end))
+}
+
+/// `None` unless event `seq` delivers a message that an idle cluster would not send.
+fn flight_time(session: &Session, seq: u32) -> Option<Range<u64>> {
+    let (.., class) = session.arrivals(seq, 1).pop()?;
+    if matches!(class, MessageClass::Heartbeat | MessageClass::Ack) {
+        return None;
+    }
+    let delivery = session.event(seq)?;
+    let send = delivery.cause.filter(|send| !session.sends_background_message(*send))?;
+    Some(session.event(send)?.at.0..delivery.at.0)
+}
