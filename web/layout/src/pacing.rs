@@ -11,6 +11,7 @@ const IDLE_DURATION: f64 = 1.2e6;
 const ACTIVE_DURATION: f64 = 18e6;
 /// A message with a latency of 1 ms is visible for a third of a second.
 const MIN_SPEED: f64 = 0.003;
+const UNSCANNED_SLOWDOWN: f64 = 20.0;
 const KEY_MOMENT_SLOWDOWN: f64 = 5.0;
 /// The run is scanned in this many windows. A pause shorter than a window is not idle time.
 const WINDOWS: u64 = 100;
@@ -83,6 +84,12 @@ impl Schedule {
         };
         if now < self.run.start {
             return skip(0..self.run.start, SETUP_DURATION);
+        }
+        // A burst may lie just ahead, so let the scan catch up.
+        if now >= self.scanned_until
+            && self.active.last().is_none_or(|it| it.end + self.window_width() < self.scanned_until)
+        {
+            return Pace { speed: base / UNSCANNED_SLOWDOWN, until: u64::MAX };
         }
         // Some labs send no messages, which does not make them idle.
         if now >= self.scanned_until || self.active.is_empty() {
