@@ -77,6 +77,29 @@ fn assert_described(name: &str, session: &Session) {
     }
 }
 
+/// The caption at `time` in a gallery scenario with an extra statement.
+fn caption_at(name: &str, statement: &str, time: Time) -> String {
+    let (_, text) = gallery().into_iter().find(|(other, _)| other == name).expect(name);
+    let mut session = Session::open(LABS, &format!("{text}{statement}\n"));
+    while !session.compute(10_000) {}
+    session.seek(time);
+    session.snapshot().caption.map(|caption| caption.text).unwrap_or_default()
+}
+
+#[test]
+fn forced_commit_replaces_the_in_doubt_caption() {
+    let caption = |statement| caption_at("commit-in-doubt", statement, Time(2_000_000));
+    assert!(caption("").contains("remain locked"));
+    assert!(caption("at 650ms resolve n1 commit").contains("forced a decision"));
+}
+
+#[test]
+fn ring_finishes_its_join_before_modulo() {
+    let caption = |micros| caption_at("four-to-five", "", Time(micros));
+    assert!(caption(1_700_000).starts_with("The ring is done"));
+    assert!(caption(3_000_000).starts_with("Modulo is done"));
+}
+
 #[test]
 fn previews_are_up_to_date() {
     let outdated = harness::previews::outdated().expect("the gallery is readable");

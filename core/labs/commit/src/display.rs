@@ -325,6 +325,7 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
         BankEventKind::Decided { commit: true } => "decided",
         BankEventKind::Applied { .. } => "applied",
         BankEventKind::Compensated { .. } => "compensated",
+        BankEventKind::HeuristicDecision { .. } => "resolved",
         BankEventKind::AuditCompleted(_) => "audited",
         _ => return None,
     };

@@ -74,6 +74,7 @@ pub const EVENTS: &[KeywordDoc] = &[
     ("decided", "a commit decision is durable"),
     ("applied", "a shard applies its part of a transfer"),
     ("compensated", "a shard compensates a saga step"),
+    ("resolved", "an operator forces a shard to commit or abort"),
     ("audited", "an audit completes"),
 ];
 
