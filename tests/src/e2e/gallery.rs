@@ -48,16 +48,25 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
     LabPage(ctx).wait_until_open()
 }
 
+pub(super) fn expands_a_topic_and_opens_a_variant(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("#choose-key")?;
+    ctx.window.find("[data-role='advisor-link'][aria-current='page']")?;
+    ctx.window.click("[data-role='examples-link']")?;
+    ctx.window.wait_until("document.activeElement.id === 'gallery'")?;
+    let card = ".card[data-scenario='one-order']";
+    ensure(ctx.window.find_all(card)?.is_empty(), "the topic starts expanded")?;
+    ctx.window.find(".card-measured strong")?;
+    ctx.window.click("[data-role='show-more']")?;
+    ctx.window.click(&format!("{card} summary"))?;
+    ctx.window.click(&format!("{card} a[href='#gallery=stale-beside-cut']"))?;
+    LabPage(ctx).wait_until_open()?;
+    // The topic is still expanded on return.
+    ctx.window.back()?;
+    ctx.window.find(card).map(drop)
+}
+
 pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    // Returns the focused heading, whether it was scrolled into view, and its first scenario.
-    let jump_to_topic =
-        "const topicButton = [...document.querySelectorAll('[data-role=topics] button')]
-            .find(it => it.textContent.startsWith(arguments[0]));
-        topicButton.click();
-        const head = document.activeElement;
-        return [head.textContent, Math.abs(head.getBoundingClientRect().top) < innerHeight / 2,
-            head.closest('.topic').querySelector('.card').dataset.scenario]";
     // The skip link must work before and after the cards load.
     for selector in [".skip", ".topic:last-child .card"] {
         ctx.window.find(selector)?;
@@ -65,12 +74,11 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
         ctx.window.key("Enter")?;
         ctx.window.wait_until("document.activeElement.id === 'gallery'")?;
     }
-    let raft = ctx.window.run(jump_to_topic, &["Raft".into()])?;
-    ensure(
-        raft == serde_json::json!(["Raft", true, "raft-election"]),
-        format!("unexpected jump target: {raft}"),
+    ctx.window.click("[data-role='topics'] button:nth-child(5)")?;
+    ctx.window.wait_until(
+        "document.activeElement.matches('h2') && document.activeElement.textContent === 'Consensus'
+            && Math.abs(document.activeElement.getBoundingClientRect().top) < innerHeight / 2",
     )?;
-    ctx.window.run(jump_to_topic, &["Client histories".into()])?;
     // Open the form for importing a history file.
     ctx.window.click("[data-role='own-history']")?;
     let lab = LabPage(ctx);

@@ -20,8 +20,12 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     ctx.window.wait_until(&format!("{visible_cards}.length > 0 && {visible_cards}.length < 10"))?;
     let count = text_of(ctx, "[data-role='gallery-count']")?;
     ensure(count.contains(" of "), format!("the count says {count:?}"))?;
-    ctx.window.type_text(" nothing at all")?;
+    ctx.window.type_text(" xyzzy")?;
     ctx.window.wait_until(&format!("{visible_cards}.length == 0"))?;
+    // Choosing a topic clears the search.
+    ctx.window.click("[data-role='topics'] button")?;
+    ctx.window.wait_until("document.activeElement.id === 'topic-0'")?;
+    ctx.window.click(".path:nth-child(2) summary")?;
     ctx.window.click(".path li a[href='#gallery=raft-election']")?;
     let lab = LabPage(ctx);
     lab.wait_until_open()?;

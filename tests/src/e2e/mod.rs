@@ -84,6 +84,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     startup::links_work_while_loading,
     gallery::cards_work_without_previews,
     gallery::navigates_by_topic,
+    gallery::expands_a_topic_and_opens_a_variant,
     // A path is a learning path: a suggested sequence of scenarios.
     guidance::searches_gallery_and_follows_path,
     guidance::recommends_shard_key,

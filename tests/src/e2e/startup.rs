@@ -32,9 +32,9 @@ pub(super) fn starts_under_a_base_path(ctx: &mut TestContext<'_>) -> Result<(), 
 const LANDMARKS: &str = "
     const all = selector => [...document.querySelectorAll(selector)]
         .filter(element => element.getBoundingClientRect().width > 0);
-    const content = all('.header a, h1, .hero-tagline, .hero-questions a, .hero .node-name')
+    const content = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-questions a, .hero .node-name')
         .map(element => [element.textContent.trim(), element.getAttribute('href')]);
-    const fixed = all('.header a, h1, .hero-tagline, .hero-stage');
+    const fixed = all('.header a, h1, .hero-actions a, .hero-tagline, .hero-stage');
     const positions = fixed.map(element => element.getBoundingClientRect()).flatMap(box => [box.x, box.y]);
     return { content, positions }";
 
@@ -64,7 +64,7 @@ pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), 
     ctx.open_with_fault("stalled", "wasm", "")?;
     // Follow the link to the shard key advisor. The loader reports the stall, and once the app has
     // loaded, it must open the advisor.
-    ctx.window.click("#shell .header-tools a")?;
+    ctx.window.click("#shell .site-nav a[href='#choose-key']")?;
     ctx.wait_for_status("No data received")?;
     ctx.window.find(".advisor").map(drop)
 }

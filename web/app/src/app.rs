@@ -24,7 +24,7 @@ use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
 use crate::pages::advisor::ShardKeyAdvisor;
-use crate::pages::gallery::Gallery;
+use crate::pages::gallery::{self, Gallery, GalleryState};
 use crate::pages::lab::{self, Lab};
 use crate::pages::scenarios;
 use crate::panels::history::OpenHistoryImport;
@@ -49,7 +49,7 @@ enum Route {
 impl Route {
     fn of(url_state: &UrlState) -> Self {
         match url_state.encoded_scenario.as_str() {
-            "" => Self::Start,
+            "" | gallery::EXAMPLES_ROUTE => Self::Start,
             url::CHOOSE_KEY_ROUTE => Self::ShardKeyAdvisor,
             _ => Self::Lab,
         }
@@ -73,7 +73,7 @@ pub fn App(
     // Changes only when the user navigates: history calls do not fire `hashchange`.
     let (url_state, set_url_state) = signal(url::current());
     let route = Memo::new(move |_| url_state.with(Route::of));
-    let search = RwSignal::new(String::new());
+    let gallery_state = GalleryState::default();
     let gallery_scroll = StoredValue::new(None::<f64>);
     let _ = use_event_listener(window(), ev::hashchange, move |_| {
         let next = url::current();
@@ -88,11 +88,11 @@ pub fn App(
         Route::Start => {
             document()
                 .set_title("Shardlab: build, run, break and measure distributed data systems");
-            let scroll = gallery_scroll.get_value();
+            let scroll = gallery_scroll.get_value().filter(|_| !gallery::is_examples_route());
             if let Some(y) = scroll {
                 request_animation_frame(move || scroll_to(y, SCROLL_RETRIES));
             }
-            EitherOf4::A(view! { <Gallery is_return_visit=scroll.is_some() search=search /> })
+            EitherOf4::A(view! { <Gallery is_return_visit=scroll.is_some() state=gallery_state /> })
         }
         Route::ShardKeyAdvisor => {
             document().set_title("Shard key advisor · Shardlab");

@@ -12,6 +12,7 @@ use std::time::Duration;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{DragEvent, Event, File, HtmlInputElement};
 
+use super::site_header::SiteHeader;
 use crate::panels::files::{ADVISOR_FILE, looks_binary, read_chunk};
 use shardlab_layout::unit;
 use shardlab_ui::player::encode_link;
@@ -22,8 +23,6 @@ use shardlab_ui::player::session::shard_key::{
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::views::sort::TableSort;
 use shardlab_ui::widgets::button::Button;
-use shardlab_ui::widgets::icon::Wordmark;
-use shardlab_ui::widgets::theme::ThemeSwitch;
 
 /// Files are read in chunks to keep the page responsive.
 const CHUNK_BYTES: f64 = 1_048_576.0;
@@ -365,10 +364,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
     };
     view! {
         <div class="gallery-page">
-            <header class="header wide">
-                <a class="wordmark" href="#" title="Back to the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
-                <div class="header-tools"><ThemeSwitch /></div>
-            </header>
+            <SiteHeader />
             <main class="advisor"
                 on:dragover=move |event: DragEvent| event.prevent_default()
                 on:drop=move |event: DragEvent| {

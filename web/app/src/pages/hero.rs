@@ -129,13 +129,17 @@ pub fn Hero(
         <section class="hero" aria-label="A running example">
             <div class="hero-text">
                 <h1>"Build a distributed database, break it, and measure what happens."</h1>
+                <div class="button-row hero-actions">
+                    <a class="button main" href="#new" data-role="hero-build">"Build a cluster"</a>
+                    <a class="button" href="#examples">"Browse examples"</a>
+                </div>
                 <p class="hero-tagline">
                     "Storage nodes share "{move || unit::count(totals.get().keys as f64)}
                     " keys on a hash ring, simulated in your browser. Every number is measured \
                      live."
                 </p>
                 <div class="button-row hero-buttons">
-                    <Button label="Add a node" icon="plus" class="main" data_role="hero-add" on_press=add_node />
+                    <Button label="Add a node" icon="plus" data_role="hero-add" on_press=add_node />
                     <Button label=crash_label icon=crash_icon data_role="hero-crash" on_press=crash_or_restart />
                     <a class="button" href=link data-role="hero-open">
                         <Icon name="open" />

@@ -10,3 +10,4 @@ pub mod preview;
 pub mod scenarios;
 pub mod shortcuts;
 mod side_panels;
+pub mod site_header;

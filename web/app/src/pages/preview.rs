@@ -37,7 +37,7 @@ pub struct CardVerdict {
     summary: String,
 }
 
-type Previews = BTreeMap<String, Preview>;
+pub(super) type Previews = BTreeMap<String, Preview>;
 
 /// Loads all previews, keyed by scenario name.
 pub(super) async fn load() -> Result<&'static Previews, Error> {

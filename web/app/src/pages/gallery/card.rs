@@ -1,0 +1,109 @@
+//! The gallery's cards.
+
+use leptos::prelude::*;
+use shardlab_ui::url;
+
+use crate::pages::preview::{Picture, Preview, Previews, VerdictLine};
+use crate::pages::scenarios::ScenarioHeader;
+use crate::pages::scenarios::topics::Example;
+
+/// `None` while the previews are loading, or if they failed to load.
+pub(super) type LoadedPreviews = Signal<Option<&'static Previews>>;
+
+/// The first `initial_count` cards, and a button that shows the rest.
+#[component]
+pub(super) fn CardList(
+    examples: Signal<Vec<Example>>,
+    initial_count: usize,
+    expanded: RwSignal<bool>,
+    previews: LoadedPreviews,
+) -> impl IntoView {
+    let shown = move || {
+        let limit = if expanded.get() { usize::MAX } else { initial_count };
+        examples.get().into_iter().take(limit)
+    };
+    let remaining = move || examples.with(Vec::len).saturating_sub(initial_count);
+    let label = move || match expanded.get() {
+        true => "Show fewer".to_owned(),
+        false => format!("Show {} more", remaining()),
+    };
+    // The button precedes the cards, so that it stays in place when the list grows or shrinks.
+    view! {
+        <Show when=move || remaining() != 0>
+            <button type="button" class="button" data-role="show-more"
+                aria-expanded=move || expanded.get().to_string()
+                on:click=move |_| expanded.update(|expanded| *expanded = !*expanded)>{label}</button>
+        </Show>
+        <ul class="cards">
+            <For each=shown key=|example| example.main.name let(example)>
+                <Card example=example previews=previews />
+            </For>
+        </ul>
+    }
+}
+
+/// A scenario's picture, question, answer and measured result, followed by its variants.
+#[component]
+fn Card(example: Example, previews: LoadedPreviews) -> impl IntoView {
+    let Example { main: header, variants } = example;
+    let preview: Signal<Option<&'static Preview>> =
+        Signal::derive(move || previews.get()?.get(header.name));
+    let verdict = move || preview.get()?.verdict.as_ref();
+    let (question, answer) =
+        header.summary.split_at(header.summary.find("? ").map_or(0, |index| index + 1));
+    view! {
+        <li class="card" data-scenario=header.name>
+            <a class="card-link" href=url::gallery_fragment(header.name)>
+                <Picture preview=preview />
+                <div class="card-text">
+                    <h3>{header.title}{bug_label(header)}</h3>
+                    <p><b class="card-question">{question}</b>{answer}</p>
+                    <p class="card-measured">
+                        {move || verdict().map(|verdict| view! { <VerdictLine verdict=verdict /> })}
+                    </p>
+                </div>
+            </a>
+            {(!variants.is_empty()).then(|| view! { <Variants variants=variants /> })}
+        </li>
+    }
+}
+
+#[component]
+fn Variants(variants: Vec<&'static ScenarioHeader>) -> impl IntoView {
+    let bugs = variants.iter().filter(|header| header.has_planted_bug()).count();
+    let label = variants_label(variants.len() - bugs, bugs);
+    let link = |header: &'static ScenarioHeader| {
+        view! { <li><a href=url::gallery_fragment(header.name)>{header.title}</a>{bug_label(header)}</li> }
+    };
+    view! {
+        <details class="card-variants" data-role="variants">
+            <summary>{label}</summary>
+            <ul>{variants.into_iter().map(link).collect_view()}</ul>
+        </details>
+    }
+}
+
+fn bug_label(header: &'static ScenarioHeader) -> impl IntoView {
+    header.has_planted_bug().then(|| view! { " "<small class="card-bug">"planted bug"</small> })
+}
+
+fn variants_label(variants: usize, bugs: usize) -> String {
+    let counted = |(count, noun)| match count {
+        0 => None,
+        1 => Some(format!("1 {noun}")),
+        _ => Some(format!("{count} {noun}s")),
+    };
+    let parts = [(variants, "variant"), (bugs, "planted bug")];
+    parts.into_iter().filter_map(counted).collect::<Vec<_>>().join(" and ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn label_omits_empty_groups() {
+        assert_eq!(variants_label(1, 2), "1 variant and 2 planted bugs");
+        assert_eq!(variants_label(0, 1), "1 planted bug");
+    }
+}
