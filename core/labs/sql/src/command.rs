@@ -56,6 +56,13 @@ pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
     }
 }
 
+#[must_use]
+pub fn is_keyword(word: &str) -> bool {
+    let unreserved = ["by", "foreign", "index", "key", "primary", "references", "shard", "table"];
+    let mut keywords = RESERVED_KEYWORDS.iter().chain(&STATEMENT_KEYWORDS).chain(&unreserved);
+    keywords.any(|it| it.eq_ignore_ascii_case(word))
+}
+
 /// The partial word before the cursor and its completions. Column names precede keywords.
 #[must_use]
 pub fn completions<'t>(

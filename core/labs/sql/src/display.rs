@@ -97,7 +97,7 @@ pub(crate) fn shard_call(call: &ShardCall) -> String {
     }
 }
 
-fn metadata_request(request: &MetadataRequest) -> &'static str {
+pub(crate) fn metadata_request(request: &MetadataRequest) -> &'static str {
     match request {
         MetadataRequest::Timestamp => "get a timestamp",
         MetadataRequest::Begin(_) => "begin a transaction",

@@ -40,7 +40,7 @@ pub fn run_on_copy(
 }
 
 /// Returns the copy and the client's session in it.
-fn copy_cluster(view: LabView<'_, Process>, client: &str) -> Option<(Cluster, u32)> {
+pub(crate) fn copy_cluster(view: LabView<'_, Process>, client: &str) -> Option<(Cluster, u32)> {
     // A client that is new or busy gets an unused session.
     let connected =
         running_gateways(view).find_map(|gateway| Some((gateway, gateway.idle_session(client)?)));

@@ -20,6 +20,7 @@ pub mod cost;
 pub mod display;
 pub mod dry_run;
 pub mod event;
+pub mod fill;
 pub mod gateway;
 pub mod inspect;
 pub mod invariants;
@@ -34,6 +35,7 @@ pub mod setup;
 pub mod spec;
 pub mod statement_view;
 pub mod view_model;
+pub mod waterfall;
 mod work;
 
 pub use event::SqlEvent;

@@ -12,6 +12,7 @@ use crate::event::{SqlEvent, StatementOutcome};
 use crate::inspect::{self, SqlClusterView, WorkloadView};
 use crate::metrics::CompletedStatement;
 use crate::statement_view::{self, CompletionStatus, StatementView};
+use crate::waterfall::traced;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -19,7 +20,6 @@ use serde::Serialize;
 use shardlab_base::{Duration, ExecutionBudget, Time};
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
-use shardlab_sim::SimEventKind;
 pub use shardlab_workload::keywords::EXAMPLES as WORKLOAD_EXAMPLES;
 
 /// An entry in the list of completed statements.
@@ -125,7 +125,7 @@ pub fn statements(session: &Session, cluster: usize) -> Vec<StatementSummary> {
 /// The outcome, plan and per-shard costs of a statement, without its rows.
 #[must_use]
 pub fn statement(session: &Session, seq: u32) -> Option<StatementView> {
-    find(session, seq).map(StatementView::new)
+    find(session, seq).as_ref().map(StatementView::new)
 }
 
 /// The formatted cells of the result rows in `window`, which may extend past the last row.
@@ -138,7 +138,7 @@ pub fn result_rows(session: &Session, seq: u32, window: Range<usize>) -> Vec<Vec
 /// The complete result of a statement as CSV.
 #[must_use]
 pub fn result_csv(session: &Session, seq: u32) -> Option<String> {
-    find(session, seq).map(CompletedStatement::csv)
+    find(session, seq).as_ref().map(CompletedStatement::csv)
 }
 
 /// The distinct read-only queries that a cluster ran recently.
@@ -151,7 +151,7 @@ pub fn recent_queries(session: &Session, cluster: usize) -> Vec<String> {
 /// The other read-only queries of all clusters. Empty unless `seq` is a read-only query itself.
 #[must_use]
 pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
-    let Some(selected) = find(session, seq).filter(|it| it.is_rerunnable()) else {
+    let Some(selected) = &find(session, seq).filter(CompletedStatement::is_rerunnable) else {
         return Vec::new();
     };
     let baselines = session.lab_views::<Process>().flat_map(|view| {
@@ -173,7 +173,7 @@ pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
 /// Compares the costs of two statements.
 #[must_use]
 pub fn compare_costs(session: &Session, before_seq: u32, after_seq: u32) -> Option<CostComparison> {
-    Some(CostComparison::new([find(session, before_seq)?, find(session, after_seq)?]))
+    Some(CostComparison::new([&find(session, before_seq)?, &find(session, after_seq)?]))
 }
 
 /// The latest schema change, if some query ran both before and after it.
@@ -222,6 +222,13 @@ pub fn completes_statement(session: &Session, seq: u32, client: &str) -> bool {
     traced_outcome(session, seq, client).is_some()
 }
 
+/// Whether trace event `seq` completes the last statement that `client` has queued.
+#[must_use]
+pub fn completes_script(session: &Session, seq: u32, client: &str) -> bool {
+    let next = session.timeline().trace().get(seq + 1).and_then(traced);
+    completes_statement(session, seq, client) && !matches!(next, Some(SqlEvent::Started { .. }))
+}
+
 /// Whether trace event `seq` returns a result set to `client`.
 #[must_use]
 pub fn completes_query(session: &Session, seq: u32, client: &str) -> bool {
@@ -235,9 +242,7 @@ fn traced_outcome<'s>(
     seq: u32,
     client: &str,
 ) -> Option<&'s StatementOutcome> {
-    let event = session.timeline().trace().get(seq)?;
-    let SimEventKind::Traced(payload) = &event.kind else { return None };
-    match payload.get::<Process>()? {
+    match traced(session.timeline().trace().get(seq)?)? {
         SqlEvent::Completed(outcome) if &*outcome.client == client => Some(outcome),
         _ => None,
     }
@@ -251,6 +256,9 @@ fn history(session: &Session, cluster: usize) -> &[CompletedStatement] {
     session.lab_view(cluster).map_or(&[], completed)
 }
 
-fn find(session: &Session, seq: u32) -> Option<&CompletedStatement> {
-    session.lab_views::<Process>().flat_map(completed).find(|statement| statement.seq == seq)
+/// Reads the trace, so that a statement stays available after seeking back into it.
+fn find(session: &Session, seq: u32) -> Option<CompletedStatement> {
+    let event = session.timeline().trace().get(seq)?;
+    let SqlEvent::Completed(outcome) = traced(event)? else { return None };
+    Some(CompletedStatement { at: event.at, seq, outcome: outcome.clone() })
 }

@@ -1,12 +1,14 @@
 //! View models of a SQL cluster, read from the memory of its running nodes.
 
 mod progress;
+mod schema;
 mod state;
 mod tables;
 mod topology;
 mod workload;
 
 pub use progress::{MoveView, ReshardingView};
+pub use schema::ColumnView;
 pub(crate) use state::{ClusterState, running_gateways};
 pub use tables::{PartitionSize, TableView};
 pub use topology::{GroupView, NodeView, ShardView};

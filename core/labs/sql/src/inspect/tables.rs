@@ -1,5 +1,6 @@
 //! The distribution of tables. A *partition* is the part of one table that one shard stores.
 
+use super::schema::{ColumnView, column_views, describe_indexes};
 use super::state::ClusterState;
 use alloc::format;
 use alloc::string::String;
@@ -11,8 +12,10 @@ use shardlab_sql::shard::{ShardStore, ShardingRule};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct TableView {
     pub name: String,
-    /// The comma-separated column names, or "a global index of …".
-    pub caption: String,
+    /// Empty for a global index.
+    pub columns: Vec<ColumnView>,
+    /// Describes each secondary index or, for a global index, the table that it belongs to.
+    pub indexes: Vec<String>,
     /// The columns by which the table could be sharded: all of them, or none for a global index.
     pub shard_key_candidates: Vec<String>,
     /// The first column of the shard key; `None` for reference tables and global indexes.
@@ -41,7 +44,8 @@ impl ClusterState<'_> {
         for table in catalog.tables.values() {
             let indexes = table.indexes.iter().filter_map(|it| it.backing_table.as_ref());
             views.extend(indexes.map(|index| TableView {
-                caption: format!("a global index of {}", table.name),
+                columns: Vec::new(),
+                indexes: [format!("Global index of {}", table.name)].into(),
                 shard_key_candidates: Vec::new(),
                 tenant_column: None,
                 ..table_view(index, &shards)
@@ -64,7 +68,8 @@ fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
     let tenant_column = table.sharding.columns.first().filter(|_| !table.is_reference());
     TableView {
         name: table.name.clone(),
-        caption: columns.join(", "),
+        columns: column_views(table),
+        indexes: describe_indexes(table),
         tenant_column: tenant_column.and_then(|column| columns.get(*column)).cloned(),
         shard_key_candidates: columns,
         sharding: describe_sharding(table),

@@ -14,6 +14,7 @@ mod plan_faults;
 mod prepared;
 mod sweep;
 mod view_models;
+mod workbench;
 
 use shardlab_runtime::lab::Registry;
 use shardlab_testkit::bugs;

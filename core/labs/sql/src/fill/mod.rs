@@ -1,0 +1,177 @@
+//! Generates `INSERT … SELECT` statements that fill every table with plausible rows.
+//!
+//! Each statement first runs on a copy of the cluster, so the script contains only statements that
+//! satisfy all constraints. Parents are filled before their children. A cycle of foreign keys is
+//! broken by *seeding* one table with a few rows that reference nothing, or themselves.
+
+mod insert;
+mod values;
+
+use crate::dry_run::copy_cluster;
+use crate::{Message, Process, waterfall};
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use insert::{Insert, Strictness};
+use shardlab_runtime::session::Session;
+use shardlab_sql::catalog::{ForeignKeyConstraint, Table};
+use shardlab_sql::parse::{RESERVED_KEYWORDS, parse};
+use shardlab_sql::{Cluster, Dialect, Progress, Reply, Value};
+
+/// The client that runs the generated statements.
+pub const CLIENT: &str = "loader";
+
+const SEED_ROWS: i64 = 10;
+const REFERENCE_ROWS: i64 = 20;
+const PARENT_ROWS: i64 = 100;
+const CHILD_ROWS: i64 = 300;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FillScript {
+    pub statements: Vec<String>,
+    /// One sentence for each table that gets no rows.
+    pub warnings: Vec<String>,
+}
+
+/// `None` while a part of the cluster is down.
+#[must_use]
+pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
+    let (copy, connection) = copy_cluster(session.lab_view::<Process>(cluster)?, CLIENT)?;
+    let mut filler = Filler { copy, connection, script: FillScript::default() };
+    // Any transaction refreshes the gateway's cached catalog.
+    filler.run("select 1").ok()?;
+    let catalog = Rc::clone(filler.copy.gateway().catalog());
+    let audited = workload_tables(session);
+    let (skipped, tables): (Vec<&Table>, _) =
+        catalog.tables.values().map(Rc::as_ref).partition(|it| audited.contains(&*it.name));
+    for table in skipped {
+        filler.warn(table, "the workload loads and audits its rows");
+    }
+    filler.fill_all(tables);
+    Some(filler.script)
+}
+
+fn workload_tables(session: &Session) -> BTreeSet<&str> {
+    let messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
+    let names = messages.filter_map(|message| {
+        let Message::Statement(request) = message else { return None };
+        let mut words = request.text.split('(').next()?.split_whitespace();
+        let is_ddl = !request.is_scripted && words.next()?.eq_ignore_ascii_case("create");
+        words.next_back().filter(|_| is_ddl)
+    });
+    names.collect()
+}
+
+struct Filler {
+    copy: Cluster,
+    connection: u32,
+    script: FillScript,
+}
+
+impl Filler {
+    fn fill_all(&mut self, mut pending: Vec<&Table>) {
+        while !pending.is_empty() {
+            let is_pending = |name: &str| pending.iter().any(|it| it.name == name);
+            let ready = pending.iter().position(|it| !parents(it).any(is_pending));
+            let next = ready.unwrap_or_else(|| self.break_cycle(&pending));
+            let table = pending.remove(next);
+            if let Err(reason) = self.insert(table, batch_size(table)) {
+                self.warn(table, &reason);
+            }
+        }
+    }
+
+    /// Seeds tables until all parents of a referenced table have rows, and returns its position.
+    fn break_cycle(&mut self, pending: &[&Table]) -> usize {
+        let is_referenced =
+            |table: &Table| pending.iter().flat_map(|it| parents(it)).any(|it| it == table.name);
+        let candidates = || pending.iter().enumerate().filter(|(_, it)| is_referenced(it));
+        loop {
+            let ready = candidates().find(|(_, it)| parents(it).all(|it| self.count(it) > 0));
+            if let Some((position, _)) = ready {
+                return position;
+            }
+            if !candidates().any(|(_, table)| self.seed(table)) {
+                return 0;
+            }
+        }
+    }
+
+    fn seed(&mut self, table: &Table) -> bool {
+        self.count(&table.name) == 0
+            && self.insert(table, SEED_ROWS).is_ok()
+            && self.count(&table.name) > 0
+    }
+
+    fn insert(&mut self, table: &Table, rows: i64) -> Result<(), String> {
+        let mut reason = String::new();
+        for strictness in [Strictness::Plain, Strictness::FollowChecks, Strictness::ExplicitIds] {
+            let insert = Insert::build(self, table, rows, strictness)?;
+            for sql in [insert.clone(), insert + " on conflict do nothing"] {
+                match self.run(&sql) {
+                    Ok(reply) if reply.command_tag.ends_with(" 0") => {
+                        reason = "no unused key was found".into();
+                    }
+                    Ok(_) => {
+                        self.script.statements.push(sql);
+                        return Ok(());
+                    }
+                    Err(error) => reason = error,
+                }
+            }
+        }
+        Err(reason)
+    }
+
+    fn warn(&mut self, table: &Table, reason: &str) {
+        self.script.warnings.push(format!("Skipped {}: {reason}.", table.name));
+    }
+
+    fn run(&mut self, sql: &str) -> Result<Reply, String> {
+        let statements = parse(sql, Dialect::Postgres).map_err(|it| it.to_string())?;
+        let Progress::Done(result) = self.copy.start(self.connection, &statements[0].0) else {
+            self.copy.cancel(self.connection);
+            return Err("an open transaction holds a lock".into());
+        };
+        result.map_err(|it| it.to_string())
+    }
+
+    /// The value of an aggregate over a table, if it is an integer.
+    fn aggregate(&mut self, table: &str, aggregate: &str) -> Option<i64> {
+        let reply = self.run(&format!("select {aggregate} from {}", quote(table))).ok()?;
+        if let Value::Integer(value) = reply.rows.first()?.first()? { Some(*value) } else { None }
+    }
+
+    fn count(&mut self, table: &str) -> i64 {
+        self.aggregate(table, "count(*)").unwrap_or(0)
+    }
+}
+
+fn parents(table: &Table) -> impl Iterator<Item = &str> {
+    table.foreign_keys.iter().map(|it| it.referenced_table.as_str())
+}
+
+fn is_one_to_one(table: &Table, key: &ForeignKeyConstraint) -> bool {
+    let mut unique = table.indexes.iter().filter(|it| it.unique);
+    unique.any(|index| index.columns.iter().all(|it| key.columns.contains(it)))
+}
+
+fn batch_size(table: &Table) -> i64 {
+    let is_child = parents(table).any(|it| it != table.name)
+        && !table.foreign_keys.iter().any(|key| is_one_to_one(table, key));
+    match (table.is_reference(), is_child) {
+        (true, _) => REFERENCE_ROWS,
+        (false, true) => CHILD_ROWS,
+        (false, false) => PARENT_ROWS,
+    }
+}
+
+/// Quotes an identifier only if it needs it.
+fn quote(name: &str) -> String {
+    let is_plain = name.starts_with(|it: char| it.is_ascii_lowercase())
+        && name.chars().all(|it| matches!(it, 'a'..='z' | '0'..='9' | '_'))
+        && !RESERVED_KEYWORDS.iter().any(|it| it.eq_ignore_ascii_case(name));
+    if is_plain { name.into() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
+}

@@ -1,0 +1,134 @@
+//! Generated rows and trace waterfalls.
+
+use shardlab_base::{Duration, Time};
+use shardlab_lab_sql::statement_view::CompletionStatus;
+use shardlab_lab_sql::waterfall::{self, SpanKind, Waterfall};
+use shardlab_lab_sql::{command, fill, view_model};
+use shardlab_runtime::session::Session;
+use shardlab_testkit::open;
+
+use crate::LABS;
+
+fn session(sql: &str, more_lines: &str) -> Session {
+    let text =
+        format!("sql 2 shards, 3 replicas\nat 100ms ann: run \"{sql}\"\n{more_lines}\nend 8s");
+    let mut session = open(LABS, &text);
+    session.seek(Time(3_000_000));
+    session
+}
+
+fn row_counts(session: &Session) -> Vec<u64> {
+    let tables = view_model::cluster(session, 0).unwrap().tables;
+    tables.iter().filter(|it| !it.columns.is_empty()).map(|it| it.total_rows).collect()
+}
+
+#[track_caller]
+fn assert_fills_twice(schema: &str) {
+    let mut session = session(schema, "");
+    for _ in 0..2 {
+        let (before, script) = (row_counts(&session), fill::script(&session, 0).unwrap());
+        assert!(script.warnings.is_empty() && !before.is_empty(), "{script:#?}");
+        let line = command::to_scenario_line(fill::CLIENT, &script.statements.join(";\n"));
+        session.insert_statement(&line);
+        session.advance(Duration::seconds(2));
+        for statement in view_model::statements(&session, 0) {
+            assert_eq!(statement.status, CompletionStatus::Succeeded, "{}", statement.text);
+        }
+        let after = row_counts(&session);
+        assert!(
+            before.iter().zip(&after).all(|(old, new)| old + 50 < *new),
+            "{after:?} {script:#?}"
+        );
+    }
+}
+
+#[test]
+fn fills_every_type_and_simple_checks() {
+    assert_fills_twice(
+        "create table users (id uuid primary key, email text not null unique, name text, \
+         `order` bool, born date, seen timestamptz, pause interval, photo bytea, rate numeric(3, 2), \
+         salary smallint, weight real, status text check (status in ('on', 'off')), \
+         grade int check (grade between 1 and 6), n int check (n > 500))",
+    );
+}
+
+#[test]
+fn fills_one_to_one_and_junction_tables() {
+    assert_fills_twice(
+        "create table z (id serial primary key, n int); create table y (id int primary key); \
+         insert into y values (7), (900); create table one (z int primary key references z); \
+         create table pair (z int references z, y int references y, primary key (z, y))",
+    );
+}
+
+#[test]
+fn fills_overlapping_composite_keys() {
+    assert_fills_twice(
+        "create table t (id int primary key); \
+         create table a (t int references t, id int, primary key (t, id)); \
+         create table b (t int references t, code text, primary key (t, code)); \
+         create table c (t int not null references t, a int not null, b text not null, \
+         foreign key (t, a) references a, foreign key (t, b) references b)",
+    );
+}
+
+#[test]
+fn fills_self_references_and_cycles() {
+    assert_fills_twice(
+        "create table node (id serial primary key, parent int not null references node); \
+         create table team (id int primary key, head int); \
+         create table staff (id int primary key, team int not null references team, \
+         boss int references staff); alter table team add foreign key (head) references staff",
+    );
+}
+
+#[test]
+fn skips_unsatisfiable_cycles_and_workload_tables() {
+    let schema = "create table a (id int primary key, b int not null); \
+        create table b (id int primary key, a int not null references a); \
+        alter table a add foreign key (b) references b";
+    let script = fill::script(&session(schema, "workload bank, 10 accounts, 5/s"), 0).unwrap();
+    assert!(script.statements.is_empty() && script.warnings.len() >= 3, "{script:#?}");
+}
+
+const TABLE: &str = "create table t (id int primary key, n int); \
+    insert into t select i, i from generate_series(1, 9) i";
+
+/// Also checks that the top-level spans account for the whole latency.
+fn last_waterfall(more_lines: &str) -> Waterfall {
+    let mut session = session(TABLE, more_lines);
+    let seq =
+        view_model::statements(&session, 0).iter().rfind(|it| it.client == "bob").unwrap().seq;
+    session.seek(Time::ZERO);
+    let waterfall = waterfall::of_statement(&session, seq).unwrap();
+    let mut covered = waterfall.start;
+    for span in waterfall.spans.iter().filter(|it| it.depth == 0) {
+        assert!(span.start <= covered && span.start <= span.end, "{waterfall:#?}");
+        covered = covered.max(span.end);
+    }
+    assert_eq!(covered, waterfall.end);
+    waterfall
+}
+
+#[test]
+fn follows_a_blocked_write_down_to_the_disks() {
+    let Waterfall { spans, .. } = last_waterfall(
+        "at 1s ann: run \"begin; update t set n = 0 where id = 1\"\n\
+         at 1100ms bob: run \"update t set n = n + 1\"\nat 1200ms ann: run \"commit\"",
+    );
+    let mut rest = spans.iter();
+    for label in ["Get a start", "Plan", "Lock wait for ann", "Prepare", "Raft", "fsync", "Commit"]
+    {
+        assert!(rest.any(|it| it.label.starts_with(label)), "{label}: {spans:#?}");
+    }
+}
+
+#[test]
+fn excludes_concurrent_traffic_and_marks_silent_shards() {
+    let Waterfall { spans, .. } = last_waterfall(
+        "workload bank, 100 accounts, 50/s\nat 1s crash n2\nat 1s crash n4\n\
+         at 1100ms bob: run \"select count(*) from t\"",
+    );
+    let count = |kind| spans.iter().filter(|it| it.kind == kind).count();
+    assert_eq!([SpanKind::Shard, SpanKind::Unanswered, SpanKind::Fsync].map(count), [1, 1, 0]);
+}
