@@ -91,15 +91,14 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     accessibility::audit(ctx)
 }
 
-pub(super) fn scrolls_large_result_and_imports_schema(
+pub(super) fn pages_large_result_and_imports_schema(
     ctx: &mut TestContext<'_>,
 ) -> Result<(), String> {
     let lab = lab::open(ctx, SQL_SCENARIO)?;
     lab.0.window.click_center(".lanes")?;
     type_and_press(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-row-range]", "Rows 1 to 9 of 1,000,000")?;
-    lab.0.window.run("document.querySelector('[data-role=sql-result]').focus()", &[])?;
-    lab.0.window.key("End")?;
+    lab.wait_for_text("[data-role=sql-row-range]", "Rows 1 to 8 of 1,000,000")?;
+    lab.0.window.click("[data-page=Last]")?;
     lab.wait_for_text("[data-role=sql-result] td", "1000000")?;
     type_and_press(
         &lab,
@@ -112,6 +111,25 @@ pub(super) fn scrolls_large_result_and_imports_schema(
     lab.0.window.click("[data-role=sql-rekey] summary")?;
     lab.0.window.click("[data-role=sql-rekey] button")?;
     lab.wait_for_text("[data-role=sql-tables]", "of id, using citus")
+}
+
+pub(super) fn fills_tables_and_follows_a_write(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, SQL_SCENARIO)?;
+    let window = &lab.0.window;
+    window.click_center(".lanes")?;
+    lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
+    for rows in ["190 rows", "290 rows"] {
+        window.click("[data-role=fill-tables]")?;
+        lab.wait_for_text("[data-role=sql-tables]", rows)?;
+        lab.wait_for_text("[data-role=fill-tables]", "Fill tables")?;
+    }
+    // Seeking into the INSERT takes its rows back, but keeps its trace on screen.
+    window.click("[data-span=fsync]")?;
+    window.find("[data-span=fsync][aria-current]")?;
+    lab.wait_for_text("[data-role=sql-tables]", "190 rows")?;
+    lab.wait_for_text("[data-role=sql-statement]", "generate_series(191, 290)")?;
+    let lab::LabPage(ctx) = lab;
+    accessibility::audit_both_themes(ctx)
 }
 
 pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), String> {

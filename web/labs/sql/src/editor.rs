@@ -14,10 +14,12 @@ use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::view_model;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{EXECUTION_BUDGET, Player};
+use shardlab_ui::widgets::editor::highlight::HighlightedText;
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
 use super::cluster::submit_sql;
 use super::dry_run::{self, SqlSubmission};
+use super::highlight;
 
 /// The interactive clients, each with its own SQL session.
 pub const CLIENTS: [&str; 3] = ["you", "second", "third"];
@@ -56,9 +58,14 @@ fn measure_cost(player: Player, submission: &SqlSubmission) -> Result<Cost, Stri
     }
 }
 
-/// A sample query on the first non-empty table.
+const EXAMPLE_SCHEMA: &str = "\
+create table customers (id int primary key, name text, city text);
+create table orders (id int primary key, customer int references customers, total numeric(8, 2))";
+
+/// A sample query on the largest table.
 fn example(cluster_view: &SqlClusterView) -> Option<String> {
-    let table = cluster_view.tables.iter().find(|table| table.total_rows > 0)?;
+    let tables = cluster_view.tables.iter().filter(|table| !table.columns.is_empty());
+    let table = tables.max_by_key(|table| table.total_rows)?;
     Some(format!("select * from {} limit 5", table.name))
 }
 
@@ -78,30 +85,47 @@ fn split_at_caret(textarea: &HtmlTextAreaElement) -> (String, String) {
     (text, after)
 }
 
-pub fn set_text(textarea: NodeRef<html::Textarea>, text: &str) {
-    if let Some(textarea) = textarea.get_untracked() {
-        textarea.set_value(text);
-        let _ = textarea.focus();
+#[derive(Clone, Copy, Default)]
+pub struct SqlEditor {
+    textarea: NodeRef<html::Textarea>,
+    /// Mirrors the text area, for highlighting.
+    draft: RwSignal<String>,
+}
+
+impl SqlEditor {
+    pub(crate) fn set_text(self, text: &str) {
+        if let Some(textarea) = self.textarea.get_untracked() {
+            textarea.set_value(text);
+            self.draft.set(textarea.value());
+            let _ = textarea.focus();
+        }
     }
+}
+
+/// Setting the signal to the completion time of a write advances playback by `SETTLE_MICROS`.
+pub(crate) fn settle_after_write(player: Player) -> RwSignal<Option<u64>> {
+    let completed_at = RwSignal::new(None::<u64>);
+    Effect::new(move || {
+        if let Some(at) = completed_at.get() {
+            untrack(|| player.seek(at + SETTLE_MICROS));
+        }
+    });
+    completed_at
 }
 
 #[component]
 pub(crate) fn QueryForm(
     player: Player,
     cluster_view: Memo<SqlClusterView>,
-    textarea: NodeRef<html::Textarea>,
+    editor: SqlEditor,
 ) -> impl IntoView {
+    let SqlEditor { textarea, draft } = editor;
     let error = RwSignal::new(None::<String>);
     let warnings = RwSignal::new(Vec::<String>::new());
     let completions = RwSignal::new(Vec::<String>::new());
     let client = RwSignal::new(CLIENTS[0].to_owned());
     let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
-    let write_completed_at = RwSignal::new(None::<u64>);
-    Effect::new(move || {
-        if let Some(at) = write_completed_at.get() {
-            untrack(|| player.seek(at + SETTLE_MICROS));
-        }
-    });
+    let write_completed_at = settle_after_write(player);
     let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission,
                         cost: Cost| {
         // The player normally halts and asks for confirmation before an event that would block the
@@ -147,8 +171,6 @@ pub(crate) fn QueryForm(
         match command::validate(&text) {
             Ok(statement_count) => {
                 error.set(None);
-                // The result appears below the editor.
-                textarea.scroll_into_view();
                 let submission = SqlSubmission { client, text, statement_count };
                 match measure_cost(player, &submission) {
                     Ok(cost @ (Cost::Fast | Cost::Unknown)) => execute(submission, cost),
@@ -174,6 +196,7 @@ pub(crate) fn QueryForm(
     };
     let suggest = move |_| {
         let Some(textarea) = textarea.get_untracked() else { return };
+        draft.set(textarea.value());
         let (before, _) = split_at_caret(&textarea);
         cluster_view.with(|cluster_view| {
             let (_, candidates) = command::completions(&before, &cluster_view.tables);
@@ -187,7 +210,7 @@ pub(crate) fn QueryForm(
         let word_start = text.len() - partial_word.len();
         text.truncate(word_start);
         text += word;
-        set_text(textarea, &format!("{text}{after}"));
+        editor.set_text(&format!("{text}{after}"));
         let _ = field.set_selection_range(utf16_len(&text), utf16_len(&text));
         completions.set(Vec::new());
     };
@@ -223,25 +246,25 @@ pub(crate) fn QueryForm(
         Some(query) => {
             let label = query.clone();
             EitherOf3::B(view! {
-                "Example: " <button type="button" class="link" on:click=move |_| set_text(textarea, &query)><code>{label}</code></button>
+                "Example: " <button type="button" class="link" on:click=move |_| editor.set_text(&query)><code>{label}</code></button>
             })
         }
         None => EitherOf3::C(view! {
-            "No table has rows yet. Paste a schema, or generate rows: "
-            <code>"create table t as select i, zipf(i, 100, 1.1) k from generate_series(1, 1000) i"</code>
+            <button type="button" class="link" data-role="sql-example-schema" on:click=move |_| editor.set_text(EXAMPLE_SCHEMA)>"Use an example schema"</button>
         }),
     };
     view! {
         <form class="sql-editor" on:submit=submit>
-            <label>
-                <span class="visually-hidden">"SQL"</span>
-                <textarea class="field" rows="2" spellcheck="false" autocapitalize="off" data-role="sql-text" node_ref=textarea
-                    placeholder="Enter SQL" on:keydown=on_keydown on:input=suggest></textarea>
-            </label>
+            <div class="sql-input">
+                <HighlightedText draft compute_highlights=Callback::new(|text: String| highlight::spans(&text))
+                    diagnostics=Signal::stored(Vec::new()) current_line=Signal::stored(None) />
+                <textarea aria-label="SQL" spellcheck="false" autocapitalize="off" autocomplete="off" data-role="sql-text" node_ref=textarea
+                    placeholder="Enter SQL, or paste a schema" on:keydown=on_keydown on:input=suggest></textarea>
+            </div>
+            <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
             <select class="field" aria-label="Session" data-role="sql-session" on:change=move |event| client.set(event_target_value(&event))>
                 {CLIENTS.iter().map(|it| view! { <option value=*it>{format!("Session: {it}")}</option> }).collect_view()}
             </select>
-            <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
             <p class="muted" data-role="sql-example" aria-live="polite">{hint}</p>
             {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_slow_sql_decision))))}
             <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-error">{error}</pre> })}</div>

@@ -5,6 +5,9 @@ pub mod actions;
 pub mod cluster;
 pub mod dry_run;
 pub mod editor;
+mod fill;
+mod highlight;
+mod history;
 pub mod plan;
 pub mod progress;
 pub mod result_table;
@@ -12,6 +15,7 @@ pub mod statements;
 mod table_chart;
 pub mod tables;
 pub mod topology;
+mod waterfall;
 pub mod workload;
 
 use leptos::prelude::*;
@@ -47,25 +51,59 @@ pub const UI: LabUi = LabUi {
 fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoView {
     let cluster = cluster::Cluster::new(player, index);
     let is_first = player.read(Session::clusters_of::<Process>).first() == Some(&index);
-    let textarea = (is_first && !is_thumbnail).then(NodeRef::new);
+    let selection = history::Selection::new(cluster);
+    if is_thumbnail {
+        return thumbnail(cluster, selection).into_any();
+    }
+    let editor = is_first.then(editor::SqlEditor::default);
+    view! {
+        <section class="sheet sql" data-sheet="sql" tabindex="-1">
+            <div class="workbench">
+                {overview(cluster, is_first).into_any()}
+                <div class="workbench-output">
+                    <workload::WorkloadStatus cluster />
+                    {statements::result(selection, editor).into_any()}
+                    {statements::execution(selection, index).into_any()}
+                </div>
+                <div class="workbench-input">
+                    {editor.map(|editor| view! { <editor::QueryForm player cluster_view=cluster.view editor /> })}
+                    {history::history(selection).into_any()}
+                </div>
+                {tables::schema_tree(cluster, is_first).into_any()}
+            </div>
+        </section>
+    }.into_any()
+}
+
+fn thumbnail(cluster: cluster::Cluster, selection: history::Selection) -> impl IntoView {
+    view! {
+        <section class="sheet sql" data-sheet="sql">
+            <h3>{move || cluster.view.with(title)}</h3>
+            <workload::WorkloadStatus cluster />
+            {tables::thumbnail(cluster)}
+            {statements::thumbnail(selection)}
+        </section>
+    }
+}
+
+/// The cluster picture, with the controls and the activity of the whole cluster.
+fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView {
+    let player = cluster.player;
     let open_transactions = move || {
         let text = cluster.view.read().open_transaction_descriptions.join(", ");
         (!text.is_empty()).then(|| view! { <p data-role="sql-open-transactions">{text}"."</p> })
     };
     view! {
-        <section class="sheet sql" data-sheet="sql" tabindex="-1">
+        <div class="workbench-cluster">
             <div class="sql-header">
                 <h3>{move || cluster.view.with(title)}</h3>
-                {(!is_thumbnail).then(|| view! { <actions::AddMachine cluster /> })}
-                {textarea.map(|_| view! { <workload::WorkloadForm player /> })}
+                <actions::AddMachine cluster />
+                {has_workload_form.then(|| view! { <workload::WorkloadForm player /> })}
             </div>
-            <workload::WorkloadStatus cluster />
-            {(!is_thumbnail).then(|| view! { <topology::Topology cluster /><progress::Operations cluster /> })}
+            <topology::Topology cluster />
+            <progress::Operations cluster />
             {open_transactions}
-            <tables::Tables cluster />
-            {textarea.map(|textarea| view! { <editor::QueryForm player cluster_view=cluster.view textarea /> })}
-            <statements::Statements player cluster=index textarea is_thumbnail />
-        </section>
+        </div>
     }
 }
 

@@ -1,74 +1,76 @@
-//! Recent SQL statements and their execution details.
-//!
-//! The `Player` controls playback of the simulation. A statement's `seq` is the sequence number of
-//! its completion event. A thumbnail is a small, non-interactive preview.
+//! The selected statement: its result, its plan and its trace.
 
 use std::cmp::Reverse;
 
 use leptos::either::Either;
-use leptos::html;
 use leptos::prelude::*;
 use shardlab_lab_sql::cost::CostEntry;
 use shardlab_lab_sql::statement_view::{CompletionStatus, ShardCostView, StatementView};
-use shardlab_lab_sql::view_model::{self, StatementSummary};
+use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
 
-use super::editor;
-use super::plan::{CostTable, Plans};
-use super::result_table::ResultTable;
+use crate::editor::SqlEditor;
+use crate::highlight;
+use crate::history::Selection;
+use crate::plan::{CostTable, Plans};
+use crate::result_table::result_table;
+use crate::waterfall::waterfall;
 
-const MAX_LISTED_WHILE_PLAYING: usize = 8;
 const MAX_LATENCY_BARS: usize = 16;
+const MAX_SHOWN_CHARS: f64 = 400.0;
 
-/// The recent statements, and the details of the selected or newest one.
-#[component]
-pub(crate) fn Statements(
-    player: Player,
-    cluster: usize,
-    /// The query editor, if one is shown with the statements.
-    textarea: Option<NodeRef<html::Textarea>>,
-    is_thumbnail: bool,
-) -> impl IntoView {
-    let statements = player.watch(move |session| view_model::statements(session, cluster));
-    // Sequence numbers of the clicked statement and of the newest one at the time of the click. A
-    // newer statement cancels the selection.
-    let clicked = RwSignal::new(None::<[u32; 2]>);
-    let selected = Memo::new(move |_| {
-        let (clicked, statements) = (clicked.get(), statements.read());
-        let newest_statement = statements.last()?;
-        Some(
-            statements
-                .iter()
-                .find(|it| clicked == Some([it.seq, newest_statement.seq]))
-                .unwrap_or(newest_statement)
-                .seq,
-        )
-    });
-    let statement = player.watch(move |session| view_model::statement(session, selected.get()?));
-    let list = move || {
-        let (statements, selected) = (statements.get(), selected.get());
-        let newest = statements.last().map_or(0, |it| it.seq);
-        let listed = statements.iter().rev().take(if player.playing.get() {
-            MAX_LISTED_WHILE_PLAYING
-        } else {
-            statements.len()
-        });
-        listed
-            .map(|it| statement_item(clicked, newest, it, Some(it.seq) == selected))
-            .collect_view()
+pub(crate) fn thumbnail(selection: Selection) -> impl IntoView {
+    let summary = |it: &StatementView| view! { <code>{it.text.clone()}</code>{status_message(it)}{latency_bars(&it.shards)} };
+    view! { <div class="sql-statement">{move || selection.statement.read().as_ref().map(summary)}</div> }
+}
+
+pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl IntoView {
+    let Selection { player, statement, .. } = selection;
+    let summary = move |it: &StatementView| {
+        view! {
+            <div class="sql-toolbar"><h4>{format!("Statement by {}", it.client)}</h4>{actions(player, it, editor)}</div>
+            <code class="sql-source">{highlight::code(&unit::truncate(it.text.clone(), MAX_SHOWN_CHARS))}</code>
+            {status_message(it)}
+        }
     };
     // Submitting a statement sets a playback breakpoint at its completion, so a pending breakpoint
     // is taken to mean that a statement is running.
     view! {
-        {(!is_thumbnail).then(|| view! {
-            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"Statement running; earlier results are shown below"</p>
-            <SchemaChange player cluster />
-            <ol class="sql-list" reversed=true aria-label="Statements, newest first" data-role="sql-list">{list}</ol>
-        })}
+        <div class="sql-statement" data-role="sql-statement">
+            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"Statement running"</p>
+            <p class="muted" hidden=move || statement.read().is_some()>"Run a statement to see its result, its plan and its path through the cluster."</p>
+            {move || statement.read().as_ref().map(summary)}
+            <Show when=move || statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>{result_table(selection)}</Show>
+        </div>
+    }
+}
+
+/// The plan or the trace. Until the user chooses, queries show their plan.
+pub(crate) fn execution(selection: Selection, cluster: usize) -> impl IntoView {
+    let Selection { player, statement, .. } = selection;
+    let choice = RwSignal::new(None);
+    let is_query = move || statement.read().as_ref().is_some_and(|it| it.is_rerunnable);
+    let shows_plan = move || choice.get().unwrap_or_else(is_query);
+    let tab = move |label: &'static str, role: &'static str, is_plan: bool| {
+        view! {
+            <button type="button" class="tab" data-role=role aria-pressed=move || (shows_plan() == is_plan).to_string()
+                on:click=move |_| choice.set(Some(is_plan))>{label}</button>
+        }
+    };
+    view! {
         <Show when=move || statement.read().is_some()>
-            <StatementDetails player statement textarea is_thumbnail />
+            <div class="sql-execution">
+                <div class="sql-tabs">{tab("Plan", "sql-show-plan", true)}{tab("Trace", "sql-show-trace", false)}</div>
+                <Show when=shows_plan fallback=move || waterfall(selection).into_any()>
+                    <SchemaChange player cluster />
+                    {move || statement.read().as_ref().map(|it| latency_bars(&it.shards))}
+                    <Show when=move || statement.read().as_ref().is_some_and(|it| !it.plan.is_empty())>
+                        <Plans player statement />
+                    </Show>
+                </Show>
+            </div>
         </Show>
     }
 }
@@ -86,58 +88,11 @@ fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
 
 /// The CSS class that colors a status; `waiting` is the warning color. A `Partial` result lacks the
 /// rows of unresponsive shards.
-fn status_class(status: CompletionStatus) -> &'static str {
+pub(crate) fn status_class(status: CompletionStatus) -> &'static str {
     match status {
         CompletionStatus::Succeeded => "good",
         CompletionStatus::Failed | CompletionStatus::Partial => "waiting",
         CompletionStatus::TimedOut => "fault",
-    }
-}
-
-fn statement_item(
-    clicked: RwSignal<Option<[u32; 2]>>,
-    newest_seq: u32,
-    statement: &StatementSummary,
-    is_selected: bool,
-) -> impl IntoView + use<> {
-    let seq = statement.seq;
-    let on_click = move |_| clicked.set(Some([seq, newest_seq]));
-    let prefix = match statement.status {
-        CompletionStatus::Succeeded => "",
-        CompletionStatus::Failed => "error, ",
-        CompletionStatus::Partial => "partial, ",
-        CompletionStatus::TimedOut => "timed out, ",
-    };
-    let latency = format!("{prefix}{}", unit::time(statement.latency.0 as f64));
-    view! {
-        <li>
-            <button type="button" class="link" aria-pressed=is_selected.to_string() on:click=on_click>
-                <b>{statement.client.clone()}</b><code>{statement.text.clone()}</code><span class=status_class(statement.status)>{latency}</span>
-            </button>
-        </li>
-    }
-}
-
-#[component]
-fn StatementDetails(
-    player: Player,
-    statement: Memo<Option<StatementView>>,
-    textarea: Option<NodeRef<html::Textarea>>,
-    is_thumbnail: bool,
-) -> impl IntoView {
-    view! {
-        <div class="sql-statement" data-role="sql-statement">
-            {is_thumbnail.then(|| view! { <code>{move || statement.read().as_ref().map(|it| it.text.clone())}</code> })}
-            {move || statement.read().as_ref().map(status_message)}
-            <Show when=move || !is_thumbnail && statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>
-                <ResultTable player statement />
-            </Show>
-            {(!is_thumbnail).then_some(move || statement.read().as_ref().map(|it| actions(player, it, textarea)))}
-            {move || statement.read().as_ref().filter(|it| !it.shards.is_empty()).map(|it| latency_bars(&it.shards))}
-            <Show when=move || !is_thumbnail && statement.read().as_ref().is_some_and(|it| !it.plan.is_empty())>
-                <Plans player statement />
-            </Show>
-        </div>
     }
 }
 
@@ -157,7 +112,7 @@ fn status_message(statement: &StatementView) -> impl IntoView + use<> {
 fn actions(
     player: Player,
     statement: &StatementView,
-    textarea: Option<NodeRef<html::Textarea>>,
+    editor: Option<SqlEditor>,
 ) -> impl IntoView + use<> {
     let (seq, _completed_at) = statement.event;
     let text = statement.text.clone();
@@ -168,10 +123,10 @@ fn actions(
     };
     view! {
         <div class="button-row">
-            {textarea.map(|textarea| view! {
-                <button type="button" class="button small" data-role="sql-edit" on:click=move |_| editor::set_text(textarea, &text)>"Edit statement"</button>
+            {editor.map(|editor| view! {
+                <button type="button" class="link" data-role="sql-edit" on:click=move |_| editor.set_text(&text)>"Edit statement"</button>
             })}
-            {(statement.row_count > 0).then(|| view! { <button type="button" class="button small" on:click=export_csv>"Export CSV"</button> })}
+            {(statement.row_count > 0).then(|| view! { <button type="button" class="link" on:click=export_csv>"Export CSV"</button> })}
         </div>
     }
 }

@@ -31,8 +31,7 @@ pub(crate) fn table_chart(table: &TableView) -> impl IntoView + use<> {
         bar_labels(partitions).into_any()
     };
     view! {
-        <figcaption title=table.caption.clone()><b>{table.name.clone()}</b>{format!(" ({})", table.caption)}</figcaption>
-        <p>{format!("{}, {}", unit::rows(table.total_rows), table.sharding)}{balance(partitions)}</p>
+        <p>"Rows "{table.sharding.clone()}{balance(partitions)}</p>
         <p data-role="sql-bytes">{format!("{total} total, {max} on the largest shard")}</p>
         <svg viewBox=format!("0 0 {width} {HEIGHT}") width=width role="img" aria-label=format!("Rows of {} per shard, {}", table.name, describe(partitions))>
             <path d=bars(partitions, width) />

@@ -1,42 +1,72 @@
-//! Each table's rows per shard, and the controls that reshard it.
+//! The schema tree: each table's columns, indexes and rows per shard, and the controls that reshard it.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::TableView;
+use shardlab_lab_sql::inspect::{ColumnView, TableView};
 use shardlab_lab_sql::{command, view_model};
+use shardlab_layout::unit;
 use web_sys::SubmitEvent;
 
 use crate::cluster::{ADMIN_CLIENT, Cluster};
 use crate::editor;
+use crate::fill::fill_button;
 use crate::table_chart::table_chart;
 
-/// More tables are shown only on request, since they would push the editor off the screen.
-const MAX_INITIAL_TABLES: usize = 4;
+/// Further tables are collapsed at first, and absent from thumbnails.
+const MAX_EXPANDED_TABLES: usize = 3;
 
-#[component]
-pub(crate) fn Tables(cluster: Cluster) -> impl IntoView {
+pub(crate) fn thumbnail(cluster: Cluster) -> impl IntoView {
+    let figure =
+        |it: &TableView| view! { <figure><b>{it.name.clone()}</b>{table_chart(it)}</figure> };
+    let figures = move || {
+        cluster.view.read().tables.iter().take(MAX_EXPANDED_TABLES).map(figure).collect_view()
+    };
+    view! { <div class="sql-tables">{figures}</div> }
+}
+
+pub(crate) fn schema_tree(cluster: Cluster, can_fill: bool) -> impl IntoView {
     let names =
         cluster.select(|it| Some(it.tables.iter().map(|it| it.name.clone()).collect::<Vec<_>>()));
-    let shows_all = RwSignal::new(false);
-    let shown = move || {
-        names.get().into_iter().take(if shows_all.get() { usize::MAX } else { MAX_INITIAL_TABLES })
-    };
-    let has_more = move || names.read().len() > MAX_INITIAL_TABLES;
-    let label = move || match shows_all.get() {
-        true => "Show fewer tables".to_owned(),
-        false => format!("Show all {} tables", names.read().len()),
-    };
+    let branch =
+        move |name| branch(cluster, name, names.read_untracked().len() <= MAX_EXPANDED_TABLES);
     view! {
-        <div class="sql-tables" data-role="sql-tables">
-            <For each=shown key=String::clone children=move |name| figure(cluster, name) />
+        <div class="sql-schema">
+            <div class="sql-toolbar"><h4>"Tables"</h4>{can_fill.then(|| fill_button(cluster))}</div>
+            <p class="muted" hidden=move || !names.read().is_empty()>"No tables yet. Create some in the editor."</p>
+            <div class="sql-tables" data-role="sql-tables">
+                <For each=move || names.get() key=String::clone children=branch />
+            </div>
         </div>
-        <Show when=has_more>
-            <button type="button" class="link" data-role="sql-all-tables" on:click=move |_| shows_all.update(|it| *it = !*it)>{label}</button>
-        </Show>
     }
 }
 
-fn figure(cluster: Cluster, name: String) -> impl IntoView {
+fn branch(cluster: Cluster, name: String, is_open: bool) -> impl IntoView {
+    let label = name.clone();
     let table = cluster.select(move |it| it.tables.iter().find(|it| it.name == name).cloned());
+    let index = |text: String| view! { <li><small>{text}</small></li> };
+    view! {
+        <details class="sql-table" open=is_open>
+            <summary><b>{label}</b>" "<span>{move || unit::rows(table.read().total_rows)}</span></summary>
+            <ul>
+                {move || table.get().columns.into_iter().map(column).collect_view()}
+                {move || table.get().indexes.into_iter().map(index).collect_view()}
+            </ul>
+            {distribution(cluster, table).into_any()}
+        </details>
+    }
+}
+
+fn column(column: ColumnView) -> impl IntoView {
+    let description = [vec![column.data_type.to_owned()], column.constraints].concat().join(", ");
+    view! {
+        <li>
+            <code>{column.name}</code>
+            {column.is_shard_key.then(|| view! { <mark>"shard key"</mark> })}
+            <small>{description}</small>
+        </li>
+    }
+}
+
+fn distribution(cluster: Cluster, table: Memo<TableView>) -> impl IntoView {
     let is_resharding = cluster.select(|it| Some(it.resharding.is_some()));
     // `None` stands for replicating the table.
     let keys = move || table.get().shard_key_candidates.into_iter().map(Some).chain([None]);

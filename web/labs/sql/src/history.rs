@@ -1,0 +1,114 @@
+//! The list of completed statements, and the selection of one of them.
+//!
+//! A statement's `seq` is the sequence number of its completion event.
+
+use leptos::prelude::*;
+use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
+use shardlab_lab_sql::view_model::{self, StatementSummary};
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{Session, Time};
+
+use crate::cluster::Cluster;
+use crate::statements::status_class;
+
+const MAX_INITIAL_STATEMENTS: usize = 6;
+
+#[derive(Clone, Copy)]
+enum Choice {
+    /// Lapses when another statement becomes the newest.
+    Clicked { seq: u32, newest: Option<u32> },
+    /// Holds while playback is inside the statement, which has then not completed yet.
+    Followed { seq: u32, start: Time, end: Time },
+}
+
+/// The statement whose details are shown: by default, the newest.
+#[derive(Clone, Copy)]
+pub(crate) struct Selection {
+    pub(crate) player: Player,
+    pub(crate) statement: Memo<Option<StatementView>>,
+    cluster: usize,
+    choice: RwSignal<Option<Choice>>,
+}
+
+fn newest_seq(session: &Session, cluster: usize) -> Option<u32> {
+    view_model::statements(session, cluster).last().map(|it| it.seq)
+}
+
+impl Selection {
+    pub(crate) fn new(cluster: Cluster) -> Self {
+        let (player, cluster, choice) = (cluster.player, cluster.index, RwSignal::new(None));
+        // An edit renumbers the events.
+        Effect::new(move || {
+            player.text.track();
+            choice.set(None);
+        });
+        let statement = player.watch(move |session| {
+            let (latest, now) = (newest_seq(session, cluster), session.seek_target());
+            let seq = match choice.get() {
+                Some(Choice::Clicked { seq, newest }) if newest == latest => seq,
+                Some(Choice::Followed { seq, start, end }) if (start..=end).contains(&now) => seq,
+                _ => latest?,
+            };
+            view_model::statement(session, seq)
+        });
+        Self { player, statement, cluster, choice }
+    }
+
+    pub(crate) fn seq(self) -> Option<u32> {
+        self.statement.read().as_ref().map(|it| it.event.0)
+    }
+
+    /// Keeps the statement selected while playback is between `start` and `end`.
+    pub(crate) fn follow(self, start: Time, end: Time) {
+        self.choice.set(self.seq().map(|seq| Choice::Followed { seq, start, end }));
+    }
+
+    fn select(self, seq: u32) {
+        let newest = self.player.read(|session| newest_seq(session, self.cluster));
+        self.choice.set(Some(Choice::Clicked { seq, newest }));
+    }
+}
+
+pub(crate) fn history(selection: Selection) -> impl IntoView {
+    let statements =
+        selection.player.watch(move |session| view_model::statements(session, selection.cluster));
+    let shows_all = RwSignal::new(false);
+    let listed = move || {
+        let limit = if shows_all.get() { usize::MAX } else { MAX_INITIAL_STATEMENTS };
+        statements.get().into_iter().rev().take(limit)
+    };
+    let has_more = move || statements.read().len() > MAX_INITIAL_STATEMENTS;
+    let label =
+        move || if shows_all.get() { "Show fewer statements" } else { "Show earlier statements" };
+    view! {
+        <div class="sql-history" hidden=move || statements.read().is_empty()>
+            <h4>"History"</h4>
+            <ol class="sql-list" reversed=true aria-label="Statements, newest first" data-role="sql-list">
+                <For each=listed key=|it| (it.seq, it.text.clone(), it.latency.0) children=move |it| item(selection, it) />
+            </ol>
+            <Show when=has_more>
+                <button type="button" class="link" on:click=move |_| shows_all.update(|it| *it = !*it)>{label}</button>
+            </Show>
+        </div>
+    }
+}
+
+fn item(selection: Selection, statement: StatementSummary) -> impl IntoView {
+    let StatementSummary { seq, client, text, status, latency } = statement;
+    let prefix = match status {
+        CompletionStatus::Succeeded => "",
+        CompletionStatus::Failed => "error, ",
+        CompletionStatus::Partial => "partial, ",
+        CompletionStatus::TimedOut => "timed out, ",
+    };
+    let latency = format!("{prefix}{}", unit::time(latency.0 as f64));
+    let is_selected = move || (selection.seq() == Some(seq)).to_string();
+    view! {
+        <li>
+            <button type="button" class="link" aria-pressed=is_selected on:click=move |_| selection.select(seq)>
+                <b>{client}</b><code>{text}</code><span class=status_class(status)>{latency}</span>
+            </button>
+        </li>
+    }
+}

@@ -1,0 +1,98 @@
+//! The trace waterfall of the selected statement. Pressing a span seeks to its middle.
+
+use leptos::prelude::*;
+use shardlab_lab_sql::waterfall::{self, Span, SpanKind};
+use shardlab_layout::unit;
+use shardlab_ui::player::session::Time;
+
+use crate::history::Selection;
+
+/// Resharding can take thousands of requests.
+const MAX_SPANS: usize = 300;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Axis {
+    start: Time,
+    end: Time,
+}
+
+impl Axis {
+    fn percent(self, micros: u64) -> String {
+        format!("{:.2}%", micros as f64 * 100.0 / self.end.since(self.start).0.max(1) as f64)
+    }
+}
+
+pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
+    let player = selection.player;
+    let trace = player.watch_text(move |session| {
+        selection.seq().and_then(|seq| waterfall::of_statement(session, seq)).unwrap_or_default()
+    });
+    let axis = move || trace.with(|it| Axis { start: it.start, end: it.end });
+    let shows_details = RwSignal::new(false);
+    let spans = move || {
+        let (axis, shows_details) = (axis(), shows_details.get());
+        let shown = trace.get().spans.into_iter().filter(move |it| shows_details || !it.is_detail);
+        shown.enumerate().map(move |(position, span)| (position, axis, span))
+    };
+    let cursor = Memo::new(move |_| {
+        let (axis, now) = (axis(), Time(player.clock.get()));
+        (axis.start..axis.end).contains(&now).then_some(now)
+    });
+    let note = move || match spans().count() {
+        0 => "No client sent this statement to a gateway.".to_owned(),
+        1..=MAX_SPANS => "Select a step to go to that moment.".to_owned(),
+        count => format!("The first {MAX_SPANS} of {count} steps."),
+    };
+    let total = move || unit::time(axis().end.since(axis().start).0 as f64);
+    view! {
+        <div class="waterfall" data-role="sql-waterfall">
+            <div class="waterfall-axis"><span>{note}</span><div><span>"0"</span><span>{total}</span></div></div>
+            <ol aria-label="Steps of the statement">
+                <For each=move || spans().take(MAX_SPANS) key=Clone::clone children=move |(_, axis, span)| row(selection, axis, span, cursor) />
+            </ol>
+            <Show when=move || trace.read().spans.iter().any(|it| it.is_detail)>
+                <label>
+                    <input type="checkbox" data-role="sql-all-spans" prop:checked=shows_details on:change=move |event| shows_details.set(event_target_checked(&event)) />
+                    "Show every shard and replica"
+                </label>
+            </Show>
+        </div>
+    }
+}
+
+fn row(selection: Selection, axis: Axis, span: Span, cursor: Memo<Option<Time>>) -> impl IntoView {
+    let Span { label, kind, depth, start, end, .. } = span;
+    let seek = move |_| {
+        selection.follow(axis.start, axis.end);
+        selection.player.pause();
+        selection.player.seek(start.0.midpoint(end.0));
+    };
+    let is_current = move || cursor.get().filter(|it| (start..=end).contains(it)).map(|_| "step");
+    let offset = move |at: Time| axis.percent(at.since(axis.start).0);
+    let micros = end.since(start).0;
+    view! {
+        <li>
+            <button type="button" data-span=kind_name(kind) data-depth=depth aria-current=is_current on:click=seek>
+                <span>{label}</span>
+                <span class="waterfall-track">
+                    <i style:left=offset(start) style:width=axis.percent(micros)></i>
+                    {move || cursor.get().map(|now| view! { <b style:left=offset(now)></b> })}
+                </span>
+                <small>{unit::time(micros as f64)}</small>
+            </button>
+        </li>
+    }
+}
+
+fn kind_name(kind: SpanKind) -> &'static str {
+    match kind {
+        SpanKind::Gateway => "gateway",
+        SpanKind::Metadata => "metadata",
+        SpanKind::Shard => "shard",
+        SpanKind::Wait => "wait",
+        SpanKind::Raft => "raft",
+        SpanKind::Fsync => "fsync",
+        SpanKind::Commit => "commit",
+        SpanKind::Unanswered => "unanswered",
+    }
+}
