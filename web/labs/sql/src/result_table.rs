@@ -53,7 +53,7 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
         <Show when=has_pages>
             <div class="sql-toolbar">
                 <span class="muted" data-role="sql-row-range">{range_label}</span>
-                {steps.map(page_button)}
+                <div class="button-row">{steps.map(page_button)}</div>
             </div>
         </Show>
     }

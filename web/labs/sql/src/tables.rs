@@ -12,7 +12,7 @@ use crate::fill::fill_button;
 use crate::table_chart::table_chart;
 
 /// Further tables are collapsed at first, and absent from thumbnails.
-const MAX_EXPANDED_TABLES: usize = 3;
+const MAX_EXPANDED_TABLES: usize = 4;
 
 pub(crate) fn thumbnail(cluster: Cluster) -> impl IntoView {
     let figure =
@@ -26,8 +26,10 @@ pub(crate) fn thumbnail(cluster: Cluster) -> impl IntoView {
 pub(crate) fn schema_tree(cluster: Cluster, can_fill: bool) -> impl IntoView {
     let names =
         cluster.select(|it| Some(it.tables.iter().map(|it| it.name.clone()).collect::<Vec<_>>()));
-    let branch =
-        move |name| branch(cluster, name, names.read_untracked().len() <= MAX_EXPANDED_TABLES);
+    let branch = move |name: String| {
+        let is_open = names.read_untracked().iter().take(MAX_EXPANDED_TABLES).any(|it| *it == name);
+        branch(cluster, name, is_open)
+    };
     view! {
         <div class="sql-schema">
             <div class="sql-toolbar"><h4>"Tables"</h4>{can_fill.then(|| fill_button(cluster))}</div>
