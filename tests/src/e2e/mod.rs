@@ -120,6 +120,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     results::marks_best_after_more_seeds,
     results::overlays_branch,
     results::overlays_seed,
+    results::answers_in_sentences,
     results::hides_verdicts_until_run_ends,
     transactions::explains_reads_and_anomalies,
     transactions::fits_a_narrow_screen,

@@ -177,6 +177,16 @@ pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result
     lab.wait_for_text("[data-verdict='caught']", "violated, as expected")
 }
 
+pub(super) fn answers_in_sentences(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, VERDICTS_SCENARIO)?;
+    lab.wait_for_text("[data-role=answer]", "The run is in progress.")?;
+    lab.0.window.click("[data-role=answer-reveal]")?;
+    lab.wait_for_text("[data-role=answer]", "Acknowledged writes did not all survive")?;
+    lab.0.window.click("[data-role=answer-details]")?;
+    lab.0.window.click("[data-verdict=caught] summary")?;
+    lab.wait_for_text("[data-role=assertion][open]", "expect not durable")
+}
+
 pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(ctx, CLIENT_SWEEP_SCENARIO, "")?;
     // `curves` shows the sweep's results; a row's `data-value` is its number of clients.

@@ -140,6 +140,9 @@ impl ComparedMetric {
     /// those use the metric's name instead.
     #[must_use]
     pub fn title(&self) -> String {
+        if let Some(title) = plain_title(&self.name) {
+            return title.to_owned();
+        }
         // `read-p` matches the read latency percentiles, such as `read-p99`.
         match self.header.is_empty()
             || self.name.starts_with("read-p")
@@ -148,6 +151,18 @@ impl ComparedMetric {
             true => self.name.replace('-', " ").replace("p999", "p99.9"),
             false => self.header.to_owned(),
         }
+    }
+}
+
+/// A title for a metric whose keyword does not explain itself.
+#[must_use]
+pub fn plain_title(keyword: &str) -> Option<&'static str> {
+    match keyword {
+        "traceable" => Some("IDs that reveal their node"),
+        "waits" => Some("ID requests that had to wait"),
+        "hottest" => Some("rows with the hottest key"),
+        "distinct" => Some("distinct keys"),
+        _ => None,
     }
 }
 

@@ -24,6 +24,7 @@ pub mod space_time;
 pub mod summary;
 pub mod timeline;
 pub mod unit;
+pub mod verdict;
 
 /// The largest power of ten that does not exceed a positive `value`.
 fn floor_power_of_ten(value: f64) -> f64 {

@@ -7,8 +7,8 @@
 
 use super::chart::{AxisSpec, Plot, PlotSeries};
 use super::comparison::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};
-use super::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
-use super::summary::join_names;
+use super::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON, SummaryInput};
+use super::summary::{join_names, summarize_metrics_in_expectations};
 
 pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
     // Each metric's name and its heading.
@@ -27,6 +27,9 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         CurveSpec { metric: "moved", title: "keys moved", unit: "%", scale: 1.0 },
     ],
     summarize: |input| {
+        if let Some(summary) = summarize_hot_key(input) {
+            return Some(summary);
+        }
         // The page may already have a sentence on how the clusters differ in the metrics of the
         // scenario's `expect` lines. Add this one only if not, or if two runs are being compared.
         (!input.has_expectation_summary || input.has_overlay)
@@ -77,6 +80,25 @@ pub(super) fn rank_by_keys_moved(primary: &mut [ComparedMetric]) {
         let rank = if is_near_min(ranked.millionths) { Some(Rank::Best) } else { ranked.rank };
         cell.rank = rank.filter(|_| has_clear_difference && ranked.is_present);
     }
+}
+
+/// Leads with a hot key that all clusters share. Their differences alone would suggest that the
+/// best strategy had removed it.
+fn summarize_hot_key(input: &SummaryInput<'_>) -> Option<String> {
+    let (first, others) = find_cells(input.primary, "hottest").split_first()?;
+    if others.is_empty() || others.iter().any(|cell| cell.formatted != first.formatted) {
+        return None;
+    }
+    let differences = summarize_metrics_in_expectations(
+        input.primary,
+        input.cluster_names,
+        input.expectation_metrics,
+    );
+    Some(format!(
+        "No strategy splits the hottest key: its {} of the rows stay on one node. Only the other \
+         keys can be spread. {differences}",
+        first.formatted
+    ))
 }
 
 /// Names the best clusters by balance and by movement, omitting a metric if more than three tie.

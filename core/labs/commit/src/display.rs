@@ -30,7 +30,7 @@ pub fn txn_name(txn: AttemptId) -> String {
 
 #[must_use]
 pub fn audit_name(audit: AttemptId) -> String {
-    format!("audit {}.{}", audit.client + 1, audit.attempt)
+    format!("audit {} by auditor {}", audit.attempt, audit.client + 1)
 }
 
 /// Formats legs as, for example, `10 from 3 to 7`.

@@ -16,7 +16,9 @@ use leptos::prelude::*;
 
 use super::seed_variance::{RunSeedsButton, SeedVariance};
 use shardlab_layout::chart::ExpectedBand;
-use shardlab_layout::comparison::{ComparedMetric, Measurement, Rank, compare_clusters};
+use shardlab_layout::comparison::{
+    ComparedMetric, Measurement, Rank, compare_clusters, plain_title,
+};
 use shardlab_layout::comparison_spec::{ComparisonSpec, READ_COMPARISON, REQUEST_COMPARISON};
 use shardlab_layout::placement_comparison::{self, PLACEMENT_COMPARISON};
 use shardlab_layout::point::format_px;
@@ -292,7 +294,7 @@ fn metric_label(keyword: &str) -> String {
     let term = match keyword {
         "stale-reads" => Some("stale reads"),
         "lost" => Some("data loss"),
-        _ => placement_comparison::display_name(keyword),
+        _ => plain_title(keyword).or_else(|| placement_comparison::display_name(keyword)),
     };
     term.map_or_else(|| keyword.to_owned(), |term| format!("{term} ({keyword})"))
 }
@@ -342,6 +344,16 @@ pub fn series_names(labs: &'static Labs, session: &Session) -> Vec<String> {
         .collect()
 }
 
+/// The menu entry for a series such as `latency(saga)`. The cluster comes first, because a narrow
+/// menu cuts off the end.
+#[must_use]
+pub fn series_label(name: &str) -> String {
+    match name.trim_end_matches(')').split_once('(') {
+        Some((keyword, cluster)) => format!("{cluster}: {}", keyword.replace('-', " ")),
+        None => name.replace('-', " "),
+    }
+}
+
 /// The series that the timeline shows initially: one named by an expectation, else the first of the
 /// first cluster that an expectation names, else the first of all.
 #[must_use]
@@ -367,7 +379,7 @@ pub fn default_series(labs: &'static Labs, session: &Session) -> String {
 
 /// Metrics that have a time series, with the cluster name if there are several clusters.
 fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
-    let clusters = session.snapshot().clusters;
+    let clusters: Vec<&str> = session.scenario().cluster_names().collect();
     let has_multiple_clusters = clusters.len() > 1;
     let mut keyword_cluster_pairs: Vec<(&'static str, usize)> = Vec::new();
     for lab_ui in labs.views {
@@ -392,7 +404,7 @@ fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str
             .collect();
         indices.sort_unstable();
         let name = |cluster: usize| {
-            clusters.get(cluster).filter(|_| has_multiple_clusters).map(|it| it.name.clone())
+            clusters.get(cluster).filter(|_| has_multiple_clusters).map(|it| (*it).to_owned())
         };
         available.extend(indices.into_iter().map(|cluster| (keyword, name(cluster))));
     }

@@ -16,7 +16,7 @@ use leptos::html;
 use leptos::prelude::*;
 use web_sys::WheelEvent;
 
-use super::metrics::{SeriesChart, series_names};
+use super::metrics::{SeriesChart, series_label, series_names};
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::{MarkGroup, TimeScale, group_marks, labels_fit, ticks};
 use shardlab_layout::unit;
@@ -155,7 +155,7 @@ pub fn Timeline(
                             .into_iter()
                             .map(|name| {
                                 let selected = name == selected_series.get();
-                                view! { <option value=name.clone() prop:selected=selected>{name.clone()}</option> }
+                                view! { <option value=name.clone() prop:selected=selected>{series_label(&name)}</option> }
                             })
                             .collect_view()
                     }}

@@ -34,11 +34,11 @@ use crate::panels::script::Script;
 use crate::panels::spacetime::SpaceTime;
 use crate::panels::sweep::SweepPanel;
 use crate::panels::trace::Trace;
-use crate::panels::verdicts::{Verdicts, mask_unrevealed, summary};
+use crate::panels::verdicts::{Answer, Verdicts, announcement, findings, mask_unrevealed, summary};
 use shardlab_layout::unit;
 use shardlab_ui::export;
 use shardlab_ui::lab::{LabUi, Labs, Panel};
-use shardlab_ui::player::session::{MarkerView, Outcome, Session};
+use shardlab_ui::player::session::{MarkerView, Session};
 use shardlab_ui::player::{Player, StageMode, speed};
 use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::button::Button;
@@ -250,6 +250,7 @@ pub fn Lab(
                     <div class="header-title">
                         <h1>{move || scenario_title.get()}</h1>
                         <p>{move || scenario_summary.get()}</p>
+                        <Answer player=player on_details=move |()| tab.set("results") />
                     </div>
                     <div class="header-tools">
                         <Button label="Undo" icon="undo" icon_only=true class="plain" shortcut="Ctrl+Z" data_role="undo"
@@ -458,6 +459,7 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
 
 /// The latest verdict, caption, fault or protocol event on the timeline, for screen readers.
 fn screen_reader_announcement(player: Player) -> Memo<String> {
+    let findings = player.watch_whole_run(findings);
     Memo::new(move |_| {
         // Update a few times a second during playback, rather than on every frame.
         player.coarse_revision.track();
@@ -472,7 +474,7 @@ fn screen_reader_announcement(player: Player) -> Memo<String> {
                 newest(&lanes.faults),
                 newest(&lanes.protocol_events),
                 newest(&lanes.captions),
-                latest_verdict(&lanes.verdicts, now),
+                findings.with(|all| announcement(all, now)),
             ]
             .into_iter()
             .flatten()
@@ -480,27 +482,6 @@ fn screen_reader_announcement(player: Player) -> Memo<String> {
             .map_or_else(String::new, |(at, text)| format!("{}: {text}", unit::time(at as f64)))
         })
     })
-}
-
-/// Time and description of the latest verdict. Simultaneous verdicts are summarized as a count.
-fn latest_verdict(verdicts: &[(MarkerView, Outcome)], now: u64) -> Option<(u64, String)> {
-    let past = || verdicts.iter().filter(move |(mark, _)| mark.at.0 <= now);
-    let at = past().map(|(mark, _)| mark.at.0).max()?;
-    let latest: Vec<_> = past().filter(|(mark, _)| mark.at.0 == at).collect();
-    let passed = latest
-        .iter()
-        .filter(|(_, it)| matches!(it, Outcome::Held | Outcome::ExpectedViolation))
-        .count();
-    Some((
-        at,
-        match latest.as_slice() {
-            [(mark, Outcome::Held | Outcome::ExpectedViolation)] => {
-                format!("as expected, {}", mark.text)
-            }
-            [(mark, Outcome::Failed)] => format!("expectation failed: {}", mark.text),
-            many => format!("{passed} of {} expectations hold", many.len()),
-        },
-    ))
 }
 
 /// Opens a scenario at the time and with the selection given by `url_state`.

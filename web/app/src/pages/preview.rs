@@ -30,9 +30,8 @@ pub struct CardVerdict {
     class: String,
     /// Symbol of the outcome, such as a check mark.
     sign: String,
-    /// The measured value that the expectation tests.
-    measured: String,
-    expectation: String,
+    #[serde(alias = "measured")]
+    sentence: String,
     /// A summary of the results of all the run's expectations.
     summary: String,
 }
@@ -95,13 +94,12 @@ fn apply_styles(root: &Element) {
 
 #[component]
 pub(super) fn VerdictLine(verdict: &'static CardVerdict) -> impl IntoView {
-    let CardVerdict { class, sign, measured, expectation, summary } = verdict;
+    let CardVerdict { class, sign, sentence, summary } = verdict;
     view! {
         <strong>
             <span class=format!("card-symbol {class}") aria-hidden="true">{format!("{sign} ")}</span>
-            {measured.as_str()}
+            {sentence.as_str()}
         </strong>
-        <code>{expectation.as_str()}</code>
         <span class="muted card-summary">{summary.as_str()}</span>
     }
 }

@@ -34,43 +34,41 @@ fn summarize(input: &SummaryInput<'_>) -> Option<String> {
         .then(|| summarize_transfers(input.primary, input.cluster_names))
 }
 
-/// Names the fastest protocol that kept the total consistent, and any faster one that did not.
+/// Names the fastest protocol that kept the total consistent, and the least consistent one. A
+/// cluster whose shards exchange no messages runs no commit protocol, so it is not ranked.
 fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> String {
     let cell = |name: &str, index: usize| find_cells(metrics, name).get(index);
     let value = |name: &str, index: usize| cell(name, index).map_or(0, |cell| cell.millionths);
     let formatted =
         |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
     let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
-    let clusters_with_latency =
-        || (0..cluster_names.len()).filter(|index| value("p99", *index) > 0);
-    let fastest = clusters_with_latency().min_by_key(|index| value("p99", *index));
-    let fastest_consistent =
-        clusters_with_latency().filter(is_consistent).min_by_key(|index| value("p99", *index));
-    let mut sentences = Vec::new();
-    if let Some(index) = fastest_consistent {
-        let qualifier = if clusters_with_latency().all(|index| is_consistent(&index)) {
-            " protocol"
-        } else {
-            " consistent protocol"
-        };
-        sentences.push(format!(
-            "The fastest{qualifier} is {}: p99 latency {}, with {} messages and {} writes per transfer.",
-            cluster_names[index],
+    let (local, protocols): (Vec<usize>, Vec<usize>) = (0..cluster_names.len())
+        .filter(|index| value("p99", *index) > 0)
+        .partition(|index| value("transfer-messages", *index) == 0 && is_consistent(index));
+    let (consistent, inconsistent): (Vec<usize>, Vec<usize>) =
+        protocols.into_iter().partition(is_consistent);
+    let name = |index: usize| match cluster_names {
+        [_] => "The cluster".to_owned(),
+        _ => format!("“{}”", cluster_names[index]),
+    };
+    let fastest = consistent.iter().min_by_key(|index| value("p99", **index)).map(|&index| {
+        let rank = if consistent.len() > 1 { "is the fastest protocol that " } else { "" };
+        format!(
+            "{} {rank}keeps the total correct across shards (p99 {}, {} messages per transfer).",
+            name(index),
             formatted("p99", index),
             formatted("transfer-messages", index),
-            formatted("transfer-writes", index),
-        ));
-    }
-    if let Some(index) = fastest.filter(|index| !is_consistent(index)) {
-        let reason = if value("lock-time", index) == 0 { " because it holds no locks" } else { "" };
-        sentences.push(format!(
-            "{} is faster (p99 {}){reason}, but the total balance was inconsistent for {}.",
-            cluster_names[index],
-            formatted("p99", index),
-            formatted("inconsistent-time", index),
-        ));
-    }
-    sentences.join(" ")
+        )
+    });
+    let worst = inconsistent.into_iter().max_by_key(|index| value("inconsistent-time", *index));
+    let worst = worst.map(|index| {
+        let (p99, time) = (formatted("p99", index), formatted("inconsistent-time", index));
+        format!("{} (p99 {p99}) shows a wrong total for {time}.", name(index))
+    });
+    let local = local.first().map(|&index| {
+        format!("{} (p99 {}) needs no commit across shards.", name(index), formatted("p99", index))
+    });
+    [fastest, worst, local].into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -79,8 +77,8 @@ mod tests {
     use shardlab_layout::comparison::MetricCell;
 
     #[test]
-    fn summary_names_fastest_consistent_protocol() {
-        let metric = |name: &str, cells: [(&str, i64); 2]| {
+    fn summary_ranks_only_cross_shard_protocols() {
+        let metric = |name: &str, cells: [(&str, i64); 3]| {
             let cell = |(formatted, millionths): (&str, i64)| MetricCell {
                 formatted: formatted.into(),
                 millionths,
@@ -94,17 +92,16 @@ mod tests {
             }
         };
         let metrics = [
-            metric("p99", [("20 ms", 20), ("9 ms", 9)]),
-            metric("transfer-messages", [("8", 8), ("4", 4)]),
-            metric("transfer-writes", [("5", 5), ("3", 3)]),
-            metric("inconsistent-time", [("0 ms", 0), ("2 s", 2)]),
+            metric("p99", [("20 ms", 20), ("9 ms", 9), ("3 ms", 3)]),
+            metric("transfer-messages", [("8", 8), ("4", 4), ("0", 0)]),
+            metric("inconsistent-time", [("0 ms", 0), ("2 s", 2), ("0 ms", 0)]),
         ];
-        let names = ["two-phase", "saga"].map(String::from);
+        let names = ["two-phase", "saga", "local"].map(String::from);
         assert_eq!(
             summarize_transfers(&metrics, &names),
-            "The fastest consistent protocol is two-phase: p99 latency 20 ms, with 8 messages \
-             and 5 writes per transfer. saga is faster (p99 9 ms) because it holds no locks, \
-             but the total balance was inconsistent for 2 s."
+            "“two-phase” keeps the total correct across shards (p99 20 ms, 8 messages per \
+             transfer). “saga” (p99 9 ms) shows a wrong total for 2 s. “local” (p99 3 ms) needs \
+             no commit across shards."
         );
     }
 }

@@ -78,7 +78,7 @@ fn Configuration(
                         <thead><tr>
                             <th scope="col">"Shard"</th><th scope="col">"From → to"</th><th scope="col">"Size"</th>
                             <th scope="col" title="How long the shard was unavailable">"Downtime"</th>
-                            <th scope="col" title="Keys that a client had to wait for, and the longest wait">"Waits"</th>
+                            <th scope="col" title="Keys that a client had to wait for, and the longest wait">"Blocked keys"</th>
                         </tr></thead>
                         <tbody>{moves}</tbody>
                     </table>

@@ -25,11 +25,10 @@ pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
     match (anomalies.is_empty(), db.is_serializable) {
         (true, _) => match db.client_and_commit_counts {
             // The database also runs a generated workload.
-            Some((clients, committed)) => (
-                "good",
-                format!("Serializable so far: {committed} transactions from {clients} clients"),
-            ),
-            None => ("good", "Serializable so far".to_owned()),
+            Some((clients, committed)) => {
+                ("good", format!("No anomalies in {committed} transactions from {clients} clients"))
+            }
+            None => ("good", "No anomalies".to_owned()),
         },
         // Anomalies that do not break serializability get the warning style.
         (false, true) => ("waiting", anomalies.join("; ")),

@@ -169,7 +169,7 @@ pub fn RingView(
                 >
                     {title_text}
                     <tspan class="ring-activity" class:busy=move || activity().is_some()>
-                        {move || activity().or_else(|| (!is_narrow.get()).then(|| "steady".to_owned())).map(|activity| format!("  {activity}"))}
+                        {move || activity().map(|activity| format!("  {activity}"))}
                     </tspan>
                 </text>
                 <text

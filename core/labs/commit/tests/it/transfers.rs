@@ -266,7 +266,7 @@ fn cross_shard_anomalies_are_classified() {
         ),
         (
             "two-phase\nlink c n2 latency 60ms\nat 100ms audit\nat 110ms pay 30 from 1 to 2",
-            "audit 1.1 read a total of 830 instead of 800",
+            "audit 1 by auditor 1 read a total of 830 instead of 800",
         ),
     ] {
         let actual = anomaly(&format!("{bank}, {extra}")).unwrap_or_default();

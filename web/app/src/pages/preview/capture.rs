@@ -8,7 +8,7 @@ use std::any::Any;
 use leptos::prelude::*;
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{Outcome, Session, Time};
+use shardlab_ui::player::session::{Session, Time};
 use wasm_bindgen::prelude::*;
 use web_sys::HtmlElement;
 
@@ -78,19 +78,13 @@ fn card_time(labs: &Labs, session: &Session) -> Time {
 
 fn card_verdict(session: &Session) -> Option<CardVerdict> {
     let all_verdicts = session.verdicts();
-    // `measured` is the observed value as text, such as `18.9 %`.
-    let mut measured = all_verdicts.iter().filter(|verdict| !verdict.measured.is_empty());
-    // An expected violation is the point of its scenario, so it takes precedence.
-    let expected_violation =
-        measured.clone().find(|verdict| verdict.outcome() == Outcome::ExpectedViolation);
-    let verdict = expected_violation.or_else(|| measured.next())?;
-    let (class, sign, _) = verdicts::outcome_style(verdict.outcome());
+    let finding = verdicts::highlights(verdicts::findings(session)).into_iter().next()?;
+    let (class, sign, _) = verdicts::outcome_style(finding.verdict.outcome());
     let hit_resource_limit = session.truncation().is_some();
     Some(CardVerdict {
         class: class.to_owned(),
         sign: sign.to_owned(),
-        measured: verdict.measured.clone(),
-        expectation: verdict.text.clone(),
+        sentence: finding.sentence,
         summary: verdicts::summary(&all_verdicts, hit_resource_limit),
     })
 }

@@ -1,4 +1,4 @@
-//! The verdict of each expectation, with its measured value and evidence.
+//! The verdict of each expectation as a sentence, with its assertion and evidence.
 //!
 //! An expectation is an `expect` line of the scenario, and its evidence is a list of trace events.
 //! The simulation runs ahead of playback, so verdicts are masked until the playhead reaches them.
@@ -6,10 +6,18 @@
 //!
 //! An expectation is *untested* if the run never exercised it. A *truncated* run stopped early.
 
+pub mod answer;
+mod finding;
+#[cfg(test)]
+mod tests;
+
+pub use answer::Answer;
+pub use finding::{Finding, announcement, findings, highlights};
+
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
-use shardlab_ui::player::session::{Outcome, Time, Verdict, VerdictBasis};
+use shardlab_ui::player::session::{Outcome, Session, Time, Verdict, VerdictBasis};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 
@@ -64,6 +72,10 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     }
 }
 
+fn error_count(session: &Session) -> usize {
+    session.diagnostics().iter().filter(|diagnostic| !diagnostic.is_warning).count()
+}
+
 /// Warns that lines with errors were not checked.
 fn errors_notice(error_count: usize) -> Option<String> {
     match error_count {
@@ -78,27 +90,17 @@ fn errors_notice(error_count: usize) -> Option<String> {
 #[component]
 pub fn Verdicts(player: Player) -> impl IntoView {
     let verdicts = player.watch_whole_run(|session| {
-        let numbered = session.verdicts().into_iter().enumerate();
+        let numbered = findings(session).into_iter().enumerate();
         let all = numbered
-            .map(|(index, verdict)| (verdict, untested_notice(&session.untested_conjuncts(index))));
+            .map(|(index, finding)| (finding, untested_notice(&session.untested_conjuncts(index))));
         all.collect::<Vec<_>>()
     });
     let truncation_message =
         player.watch_whole_run(|session| session.truncation().map(|truncated| truncated.message()));
-    let error_count = player.watch_text(|session| {
-        session.diagnostics().iter().filter(|diagnostic| !diagnostic.is_warning).count()
-    });
+    let error_count = player.watch_text(error_count);
     let suggestion = player.watch_text(|session| session.scenario().suggested_expectation());
     let all_hidden = Memo::new(move |_| player.hides_verdicts());
     let hidden_from = player.verdicts_hidden_from();
-    // Verdicts stay revealed once the playhead has reached the end.
-    Effect::new(move || {
-        if !player.verdicts_revealed.get()
-            && player.clock.get() >= player.read(|session| session.end().0)
-        {
-            player.verdicts_revealed.set(true);
-        }
-    });
     view! {
         <Show when=move || (all_hidden.get() || hidden_from.get().is_some()) && verdicts.with(|all| !all.is_empty())>
             <Show when=move || all_hidden.get()><p class="muted">"Verdicts are shown when playback ends."</p></Show>
@@ -116,8 +118,8 @@ pub fn Verdicts(player: Player) -> impl IntoView {
                     .get()
                     .into_iter()
                     .filter(|_| !all_hidden.get())
-                    .map(|(verdict, untested_note)| view! {
-                        <VerdictRow player=player verdict=mask_unrevealed(verdict, hidden_from.get()) untested_note=untested_note />
+                    .map(|(finding, untested_note)| view! {
+                        <VerdictRow player=player finding=finding hidden_from=hidden_from.get() untested_note=untested_note />
                     })
                     .collect_view()
             }}
@@ -138,21 +140,62 @@ fn untested_notice(parts: &[(&str, &str)]) -> Option<String> {
     (!parts.is_empty()).then(|| format!("Untested: {}.", parts.join(", ")))
 }
 
-/// The longest measured value that is shown on the same line as its expectation.
-const MAX_INLINE_CHARS: usize = 8;
-
 #[component]
-fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -> impl IntoView {
+fn VerdictRow(
+    player: Player,
+    finding: Finding,
+    hidden_from: Option<Time>,
+    untested_note: Option<String>,
+) -> impl IntoView {
+    let verdict = mask_unrevealed(finding.verdict, hidden_from);
+    let sentence = if verdict.is_undecided() { finding.masked_sentence } else { finding.sentence };
     let (class, symbol, outcome_label) = outcome_style(verdict.outcome());
+    // The sentence is true either way, so "does not hold" must not follow it.
+    let outcome_label =
+        if verdict.outcome() == Outcome::Failed { "not as expected" } else { outcome_label };
     let passed = verdict.holds == Some(true);
     let label_class = if verdict.outcome() == Outcome::ExpectedViolation {
         "verdict-caught"
     } else {
         "visually-hidden"
     };
-    let label = verdict.label().to_owned();
+    let is_violation = finding.is_invariant
+        && verdict.basis == VerdictBasis::Measured
+        && verdict.holds == Some(verdict.negated);
+    let counterexample = (is_violation && !sentence.contains(&verdict.measured))
+        .then(|| format!("Found: {}.", verdict.measured));
+    let note = counterexample.or(untested_note.filter(|_| passed));
+    let evidence = evidence_link(player, &verdict);
+    let assertion = format!("expect {}", verdict.text);
+    view! {
+        <li class=format!("verdict {class}") data-verdict=class>
+            <span class="verdict-symbol" aria-hidden="true">{symbol}</span>
+            <div>
+                <p class="verdict-text">{sentence}<span class=label_class>{format!(" ({outcome_label})")}</span></p>
+                {note.map(|text| view! { <p class="muted">{text}</p> })}
+                <div class="verdict-actions">
+                    <details data-role="assertion">
+                        <summary>"Assertion"</summary>
+                        <code>{assertion}</code>
+                        <p class="muted">{verdict.reason}</p>
+                    </details>
+                    {evidence}
+                </div>
+            </div>
+        </li>
+    }
+}
+
+/// Seeks to the moment of the verdict and selects the event that supports it.
+fn evidence_link(player: Player, verdict: &Verdict) -> Option<impl IntoView + use<>> {
     let evidence = verdict.evidence.first().copied();
     let at = verdict.at.map(|at| at.0);
+    let label = match (at, evidence) {
+        (Some(at), Some(_)) => format!("Why? Evidence at {}", unit::timestamp(at)),
+        (Some(at), None) => format!("Decided at {}", unit::timestamp(at)),
+        (None, Some(_)) => "Why?".to_owned(),
+        (None, None) => return None,
+    };
     let jump_to = move |_| {
         player.pause();
         if let Some(at) = at {
@@ -162,31 +205,5 @@ fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -
             player.selection.set(vec![SelectedItem::Event(event_seq)]);
         }
     };
-    // A long value gets its own line. `short_reason` is the reason without that value.
-    let is_long = verdict.measured.chars().count() > MAX_INLINE_CHARS;
-    let reason = verdict.short_reason.filter(|_| is_long).unwrap_or(verdict.reason);
-    view! {
-        <li class=format!("verdict {class}{}", if is_long { " long" } else { "" }) data-verdict=class>
-            <span class="verdict-symbol" aria-hidden="true">{symbol}</span>
-            <div class="verdict-body">
-                <p class="verdict-text"><code>{label}</code><span class=label_class>{format!(" {outcome_label}")}</span></p>
-                {is_long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
-                <p class="muted">{reason}</p>
-                {passed.then_some(untested_note).flatten().map(|text| view! { <p class="muted">{text}</p> })}
-                {(at.is_some() || evidence.is_some())
-                    .then(|| {
-                        view! {
-                            <button type="button" class="link" on:click=jump_to>
-                                {match (at, evidence) {
-                                    (Some(at), Some(_)) => format!("Why? Evidence at {}", unit::timestamp(at)),
-                                    (Some(at), None) => format!("Decided at {}", unit::timestamp(at)),
-                                    _ => "Why?".to_owned(),
-                                }}
-                            </button>
-                        }
-                    })}
-            </div>
-            {(!is_long).then(|| view! { <span class="verdict-measured">{verdict.measured.clone()}</span> })}
-        </li>
-    }
+    Some(view! { <button type="button" class="link" on:click=jump_to>{label}</button> })
 }

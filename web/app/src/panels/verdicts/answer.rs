@@ -1,0 +1,77 @@
+//! The answer to the scenario's question: its most informative verdicts in one paragraph.
+
+use leptos::prelude::*;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::{Outcome, Session};
+
+use super::{Finding, error_count, findings, highlights, outcome_style};
+
+/// `on_details` opens the full list of verdicts.
+#[component]
+pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl IntoView {
+    reveal_at_end(player);
+    let all = player.watch_whole_run(findings);
+    let is_complete = player.watch_whole_run(Session::is_history_check_complete);
+    let errors = player.watch_text(error_count);
+    let hidden_from = player.verdicts_hidden_from();
+    let is_masked = Memo::new(move |_| {
+        let may_be_ahead = !is_complete.get() && !player.verdicts_revealed.get();
+        may_be_ahead || player.hides_verdicts() || hidden_from.get().is_some()
+    });
+    let sentences = move || match (is_masked.get(), is_complete.get()) {
+        (true, _) => view! { <span class="muted">"The run is in progress. "</span> }.into_any(),
+        (_, false) => {
+            view! { <span class="muted">"The result is not ready yet. "</span> }.into_any()
+        }
+        _ => highlights(all.get()).into_iter().map(sentence).collect_view().into_any(),
+    };
+    // One button serves both purposes, so that revealing the result keeps the keyboard focus.
+    let role = move || if is_masked.get() { "answer-reveal" } else { "answer-details" };
+    let label = move || match all.with(Vec::len) {
+        _ if is_masked.get() => "Show the result".to_owned(),
+        1 => "Details".to_owned(),
+        2 => "Both checks".to_owned(),
+        count => format!("All {count} checks"),
+    };
+    let press = move |_| {
+        if is_masked.get_untracked() {
+            player.verdicts_revealed.set(true);
+        } else {
+            on_details.run(());
+        }
+    };
+    view! {
+        <p class="answer" data-role="answer">
+            {move || errors_note(errors.get())}
+            <Show when=move || !all.with(Vec::is_empty)>
+                {sentences}
+                <button type="button" class="link" data-role=role on:click=press>{label}</button>
+            </Show>
+        </p>
+    }
+}
+
+/// Verdicts stay revealed once the playhead has reached the end.
+fn reveal_at_end(player: Player) {
+    Effect::new(move || {
+        if !player.verdicts_revealed.get()
+            && player.clock.get() >= player.read(|session| session.end().0)
+        {
+            player.verdicts_revealed.set(true);
+        }
+    });
+}
+
+fn errors_note(count: usize) -> Option<impl IntoView> {
+    let text =
+        format!("The scenario has {count} {}. ", if count == 1 { "error" } else { "errors" });
+    (count > 0)
+        .then(|| view! { <span class="answer-fault" data-role="answer-errors">{text}</span> })
+}
+
+fn sentence(Finding { verdict, sentence, .. }: Finding) -> impl IntoView {
+    let (class, ..) = outcome_style(verdict.outcome());
+    let has_failed = verdict.outcome() == Outcome::Failed;
+    let warning = has_failed.then(|| view! { <span class="answer-fault">"Unexpected: "</span> });
+    view! { <span data-outcome=class>{warning}{sentence}</span>" " }
+}

@@ -1,0 +1,191 @@
+//! Pairs each verdict with its sentence, and selects the most informative ones.
+
+use serde::Serialize;
+use shardlab_layout::verdict::subject::Clusters;
+use shardlab_layout::verdict::{Check, Condition, Operand, Quantifier, Status};
+use shardlab_runtime::scenario::{
+    Assertion, Comparison, Expectation, Expected, TemporalQuantifier,
+};
+use shardlab_ui::player::session::{Outcome, Session, Verdict, VerdictBasis};
+
+const MAX_HIGHLIGHTS: usize = 3;
+/// Two lines beside the scenario's question, less the button that follows.
+const MAX_HIGHLIGHT_CHARS: usize = 165;
+
+/// A verdict in words.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Finding {
+    pub verdict: Verdict,
+    pub sentence: String,
+    /// Replaces `sentence` until playback reaches the verdict.
+    pub(super) masked_sentence: String,
+    pub(super) is_invariant: bool,
+    keyword: String,
+    priority: Priority,
+}
+
+/// In order of decreasing interest to the reader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+enum Priority {
+    Failure,
+    Inconclusive,
+    ExpectedViolation,
+    Measurement,
+    /// A check such as `failed = 0`, which usually guards the scenario's real point.
+    Guard,
+    Invariant,
+    /// An invariant that the lab checks without an `expect` statement.
+    Implicit,
+}
+
+/// One finding per verdict, in the same order.
+#[must_use]
+pub fn findings(session: &Session) -> Vec<Finding> {
+    let scenario = session.scenario();
+    let clusters = Clusters::new(session.text(), scenario.cluster_names());
+    let finding = |(index, verdict): (usize, &Verdict)| {
+        let expectation = scenario.expectations.get(index);
+        let check = check(verdict, expectation, &clusters);
+        Finding {
+            verdict: verdict.clone(),
+            sentence: check.sentence(),
+            is_invariant: check.condition.is_none(),
+            keyword: check.operand.keyword.to_owned(),
+            priority: priority(&check, expectation.is_none()),
+            masked_sentence: Check { status: Status::Undecided, ..check }.sentence(),
+        }
+    };
+    session.verdicts().iter().enumerate().map(finding).collect()
+}
+
+fn check<'a>(
+    verdict: &'a Verdict,
+    expectation: Option<&'a Expectation>,
+    clusters: &Clusters<'_>,
+) -> Check<'a> {
+    let operand = |keyword: &'a str, subject: Option<&str>| Operand {
+        keyword,
+        subject: clusters.subject(subject),
+    };
+    let (operand, condition) = match expectation.map(|it| &it.assertion) {
+        Some(Assertion::Invariant(keyword, subject)) => {
+            (operand(keyword, subject.as_deref()), None)
+        }
+        Some(Assertion::Metric { metric, comparison, expected }) => {
+            let other = match expected {
+                Expected::Metric(other) => Some(operand(&other.keyword, other.subject.as_deref())),
+                Expected::Number(_) | Expected::Range(..) => None,
+            };
+            let condition = Condition { relation: relation(*comparison), other };
+            (operand(&metric.keyword, metric.subject.as_deref()), Some(condition))
+        }
+        // An implicit expectation reads `keyword` or `keyword(cluster)`.
+        None => {
+            let mut parts = verdict.text.split(['(', ')']);
+            (operand(parts.next().unwrap_or_default(), parts.next()), None)
+        }
+    };
+    Check {
+        text: &verdict.text,
+        operand,
+        condition,
+        quantifier: expectation.map_or(Quantifier::AtEnd, quantifier),
+        negated: verdict.negated,
+        status: status(verdict),
+        measured: &verdict.measured,
+    }
+}
+
+fn relation(comparison: Comparison) -> Option<&'static str> {
+    match comparison {
+        Comparison::Less => Some("less than"),
+        Comparison::AtMost => Some("at most"),
+        Comparison::Equal => None,
+        Comparison::NotEqual => Some("more or less than"),
+        Comparison::AtLeast => Some("at least"),
+        Comparison::Greater => Some("more than"),
+        Comparison::InRange => Some("between"),
+    }
+}
+
+fn quantifier(expectation: &Expectation) -> Quantifier {
+    match expectation.quantifier {
+        TemporalQuantifier::AtEnd => Quantifier::AtEnd,
+        TemporalQuantifier::Always => Quantifier::Always,
+        TemporalQuantifier::Sometimes => Quantifier::Sometimes,
+        TemporalQuantifier::Eventually(_) => Quantifier::Eventually,
+    }
+}
+
+fn status(verdict: &Verdict) -> Status {
+    match verdict.outcome() {
+        Outcome::Held | Outcome::ExpectedViolation => Status::AsExpected,
+        Outcome::Failed if verdict.basis == VerdictBasis::UnknownName => Status::Undefined,
+        Outcome::Failed => Status::Failed,
+        Outcome::Untested => Status::Untested,
+        Outcome::Undecided => Status::Undecided,
+    }
+}
+
+fn priority(check: &Check<'_>, is_implicit: bool) -> Priority {
+    let is_guard = check.measured == "0" && check.operand.subject.cluster.is_none();
+    match check.status {
+        Status::Failed | Status::Undefined => Priority::Failure,
+        Status::Untested | Status::Undecided => Priority::Inconclusive,
+        Status::AsExpected if check.negated => Priority::ExpectedViolation,
+        Status::AsExpected if is_implicit => Priority::Implicit,
+        Status::AsExpected if check.condition.is_none() => Priority::Invariant,
+        Status::AsExpected if is_guard => Priority::Guard,
+        Status::AsExpected => Priority::Measurement,
+    }
+}
+
+impl Finding {
+    /// Whether both report the same result for the same metric or invariant, of any subject.
+    fn repeats(&self, other: &Self) -> bool {
+        let has_same_value = self.is_invariant || self.verdict.measured == other.verdict.measured;
+        let is_same_check = self.keyword == other.keyword && self.priority == other.priority;
+        // A violation such as "(19 stale reads)" already quotes the matching metric.
+        let quotes_value = other.priority == Priority::Measurement
+            && self.sentence.contains(&format!("({} ", other.verdict.measured.replace(',', "")));
+        (is_same_check && has_same_value) || quotes_value
+    }
+}
+
+/// The few findings that best sum up a run: failures first, then the leading result and its
+/// counterparts in other clusters. Empty only if there are no findings.
+#[must_use]
+pub fn highlights(mut findings: Vec<Finding>) -> Vec<Finding> {
+    findings.sort_by_key(|it| it.priority);
+    let Some(lead) = findings.first().cloned() else { return findings };
+    findings.sort_by_key(|it| it.priority > Priority::Inconclusive && it.keyword != lead.keyword);
+    let mut length = lead.sentence.chars().count();
+    let mut selected = vec![lead];
+    for finding in findings {
+        if finding.priority == Priority::Implicit || selected.iter().any(|it| it.repeats(&finding))
+        {
+            continue;
+        }
+        length += finding.sentence.chars().count();
+        if length > MAX_HIGHLIGHT_CHARS || selected.len() == MAX_HIGHLIGHTS {
+            break;
+        }
+        selected.push(finding);
+    }
+    selected
+}
+
+/// The time and wording of the latest verdicts up to `now`, for screen readers.
+#[must_use]
+pub fn announcement(findings: &[Finding], now: u64) -> Option<(u64, String)> {
+    let at = findings.iter().filter_map(|it| it.verdict.at).filter(|at| at.0 <= now).max()?;
+    let latest: Vec<_> = findings.iter().filter(|it| it.verdict.at == Some(at)).cloned().collect();
+    let passed = latest.iter().filter(|it| it.verdict.holds == Some(true)).count();
+    let tally = match (passed, latest.len()) {
+        (1, 1) => "As expected.".to_owned(),
+        (0, 1) => "Not as expected.".to_owned(),
+        (_, total) => format!("{passed} of {total} expectations hold."),
+    };
+    let sentences = highlights(latest).into_iter().map(|it| it.sentence);
+    Some((at.0, sentences.chain([tally]).collect::<Vec<_>>().join(" ")))
+}

@@ -1,0 +1,53 @@
+use shardlab::LABS;
+use shardlab_layout::verdict::{invariants, metrics};
+use shardlab_runtime::scenario::keywords;
+
+use super::*;
+
+const CLUSTERS: &str = "end 1s\nmodulo a: 1 nodes\nring b: 1 nodes\nload 10 keys \"k:{n}\"";
+
+fn run(expectations: &[&str]) -> Vec<Finding> {
+    let text = format!("{CLUSTERS}\nexpect {}", expectations.join("\nexpect "));
+    let mut session = Session::open(LABS, &text);
+    while !session.compute(u32::MAX) {}
+    findings(&session)
+}
+
+#[test]
+fn every_keyword_has_a_phrase() {
+    for (keyword, _) in keywords::metrics(LABS) {
+        let template = metrics::template(keyword).unwrap_or_default();
+        assert!(template.contains("{value}") || template.contains("{count}"), "{keyword}");
+    }
+    for (keyword, _) in keywords::invariants(LABS) {
+        assert!(invariants::template(keyword, true).is_some(), "{keyword}");
+    }
+}
+
+#[test]
+fn sentences_report_what_happened() {
+    let cases = [
+        ("lost(a) = 0", "Modulo lost no keys."),
+        ("keys(b.n1) = 10", "For the ring, n1 held 10 keys."),
+        ("moved(a) in 5%..9%", "Modulo moved 0 % of the keys; expected between 5 % and 9 %."),
+        ("keys(a) = keys(b)", "Modulo held 10 keys, the same as for the ring."),
+        ("always lost(b) <= 1", "The ring lost at most 1 key throughout the run."),
+        ("sometimes keys(a) > 5", "At one point modulo held more than 5 keys."),
+        (
+            "eventually keys(a) = 3 within 1s",
+            "In the end modulo held 10 keys; expected 3 within 1 s.",
+        ),
+        ("not durable", "No acknowledged write was lost, but a violation was expected."),
+        ("fresh", "The run did not test whether no read returned stale data."),
+    ];
+    for (expectation, sentence) in cases {
+        assert_eq!(run(&[expectation])[0].sentence, sentence);
+    }
+}
+
+#[test]
+fn highlights_put_failures_first_and_skip_repetition() {
+    let selected = highlights(run(&["durable", "keys(a) = 10", "keys(b) = 10", "lost = 1"]));
+    let texts: Vec<_> = selected.iter().map(|it| &it.verdict.text).collect();
+    assert_eq!(texts, ["lost = 1", "keys(a) = 10", "durable"]);
+}

@@ -1,0 +1,122 @@
+//! Fills in the templates of metrics and invariants.
+
+use super::subject::is_numbered;
+use super::{Operand, invariants, metrics};
+
+/// A longer finding would bury the sentence that it supports.
+const MAX_FINDING_CHARS: usize = 40;
+
+pub(super) struct Clause {
+    /// The part of the subject that `text` does not name.
+    scope: Option<String>,
+    text: String,
+}
+
+impl Clause {
+    pub(super) fn new(text: String) -> Self {
+        Self { scope: None, text }
+    }
+
+    pub(super) fn invariant(operand: &Operand<'_>, holds: bool, finding: &str) -> Self {
+        let fallback = if holds { "“{keyword}” held" } else { "“{keyword}” was violated" };
+        let template = invariants::template(operand.keyword, holds).unwrap_or(fallback);
+        let fits = (1..=MAX_FINDING_CHARS).contains(&finding.chars().count());
+        let template = if fits { template } else { template.trim_end_matches(" ({value})") };
+        Self::fill(template, operand, finding)
+    }
+
+    pub(super) fn metric(operand: &Operand<'_>, value: &str) -> Self {
+        let template = match (operand.keyword, value) {
+            ("inconsistent-time", "0 ms") => "{subject} never showed a wrong total",
+            ("balance", "1") => "the keys were spread evenly",
+            ("staleness-max", "0 ms") => "no read was out of date",
+            ("feed-lag-now", "0 ms") => "the change feed had caught up",
+            ("moved", _) if exceeds_whole(value) => {
+                "{subject} moved {value} of the keys, counting repeated moves"
+            }
+            ("drift", "0") => "the sum of all rows was correct",
+            ("anomalies", "0") => "{subject} showed no anomalies",
+            ("unavailable", "0") => "no key became unavailable",
+            (keyword, _) => metrics::template(keyword).unwrap_or("“{keyword}” was {value}"),
+        };
+        Self::fill(template, operand, without_rate(value))
+    }
+
+    pub(super) fn comparison(
+        left: &Operand<'_>,
+        right: &Operand<'_>,
+        values: (&str, &str),
+    ) -> Self {
+        let (first, second) = (Self::metric(left, values.0), Self::metric(right, values.1));
+        let is_same_measure =
+            left.keyword == right.keyword && left.subject.row == right.subject.row;
+        let rest = match (right.subject.full_name(), &second.scope) {
+            (Some(name), _) if is_same_measure && values.0 == values.1 => {
+                format!(", the same as for {name}")
+            }
+            (Some(name), _) if is_same_measure => {
+                format!(", versus {} for {name}", without_rate(values.1))
+            }
+            (_, Some(scope)) if left.subject != right.subject => {
+                format!(", while for {scope} {}", second.text)
+            }
+            _ => format!(", and {}", second.text),
+        };
+        first.suffix(&rest)
+    }
+
+    fn fill(template: &str, Operand { keyword, subject }: &Operand<'_>, value: &str) -> Self {
+        let scope = if template.contains("{subject}") {
+            subject.cluster.clone().filter(|_| subject.object.is_some())
+        } else {
+            subject.full_name()
+        };
+        let text = inflect(template, value == "1" || value.ends_with(" 1"))
+            .replace("{keyword}", keyword)
+            .replace("{subject}", subject.actor())
+            .replace("{row}", subject.row.as_deref().unwrap_or("the row"))
+            .replace("{count}", if value == "0" { "no" } else { value })
+            .replace("{value}", value);
+        Self { scope, text }
+    }
+
+    pub(super) fn prefix(self, words: &str) -> Self {
+        Self { text: format!("{words} {}", self.text), ..self }
+    }
+
+    pub(super) fn suffix(self, words: &str) -> Self {
+        Self { text: self.text + words, ..self }
+    }
+
+    pub(super) fn into_sentence(self) -> String {
+        let Self { scope, mut text } = self;
+        if let Some(scope) = scope {
+            return format!("For {scope}, {text}.");
+        }
+        if !text.split(' ').next().is_some_and(is_numbered)
+            && let Some(initial) = text.get_mut(..1)
+        {
+            initial.make_ascii_uppercase();
+        }
+        text + "."
+    }
+}
+
+fn exceeds_whole(percentage: &str) -> bool {
+    percentage.trim_end_matches(" %").parse::<u32>().is_ok_and(|percent| percent > 100)
+}
+
+/// Templates spell out "per second".
+fn without_rate(value: &str) -> &str {
+    value.trim_end_matches("/s").trim_end()
+}
+
+/// Resolves `key[s]` and `[entry|entries]`.
+fn inflect(template: &str, is_singular: bool) -> String {
+    let parts = template.split(['[', ']']).enumerate().map(|(index, part)| {
+        let (singular, plural) = part.split_once('|').unwrap_or(("", part));
+        let is_bracketed = index % 2 == 1;
+        if is_bracketed && is_singular { singular } else { plural }
+    });
+    parts.collect()
+}

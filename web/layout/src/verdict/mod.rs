@@ -1,0 +1,167 @@
+//! Turns the result of an `expect` statement into a sentence: "Modulo moved 80 % of the keys."
+//!
+//! A sentence reports what happened in the run. It mentions what was expected only after a failure.
+
+mod clause;
+pub mod invariants;
+pub mod metrics;
+pub mod subject;
+#[cfg(test)]
+mod tests;
+
+use clause::Clause;
+use subject::Subject;
+
+/// An expectation and its result.
+#[derive(Clone, Debug)]
+pub struct Check<'a> {
+    /// The source text, such as `always moved(a) < 20%`.
+    pub text: &'a str,
+    pub operand: Operand<'a>,
+    /// `None` for an invariant.
+    pub condition: Option<Condition<'a>>,
+    pub quantifier: Quantifier,
+    pub negated: bool,
+    pub status: Status,
+    /// A value, two values joined by "vs", or the finding of an invariant's checker.
+    pub measured: &'a str,
+}
+
+/// A metric or invariant with its subject.
+#[derive(Clone, Debug)]
+pub struct Operand<'a> {
+    pub keyword: &'a str,
+    pub subject: Subject,
+}
+
+#[derive(Clone, Debug)]
+pub struct Condition<'a> {
+    /// The operator in words, such as "at most"; `None` for equality.
+    pub relation: Option<&'static str>,
+    /// The right-hand side, unless it is a constant.
+    pub other: Option<Operand<'a>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quantifier {
+    AtEnd,
+    Always,
+    Sometimes,
+    Eventually,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Status {
+    AsExpected,
+    Failed,
+    Untested,
+    Undecided,
+    /// The scenario has no such metric, invariant or subject.
+    Undefined,
+}
+
+impl Check<'_> {
+    #[must_use]
+    pub fn sentence(&self) -> String {
+        let clause = match (self.status, &self.condition) {
+            (Status::Undefined, _) => {
+                return format!("“{}” cannot be checked in this scenario.", self.text);
+            }
+            (Status::Untested, _) => self.claim().prefix("the run did not test whether"),
+            (Status::Undecided, _) => self.claim().prefix("it is still open whether"),
+            (_, None) => self.invariant_result(),
+            (Status::AsExpected, Some(condition)) => self.metric_result(condition),
+            (Status::Failed, Some(condition)) => {
+                self.metric_result(condition).suffix(&self.unmet_condition(condition))
+            }
+        };
+        clause.into_sentence()
+    }
+
+    /// Whether the assertion was true, before negation.
+    fn is_true(&self) -> bool {
+        (self.status == Status::AsExpected) != self.negated
+    }
+
+    /// States the assertion without any measurement.
+    fn claim(&self) -> Clause {
+        match &self.condition {
+            None => Clause::invariant(&self.operand, true, ""),
+            Some(Condition { other: Some(_), .. }) => Clause::new(format!("“{}” holds", self.text)),
+            Some(condition) => Clause::metric(&self.operand, &self.bound(condition)),
+        }
+    }
+
+    fn invariant_result(&self) -> Clause {
+        let fact = Clause::invariant(&self.operand, self.is_true(), self.measured);
+        let clause = match (self.quantifier, self.is_true(), self.deadline()) {
+            (Quantifier::AtEnd | Quantifier::Always, ..) => fact,
+            (Quantifier::Sometimes, true, _) => fact.prefix("at one point"),
+            (Quantifier::Sometimes, false, _) => self.claim().prefix("it was never true that"),
+            (Quantifier::Eventually, false, Some(deadline)) => {
+                fact.prefix(&format!("past the deadline of {deadline},"))
+            }
+            (Quantifier::Eventually, ..) => fact.prefix("in the end"),
+        };
+        if self.negated && self.is_true() {
+            return clause.suffix(", but a violation was expected");
+        }
+        clause
+    }
+
+    /// `measured` is the final value, or the first violation of `always`. It is therefore no
+    /// evidence for `sometimes` or a satisfied `always`, which are stated by their bound.
+    fn metric_result(&self, condition: &Condition<'_>) -> Clause {
+        let fact = match condition.other.as_ref().zip(self.measured.split_once(" vs ")) {
+            Some((other, values)) => Clause::comparison(&self.operand, other, values),
+            None => Clause::metric(&self.operand, self.measured),
+        };
+        match (self.quantifier, self.is_true()) {
+            (Quantifier::AtEnd, _) => fact,
+            (Quantifier::Eventually, _) => fact.prefix("in the end"),
+            (Quantifier::Always, false) => fact.prefix("at one point"),
+            _ if condition.other.is_some() => fact.prefix("in the end"),
+            (Quantifier::Always, true) => self.claim().suffix(" throughout the run"),
+            (Quantifier::Sometimes, true) => self.claim().prefix("at one point"),
+            (Quantifier::Sometimes, false) => self.claim().prefix("it was never true that"),
+        }
+    }
+
+    fn unmet_condition(&self, condition: &Condition<'_>) -> String {
+        if self.negated || self.quantifier == Quantifier::Sometimes {
+            return format!("; expected “{}”", self.text);
+        }
+        let deadline = self.deadline().map(|time| format!(" within {time}")).unwrap_or_default();
+        format!("; expected {}{deadline}", self.bound(condition))
+    }
+
+    /// The condition in words, in the author's units: "between 18 % and 22 %".
+    fn bound(&self, condition: &Condition<'_>) -> String {
+        if condition.other.is_some() {
+            return format!(
+                "the first to be {} the second",
+                condition.relation.unwrap_or("equal to")
+            );
+        }
+        let assertion = self.text.split(" within ").next().unwrap_or_default();
+        let sides =
+            assertion.rsplit_once(['<', '=', '>']).or_else(|| assertion.rsplit_once(" in "));
+        let ends: Vec<_> = sides.unwrap_or_default().1.split("..").map(space_unit).collect();
+        let constant = ends.join(" and ");
+        match condition.relation {
+            Some(relation) => format!("{relation} {constant}"),
+            None => constant,
+        }
+    }
+
+    fn deadline(&self) -> Option<String> {
+        self.text.rsplit_once(" within ").map(|(_, time)| space_unit(time))
+    }
+}
+
+/// Turns `200ms` into `200 ms`.
+fn space_unit(literal: &str) -> String {
+    let unit_start = literal.rfind(|it: char| it.is_ascii_digit()).map_or(0, |index| index + 1);
+    let (number, unit) = literal.split_at(unit_start);
+    format!("{number} {}", unit.trim()).trim().to_owned()
+}

@@ -1,0 +1,116 @@
+//! Names the subject of an assertion, such as the `a` in `moved(a)`, as a reader would.
+
+/// A subject as noun phrases. The default stands for the whole scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Subject {
+    /// Omitted if the scenario has only one cluster.
+    pub cluster: Option<String>,
+    /// A node, client, session, table or row.
+    pub object: Option<String>,
+    /// The `x` in `t1.x`.
+    pub row: Option<String>,
+    pub has_several_clusters: bool,
+}
+
+impl Subject {
+    /// The most specific part, for use as the subject of a verb.
+    pub(super) fn actor(&self) -> &str {
+        let all = if self.has_several_clusters { "the clusters" } else { "the cluster" };
+        self.object.as_deref().or(self.cluster.as_deref()).unwrap_or(all)
+    }
+
+    pub(super) fn full_name(&self) -> Option<String> {
+        match (&self.object, &self.cluster) {
+            (Some(object), Some(cluster)) => Some(format!("{object} in {cluster}")),
+            (object, cluster) => object.as_ref().or(cluster.as_ref()).cloned(),
+        }
+    }
+}
+
+/// Statements that have the form `keyword name: …` but declare no cluster.
+const OTHER_DECLARATIONS: [&str; 7] =
+    ["load", "traffic", "workload", "rack", "zone", "region", "group"];
+
+/// A line such as `ring b: 4 nodes, 150 vnodes`.
+#[derive(Debug, Default)]
+struct Declaration<'a> {
+    kind: &'a str,
+    name: &'a str,
+    options: Vec<&'a str>,
+}
+
+impl<'a> Declaration<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let (head, options) = line.split('#').next()?.split_once(':')?;
+        let (kind, name) = head.trim().split_once(char::is_whitespace)?;
+        let options = options.split(',').map(str::trim).filter(|it| !it.is_empty()).collect();
+        (!OTHER_DECLARATIONS.contains(&kind)).then_some(Self { kind, name: name.trim(), options })
+    }
+}
+
+/// The clusters of a scenario.
+#[derive(Debug)]
+pub struct Clusters<'a>(Vec<Declaration<'a>>);
+
+impl<'a> Clusters<'a> {
+    pub fn new(scenario_text: &'a str, names: impl IntoIterator<Item = &'a str>) -> Self {
+        let declaration = |name| {
+            let mut all = scenario_text.lines().filter_map(Declaration::parse);
+            all.find(|it| it.name == name).unwrap_or(Declaration { name, ..Declaration::default() })
+        };
+        Self(names.into_iter().map(declaration).collect())
+    }
+
+    /// Resolves a path such as `a`, `n1` or `a.t1.x`.
+    #[must_use]
+    pub fn subject(&self, path: Option<&str>) -> Subject {
+        let mut parts = path.into_iter().flat_map(|path| path.split('.')).peekable();
+        let cluster = self.0.iter().find(|it| parts.next_if_eq(&it.name).is_some());
+        let has_several_clusters = self.0.len() > 1;
+        Subject {
+            cluster: cluster.filter(|_| has_several_clusters).map(|it| self.describe(it)),
+            object: parts.next().map(object_name),
+            row: parts.next().map(str::to_owned),
+            has_several_clusters,
+        }
+    }
+
+    /// A one-letter name says nothing, so such a cluster is called by what distinguishes it.
+    fn describe(&self, cluster: &Declaration<'_>) -> String {
+        if cluster.name.chars().count() > 1 {
+            return cluster_name(cluster.name);
+        }
+        let others = || self.0.iter().filter(|other| other.name != cluster.name);
+        if !cluster.kind.is_empty() && others().all(|other| other.kind != cluster.kind) {
+            return cluster_name(cluster.kind);
+        }
+        let is_unique = |option: &&&str| others().all(|other| !other.options.contains(option));
+        let is_extension = |other: &Declaration<'_>| {
+            other.options.len() > cluster.options.len()
+                && cluster.options.iter().all(|option| other.options.contains(option))
+        };
+        match cluster.options.iter().find(is_unique) {
+            Some(option) => cluster_name(option),
+            None if others().all(is_extension) => "the baseline".to_owned(),
+            None => format!("cluster {}", cluster.name),
+        }
+    }
+}
+
+/// Names are quoted because authors choose words such as `four` and `never`.
+fn cluster_name(name: &str) -> String {
+    match name {
+        "modulo" | "rendezvous" => name.to_owned(),
+        "ring" | "saga" | "baseline" => format!("the {name}"),
+        _ => format!("“{name}”"),
+    }
+}
+
+fn object_name(name: &str) -> String {
+    if is_numbered(name) { name.to_owned() } else { format!("“{name}”") }
+}
+
+/// Whether a word is an identifier such as `n1`, which is neither quoted nor capitalized.
+pub(super) fn is_numbered(word: &str) -> bool {
+    word.get(1..).is_some_and(|number| number.parse::<u32>().is_ok())
+}
