@@ -178,12 +178,6 @@ pub fn describe_knee(latencies: &[(String, f64)], parameter: &str) -> Option<Str
     ))
 }
 
-/// Describes a safety violation that the scenario expects.
-#[must_use]
-pub fn summarize_violation(expectation: &str, reason: &str) -> String {
-    format!("This run violates “{expectation}”. {reason}")
-}
-
 /// Describes up to two metrics that appear in expectations and differ between clusters.
 /// `primary` holds the metrics of the main comparison table, each with one cell per cluster.
 #[must_use]
@@ -349,14 +343,6 @@ mod tests {
         assert_eq!(describe_knee(&times, "rate").as_deref(), Some(expected));
         assert_eq!(describe_knee(&times[..2], "rate"), None);
         assert_eq!(describe_knee(&[], "rate"), None);
-    }
-
-    #[test]
-    fn violation_includes_reason() {
-        assert_eq!(
-            summarize_violation("linearizable", "A read was stale."),
-            "This run violates “linearizable”. A read was stale."
-        );
     }
 
     #[test]

@@ -18,7 +18,7 @@ use super::load::LoadHeatMap;
 use super::metrics::{compare_metrics, expectation_bands, select_comparison_spec};
 use super::seed_variance::{RunSeedsButton, SeedRange, SeedVariance, seed_ranges};
 use super::stage::Stage;
-use crate::panels::verdicts::Verdicts;
+use crate::panels::verdicts::{Verdicts, findings};
 use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotSeries};
 use shardlab_layout::comparison::{ComparedMetric, MetricCell, Rank};
 use shardlab_layout::comparison_spec::SummaryInput;
@@ -224,9 +224,8 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
         final_metrics.with(|metrics| cluster_names.with(|names| primary_metrics(metrics, names)))
     });
     let expected_violation = player.watch_whole_run(|session| {
-        let mut verdicts = session.verdicts().into_iter();
-        let found = verdicts.find(|verdict| verdict.outcome() == Outcome::ExpectedViolation)?;
-        Some((found.label().to_owned(), found.reason))
+        let mut all = findings(session).into_iter();
+        all.find(|it| it.verdict.outcome() == Outcome::ExpectedViolation).map(|it| it.sentence)
     });
     let all_passed = player.watch_whole_run(|session| {
         let verdicts = session.verdicts();
@@ -253,16 +252,12 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             return summary;
         }
         if has_expectation_summary && !has_overlay {
-            let expectation = expected_violation.get().map(|(expectation, _)| {
-                format!("As expected, this run violates “{expectation}”. ")
-            });
-            return expectation.unwrap_or_default() + &expectation_summary;
+            let violation = expected_violation.get().map(|sentence| sentence + " ");
+            return violation.unwrap_or_default() + &expectation_summary;
         }
         // A scenario that expects a violation exists to demonstrate it, so lead with that.
-        if let Some((expectation, reason)) =
-            expected_violation.get().filter(|_| overlay.with(Option::is_none))
-        {
-            return summary::summarize_violation(&expectation, &reason);
+        if let Some(sentence) = expected_violation.get().filter(|_| overlay.with(Option::is_none)) {
+            return sentence;
         }
         let cluster_stats = current_latencies.with(|current| {
             final_metrics.with(|final_metrics| request_stats_by_cluster(current, final_metrics))
