@@ -10,6 +10,7 @@
 //! results of another branch or seed to the charts. *Axe* is the axe-core accessibility checker.
 
 mod accessibility;
+mod builder;
 mod editing;
 mod escaping;
 mod export;
@@ -62,6 +63,7 @@ const MAIN_FLOWS: &[Flow] = flows![
     editing::node_actions_support_undo,
     editing::shows_diagnostics,
     link::shares_and_survives_a_reload,
+    builder::builds_breaks_and_shares_a_sql_cluster,
     raft::reelects_after_leader_crash,
     sql::runs_queries,
     sql::workload_survives_join_and_leader_crash,
@@ -95,6 +97,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     editing::searches_reference,
     editing::switches_between_labs,
     editing::forks_and_compares_branches,
+    builder::explains_conflicts_and_saves_work,
     link::reports_damaged_link,
     link::embedded_view_hides_header_and_editor,
     escaping::escapes_user_text,

@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use leptos::context::Provider;
-use leptos::either::EitherOf4;
+use leptos::either::EitherOf5;
 use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
@@ -19,15 +19,17 @@ use leptos_use_interval_fn::use_interval_fn;
 use shardlab_runtime::session::{Session, decode_link};
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::player::playback::wall_clock_ms;
-use shardlab_ui::player::{Player, StageMode};
+use shardlab_ui::player::{Player, StageMode, speed};
 use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
 use crate::pages::advisor::ShardKeyAdvisor;
 use crate::pages::gallery::Gallery;
 use crate::pages::lab::{self, Lab};
+use crate::pages::playground::Playground;
 use crate::pages::scenarios;
 use crate::panels::history::OpenHistoryImport;
+use crate::saved::Autosave;
 
 /// Interval between URL updates. Browsers limit the rate of history calls.
 const URL_SYNC_MS: u64 = 700;
@@ -43,6 +45,7 @@ const RELOAD_ABOVE_BYTES: u32 = 128 << 20;
 enum Route {
     Start,
     ShardKeyAdvisor,
+    Playground,
     Lab,
 }
 
@@ -51,6 +54,7 @@ impl Route {
         match url_state.encoded_scenario.as_str() {
             "" => Self::Start,
             url::CHOOSE_KEY_ROUTE => Self::ShardKeyAdvisor,
+            url::NEW_ROUTE => Self::Playground,
             _ => Self::Lab,
         }
     }
@@ -92,18 +96,23 @@ pub fn App(
             if let Some(y) = scroll {
                 request_animation_frame(move || scroll_to(y, SCROLL_RETRIES));
             }
-            EitherOf4::A(view! { <Gallery is_return_visit=scroll.is_some() search=search /> })
+            EitherOf5::A(view! { <Gallery is_return_visit=scroll.is_some() search=search /> })
         }
         Route::ShardKeyAdvisor => {
             document().set_title("Shard key advisor · Shardlab");
             scroll_to(0.0, /* retries */ 0);
-            EitherOf4::B(view! { <ShardKeyAdvisor /> })
+            EitherOf5::B(view! { <ShardKeyAdvisor /> })
+        }
+        Route::Playground => {
+            document().set_title("Playground · Shardlab");
+            scroll_to(0.0, /* retries */ 0);
+            EitherOf5::E(view! { <Playground /> })
         }
         Route::Lab => match all_labs.get() {
-            Some(labs) => EitherOf4::C(
+            Some(labs) => EitherOf5::C(
                 view! { <Provider value=labs><LabRoute url_state=url_state /></Provider> },
             ),
-            None => EitherOf4::D(loading.run()),
+            None => EitherOf5::D(loading.run()),
         },
     }
 }
@@ -129,6 +138,12 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     let (text, notice) = resolve_link(&initial.encoded_scenario);
     let started = wall_clock_ms();
     let player = lab::open_player(use_labs(), &text, &initial);
+    let autosave = Autosave::start(player);
+    provide_context(autosave);
+    if initial.builder {
+        // Leave time to interact, instead of fitting the run into a short playback.
+        player.speed_index.set(speed::REAL_TIME_INDEX);
+    }
     let ready = RwSignal::new(wall_clock_ms() - started < SLOW_OPEN_MS);
     set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
     scroll_to(0.0, /* retries */ 0);
@@ -151,6 +166,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
             && notice.is_none()
             && same_scenario(&player.text.read_untracked(), &text)
         {
+            autosave.rebase(&text);
             restore(player, &text, url_state);
             synced_link.set_value(url_state.encoded_scenario.clone());
         } else {

@@ -6,6 +6,7 @@ pub mod app;
 pub mod lab;
 pub mod pages;
 pub mod panels;
+mod saved;
 
 pub use app::App;
 

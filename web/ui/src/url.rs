@@ -8,7 +8,7 @@ use crate::player::{SelectedItem, StageMode};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UrlState {
-    /// The encoded scenario, `gallery=NAME` or `CHOOSE_KEY_ROUTE`; empty for the start page.
+    /// The encoded scenario, `gallery=NAME` or a page's route; empty for the start page.
     pub encoded_scenario: String,
     /// Simulated time, in microseconds.
     pub time_micros: Option<u64>,
@@ -18,6 +18,8 @@ pub struct UrlState {
     pub stage_mode: Option<StageMode>,
     /// For embedding in another site: shows only the stage, paused.
     pub embed: bool,
+    /// Opens the Build panel.
+    pub builder: bool,
 }
 
 impl UrlState {
@@ -34,6 +36,8 @@ impl UrlState {
                 state.stage_mode = StageMode::decode(value);
             } else if part == "embed=1" {
                 state.embed = true;
+            } else if part == "build=1" {
+                state.builder = true;
             } else if state.encoded_scenario.is_empty() {
                 state.encoded_scenario = part.to_owned();
             }
@@ -54,12 +58,18 @@ impl UrlState {
         if let Some(mode) = self.stage_mode {
             text.push_str(&format!("&view={}", mode.encode()));
         }
+        if self.builder {
+            text.push_str("&build=1");
+        }
         if self.embed {
             text.push_str("&embed=1");
         }
         text
     }
 }
+
+/// The fragment of the Playground page.
+pub const NEW_ROUTE: &str = "new";
 
 /// The fragment of the shard key advisor's page.
 pub const CHOOSE_KEY_ROUTE: &str = "choose-key";
@@ -126,6 +136,7 @@ mod tests {
             selection: vec![SelectedItem::Node("a.n3".to_owned()), SelectedItem::Message(9)],
             stage_mode: Some(StageMode::History),
             embed: true,
+            builder: true,
         };
         assert_eq!(UrlState::parse(&state.to_fragment(), ""), state);
     }

@@ -25,6 +25,7 @@ use crate::lab::results::Results;
 use crate::lab::seed_variance::SeedVariance;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
 use crate::lab::timeline::Timeline;
+use crate::panels::builder::{AddNode, Builder};
 use crate::panels::caption::{Caption, CaptionSteps};
 use crate::panels::files::{KeyImportPanel, MissingFilePrompt};
 use crate::panels::history::HistoryView;
@@ -278,6 +279,7 @@ pub fn Lab(
             <main class="lab-body">
                 <Show when=move || !embed>
                     <section class="side script-side" id="panel-script" aria-label="Script">
+                        <Builder player=player />
                         <Deferred><Script player=player /></Deferred>
                         <Show when=move || is_phone.get()>
                             <p class="seed-row muted">"Seed "{seed}<NewSeed player=player /></p>
@@ -302,6 +304,7 @@ pub fn Lab(
                         <Show when=move || mode.get() == StageMode::Results><Results player=player variance=variance /></Show>
                         <SimulationProgress player=player />
                     </Show>
+                    <AddNode player=player />
                     <HaltNotice player=player />
                     <div class="stage-tools">
                         <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()><Legend player=player /></Show>
@@ -453,6 +456,7 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
         stage_mode: Some(player.stage_mode.get_untracked())
             .filter(|mode| *mode != player.read(StageMode::default_for)),
         embed,
+        builder: false,
     }
 }
 

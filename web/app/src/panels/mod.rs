@@ -1,5 +1,6 @@
 //! Panels of the lab page that apply to every lab.
 
+pub mod builder;
 pub mod caption;
 pub mod empty_stage;
 pub mod files;

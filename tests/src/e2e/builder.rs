@@ -1,0 +1,76 @@
+//! The Playground page, the Build panel and saved work. No flow here uses the script editor.
+
+use super::lab::LabPage;
+use super::{TestContext, accessibility, ensure};
+
+pub(super) fn builds_breaks_and_shares_a_sql_cluster(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    let window = ctx.window;
+    let lab = open_preset(ctx, "sql")?;
+    increase(&lab, "Shards", "4")?;
+    increase(&lab, "Replicas", "2")?;
+    increase(&lab, "Replicas", "3")?;
+    increase(&lab, "Accounts", "1000")?;
+    window.click("[data-role=play]")?;
+    window.find("[data-role=cluster-picture][data-shards='4'][data-down='0']")?;
+    window.wait_until("Number(document.querySelector('[data-commits]')?.dataset.commits) > 5")?;
+
+    window.click("[data-role=add-shard]")?;
+    window.find("[data-role=cluster-picture][data-shards='5']")?;
+    window.click("[data-role=crash-leader]:enabled")?;
+    let broken_cluster = "[data-role=cluster-picture][data-shards='5'][data-down='1']";
+    window.find(broken_cluster)?;
+
+    lab.pause()?;
+    window.click("[data-role=share]")?;
+    let address = window.address()?;
+    let (_, fragment) = address.split_once('#').ok_or("the link has no fragment")?;
+    // Opening clears the storage, so the link alone must reproduce the cluster.
+    ctx.open(&format!("#{fragment}"))?;
+    window.find(broken_cluster).map(drop)
+}
+
+pub(super) fn explains_conflicts_and_saves_work(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let window = ctx.window;
+    let lab = open_preset(ctx, "quorum")?;
+    increase(&lab, "Read quorum (R)", "3")?;
+    window.click("[data-control='Read quorum (R)'] [data-role=plus]")?;
+    lab.wait_for_text("[data-role=builder-feedback]", "Not changed")?;
+    window.click("[data-role=undo]")?;
+    wait_for_value(&lab, "Read quorum (R)", "2")?;
+    window.click("[data-role=quorum-add]")?;
+    wait_for_value(&lab, "Nodes", "6")?;
+    accessibility::audit_both_themes(ctx)?;
+
+    window.run("localStorage.setItem('shardlab.work.1', 'corrupt')", &[])?;
+    ctx.reopen("#new")?;
+    window.find("[data-role=saved]")?;
+    ensure(window.find_all("[data-role=saved]")?.len() == 1, "expected one saved scenario")?;
+    accessibility::audit_both_themes(ctx)?;
+    window.click("[data-role=saved-open]")?;
+    let lab = LabPage(ctx);
+    wait_for_value(&lab, "Nodes", "6")?;
+    window.run("Storage.prototype.setItem = () => { throw new Error('full'); }", &[])?;
+    increase(&lab, "Nodes", "7")?;
+    lab.wait_for_text("[data-role=save-status]", "Not saved")
+}
+
+fn open_preset<'a, 'b>(ctx: &'a mut TestContext<'b>, id: &str) -> Result<LabPage<'a, 'b>, String> {
+    ctx.open("#new")?;
+    ctx.window.click(&format!("[data-preset={id}]"))?;
+    let lab = LabPage(ctx);
+    lab.wait_until_open()?;
+    lab.rewind()?;
+    Ok(lab)
+}
+
+fn increase(lab: &LabPage<'_, '_>, control: &str, expected: &str) -> Result<(), String> {
+    lab.0.window.click(&format!("[data-control='{control}'] [data-role=plus]"))?;
+    wait_for_value(lab, control, expected)
+}
+
+fn wait_for_value(lab: &LabPage<'_, '_>, control: &str, value: &str) -> Result<(), String> {
+    let select = format!("document.querySelector(`[data-control='{control}'] select`)");
+    lab.0.window.wait_until(&format!("{select}?.value === '{value}'"))
+}

@@ -1,0 +1,55 @@
+//! One row of the form: a menu, between step buttons if its choices are amounts.
+
+use leptos::prelude::*;
+use shardlab_builder::{Change, Choice, ControlView, SectionId};
+use shardlab_ui::widgets::icon::Icon;
+use web_sys::{Event, HtmlSelectElement};
+
+use super::Form;
+
+pub(super) fn control_row(
+    form: Form,
+    id: SectionId,
+    label: &'static str,
+    control: Memo<ControlView>,
+) -> impl IntoView {
+    let element_id = format!("builder-{:?}-{}-{}", id.kind, id.index, label.replace(' ', "-"));
+    let set = move |value: &str| form.submit(id, label, Change::Set { label, value });
+    let choose = move |event: Event| {
+        let select = event_target::<HtmlSelectElement>(&event);
+        set(&select.value());
+        // A rejected choice must not stay selected.
+        select.set_value(&control.get_untracked().value);
+    };
+    let option = move |Choice { value, label }| {
+        let own_value = value.clone();
+        view! { <option value=value prop:selected=move || control.read().value == own_value>{label}</option> }
+    };
+    // `aria-disabled` keeps the keyboard focus on a button that reaches the last choice.
+    let stepper = move |verb: &'static str, icon: &'static str, steps: isize| {
+        let press = move |_| {
+            if let Some(value) = control.get_untracked().step(steps) {
+                set(&value);
+            }
+        };
+        control.get_untracked().is_ordered.then(|| view! {
+            <button type="button" class="button small icon" data-role=icon aria-label=format!("{verb}: {label}")
+                aria-disabled=move || control.read().step(steps).is_none().to_string() on:click=press>
+                <Icon name=icon />
+            </button>
+        })
+    };
+    view! {
+        <div class="builder-control" data-control=label>
+            <label for=element_id.clone()>{label}</label>
+            <div>
+                {stepper("Decrease", "minus", -1)}
+                <select class="field" id=element_id on:change=choose>
+                    <For each=move || control.get().choices key=Choice::clone children=option />
+                </select>
+                {stepper("Increase", "plus", 1)}
+            </div>
+        </div>
+        {form.feedback_view(id, label)}
+    }
+}

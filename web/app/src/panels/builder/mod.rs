@@ -1,0 +1,130 @@
+//! The Build panel: a form that edits the scenario text.
+
+pub mod add_node;
+mod control;
+
+pub use add_node::AddNode;
+
+use leptos::prelude::*;
+use shardlab_builder::{Change, Kind, Section, SectionId, apply, sections};
+use shardlab_ui::player::Player;
+use shardlab_ui::url::NEW_ROUTE;
+use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::focus::focus;
+
+use crate::format_as_sentence;
+use crate::saved::Autosave;
+use control::control_row;
+
+const PANEL_ID: &str = "builder";
+/// The label under which feedback on a section's buttons is shown.
+const BUTTONS: &str = "";
+
+/// An error or warning about the latest change.
+#[derive(Clone)]
+struct Feedback {
+    source: (SectionId, &'static str),
+    message: String,
+    /// The feedback disappears once the scenario differs from this text.
+    scenario: String,
+}
+
+#[derive(Clone, Copy)]
+struct Form {
+    player: Player,
+    feedback: RwSignal<Option<Feedback>>,
+}
+
+impl Form {
+    fn new(player: Player) -> Self {
+        Self { player, feedback: RwSignal::new(None) }
+    }
+
+    fn submit(self, id: SectionId, label: &'static str, change: Change<'_>) {
+        let Self { player, feedback } = self;
+        let message = match apply(
+            player.labs.simulation_registry,
+            &player.text.get_untracked(),
+            id,
+            change,
+        ) {
+            Ok(edited) => {
+                player.replace_scenario(&edited.text);
+                edited.warning
+            }
+            Err(reason) => Some(format!("not changed: {reason}")),
+        };
+        let scenario = player.text.get_untracked();
+        feedback.set(message.map(|message| Feedback { source: (id, label), message, scenario }));
+    }
+
+    fn feedback_view(self, id: SectionId, label: &'static str) -> impl IntoView {
+        move || {
+            let is_current =
+                |it: &Feedback| it.source == (id, label) && it.scenario == *self.player.text.read();
+            let message = format_as_sentence(
+                &self.feedback.get().filter(is_current)?.message.replace('`', ""),
+            );
+            Some(
+                view! { <p class="builder-feedback" role="alert" data-role="builder-feedback">{message}</p> },
+            )
+        }
+    }
+}
+
+#[component]
+pub fn Builder(player: Player) -> impl IntoView {
+    let form = Form::new(player);
+    let sections = Memo::new(move |_| sections(&player.text.read()));
+    let ids = move || Vec::from_iter(sections.read().iter().map(|it| it.id));
+    let autosave = use_context::<Autosave>();
+    view! {
+        <div class="builder" id=PANEL_ID tabindex="-1" data-role="builder">
+            <For each=ids key=|id| *id let:id>
+                <FormSection form=form id=id section=Memo::new(move |_| sections.read().iter().find(|it| it.id == id).cloned()) />
+            </For>
+            <div class="builder-notes">
+                <p>"A change here reruns the scenario from its start. To crash or add a node mid-run, use the diagram."</p>
+                <p role="status" data-role="save-status">{move || autosave.map(Autosave::status)}</p>
+                <a class="button small" href=format!("#{NEW_ROUTE}")>"Start another or open your work"</a>
+            </div>
+        </div>
+    }
+}
+
+#[component]
+fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> impl IntoView {
+    let title = section.get_untracked().map_or("", |it| it.title);
+    let detail = move || section.get().map(|it| it.detail).unwrap_or_default();
+    let controls = move || section.get().map(|it| it.controls).unwrap_or_default();
+    let control = move |label| {
+        Memo::new(move |_| controls().into_iter().find(|it| it.label == label).unwrap_or_default())
+    };
+    let button = move |label: &'static str, change: Change<'static>| {
+        let press = move |()| {
+            form.submit(id, BUTTONS, change);
+            // The other buttons disappear when pressed.
+            if !matches!(change, Change::Duplicate) {
+                focus(PANEL_ID);
+            }
+        };
+        view! { <Button label=label class="small" data_role=format!("builder-{}", label.to_lowercase()) on_press=press /> }
+    };
+    view! {
+        <div class="builder-section" role="group" aria-label=move || format!("{title} {}", detail()) data-section=title>
+            <div class="builder-heading">
+                <h2>{title}" "<span>{detail}</span></h2>
+                {id.kind.is_cluster().then(|| button("Duplicate", Change::Duplicate))}
+                <Show when=move || controls().is_empty()>{button("Add", Change::Add)}</Show>
+                <Show when=move || section.get().is_some_and(|it| it.can_remove)>{button("Remove", Change::Remove)}</Show>
+            </div>
+            {form.feedback_view(id, BUTTONS)}
+            <For each=controls key=|it| it.label let:initial>
+                {control_row(form, id, initial.label, control(initial.label))}
+            </For>
+            {(id.kind == Kind::Regions).then(|| view! {
+                <p class="muted">"Spreads the nodes over regions 15 ms apart. Clients stay close to all of them."</p>
+            })}
+        </div>
+    }
+}

@@ -1,0 +1,112 @@
+//! Duplicates and removes a cluster, together with the statements that name it.
+
+use std::ops::Range;
+
+use shardlab_base::text::token::{Token, TokenKind};
+
+use crate::controls::Kind;
+use crate::statement::{Splice, Statement, insertion, span, splice, statements};
+
+/// A cluster's name within a token, as in `a.n1`, `moved(a)`, `load a:` or `on a`.
+struct Reference<'t> {
+    name: &'t str,
+    bytes: Range<usize>,
+    token: Token<'t>,
+}
+
+fn cluster_names<'t>(statements: &[Statement<'t>]) -> Vec<&'t str> {
+    let clusters = statements.iter().filter(|it| Kind::of(it).is_some_and(Kind::is_cluster));
+    clusters.filter_map(|it| Some(it.name()?.raw)).collect()
+}
+
+fn references<'t>(statement: &Statement<'t>, names: &[&str]) -> Vec<Reference<'t>> {
+    let word = |index: usize| statement.tokens.get(index).map_or("", |token| token.raw);
+    let reference = |(index, token): (usize, &Token<'t>)| {
+        let offset = token.raw.find('(').map_or(0, |open| open + 1);
+        let name = token.raw[offset..].split(['.', ')']).next()?;
+        let is_reference = name != token.raw
+            || match index.checked_sub(1).map_or("", word) {
+                "on" => true,
+                "traffic" | "group" | "rack" | "region" => false,
+                _ => word(index + 1) == ":",
+            };
+        let start = token.start as usize + offset;
+        (token.kind == TokenKind::Word && is_reference && names.contains(&name))
+            .then_some(Reference { name, bytes: start..start + name.len(), token: *token })
+    };
+    statement.tokens.iter().enumerate().filter_map(reference).collect()
+}
+
+/// The first name that no cluster, client or node set has.
+fn unused_name(text: &str) -> Result<char, String> {
+    let is_used =
+        |name: char| text.split_whitespace().any(|word| word.strip_prefix(name) == Some(":"));
+    ('a'..='z').find(|name| !is_used(*name)).ok_or_else(|| "too many clusters".to_owned())
+}
+
+/// Adds a copy that gets the same data, traffic and faults. Expectations are not copied.
+pub(crate) fn duplicate(text: &str, cluster: &Statement<'_>) -> Result<String, String> {
+    if let Some(name) = cluster.name() {
+        return duplicate_named(text, name.raw);
+    }
+    let name = unused_name(text)?;
+    let label = match cluster.body().first() {
+        Some(first) => insertion(first.start as usize, format!("{name}: ")),
+        None => cluster.append(&format!("{name}:")),
+    };
+    duplicate_named(&splice(text, [label]), &name.to_string())
+}
+
+fn duplicate_named(text: &str, name: &str) -> Result<String, String> {
+    let new_name = unused_name(text)?.to_string();
+    let statements = statements(text);
+    let names = cluster_names(&statements);
+    let mut splices = Vec::new();
+    for statement in statements.iter().filter(|it| !it.starts_with("expect")) {
+        let (own, others): (Vec<_>, Vec<_>) =
+            references(statement, &names).into_iter().partition(|it| it.name == name);
+        if !others.is_empty() || statement.starts_with("group") || statement.starts_with("region") {
+            splices.extend(own.iter().map(|Reference { token, .. }| {
+                insertion(
+                    token.end() as usize,
+                    format!(" {}", token.raw.replacen(name, &new_name, 1)),
+                )
+            }));
+        } else if !own.is_empty() {
+            splices.push(renamed_copy(text, statement, &own, &new_name));
+        }
+    }
+    Ok(splice(text, splices))
+}
+
+fn renamed_copy(
+    text: &str,
+    statement: &Statement<'_>,
+    references: &[Reference<'_>],
+    name: &str,
+) -> Splice {
+    let Range { start, end } = statement.bytes;
+    let renames = references.iter().map(|it| (it.bytes.clone(), name));
+    // `after` is relative to the previous statement, which for the copy is the original.
+    let delay = statement.starts_with("after").then(|| (span(&statement.tokens[1..2]), "0ms"));
+    let splices =
+        renames.chain(delay).map(|(at, new)| (at.start - start..at.end - start, new.to_owned()));
+    insertion(end, splice(&text[start..end], splices))
+}
+
+pub(crate) fn remove(text: &str, cluster: &Statement<'_>) -> String {
+    let Some(name) = cluster.name() else { return splice(text, [cluster.delete()]) };
+    let statements = statements(text);
+    let names = cluster_names(&statements);
+    let mut splices = Vec::new();
+    for statement in &statements {
+        let (own, others): (Vec<_>, Vec<_>) =
+            references(statement, &names).into_iter().partition(|it| it.name == name.raw);
+        if !own.is_empty() && (others.is_empty() || statement.starts_with("expect")) {
+            splices.push(statement.delete());
+        } else {
+            splices.extend(own.iter().map(|it| (span(&[it.token]), String::new())));
+        }
+    }
+    splice(text, splices)
+}

@@ -1,0 +1,200 @@
+//! The controls of cluster declarations.
+
+use super::{Control, Words, amount, choice, count};
+use crate::field::Field::{After, First, Keyword, Noun, Phrase, Rate};
+
+const SIZES: &str = "1 2 3 4 5 6 7 8 9 12 16";
+const NODES: Control = count("Nodes", &["node"], SIZES).or("3");
+const REPLICAS: Control = count("Replicas", &["replica"], "1 2 3 5").or("1");
+const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16");
+const VNODES: Control = count("Virtual nodes", &["vnode"], "1 4 16 64 128 256")
+    .or("128")
+    .only_if(|it| it.has_any(&["ring", "md5ring", "bounded"]) && !it.has_any(&["at"]));
+
+const STRATEGIES: &[(&str, &str)] = &[
+    ("ring", "Consistent hashing"),
+    ("modulo", "Hash modulo N"),
+    ("range", "Key ranges"),
+    ("rendezvous", "Rendezvous hashing"),
+    ("jump", "Jump hash"),
+    ("maglev", "Maglev"),
+    ("slots", "Hash slots"),
+    ("logical", "Logical shards"),
+    ("directory", "Directory"),
+];
+const STRATEGY_OPTIONS: Words = &[
+    "vnode", "vnodes", "bits", "hash", "random", "slots", "shards", "probes", "children",
+    "buckets", "ranges", "split", "at", "on", "over", "by", "from",
+];
+
+pub(super) const SQL: &[Control] = &[
+    count("Shards", &["shard"], "1 2 3 4 5 6 8 12 16 32").or("4"),
+    REPLICAS,
+    count("Machines", &["machine"], SIZES).automatic("Automatic"),
+    count("Gateways", &["gateway"], "1 2 3 4").or("1"),
+];
+
+pub(super) const SHARDS: &[Control] = &[
+    count("Machines", &["machine", "node"], SIZES).or("5"),
+    count("Raft groups", &["group"], "1 2 3 4 5 6 8").or("3"),
+    count("Shards", &["shard", "region"], "1 2 3 4 6 8 12 16 32").or("10"),
+    REPLICAS.or("3"),
+    choice(
+        "Strategy",
+        Noun(&["shard", "region"], 10),
+        &[("shard", "Hash"), ("region", "Key ranges")],
+    )
+    .or("shard")
+    .dropping(|noun| if noun == "shard" { &["split-size", "split-load"] } else { &[] }),
+    choice(
+        "Migration",
+        After("moves"),
+        &[
+            ("stop-copy", "Stop and copy"),
+            ("catch-up", "Copy and catch up"),
+            ("on-demand", "On demand"),
+            ("dual-write", "Dual writes"),
+            ("atomic-slot", "Atomic slot"),
+        ],
+    ),
+];
+
+pub(super) const RING: &[Control] = &[
+    NODES,
+    REPLICAS,
+    choice("Strategy", Keyword, STRATEGIES).dropping(|_| STRATEGY_OPTIONS),
+    VNODES,
+];
+
+pub(super) const PLACEMENT: &[Control] =
+    &[NODES, choice("Strategy", First, STRATEGIES).dropping(|_| STRATEGY_OPTIONS), VNODES];
+
+pub(super) const QUORUM: &[Control] = &[
+    NODES,
+    count("Replicas (N)", &["replica"], "1 2 3 4 5").or("3"),
+    amount("Read quorum (R)", After("read"), "1 2 3 4 5"),
+    amount("Write quorum (W)", After("write"), "1 2 3 4 5"),
+    choice("Quorum type", Phrase(&["sloppy"]), &[("sloppy", "Sloppy")]).automatic("Strict"),
+    choice(
+        "Conflicts",
+        Phrase(&["siblings", "lww"]),
+        &[("siblings", "Keep siblings"), ("lww", "Last write wins")],
+    )
+    .or("siblings"),
+];
+
+pub(super) const RAFT: &[Control] = &[
+    count("Nodes", &["node"], "1 2 3 4 5 6 7 9").or("3"),
+    count("Learners", &["learner"], "1 2 3").automatic("None"),
+    choice(
+        "Reads",
+        Phrase(&["reads"]),
+        &[
+            ("reads log", "Through the log"),
+            ("reads index", "ReadIndex"),
+            ("reads lease", "Leader lease"),
+            ("reads follower", "Follower reads"),
+            ("reads local", "Local, possibly stale"),
+        ],
+    ),
+];
+
+const LEVEL_WORDS: Words = &[
+    "read",
+    "read-uncommitted",
+    "read-committed",
+    "read-committed-snapshot",
+    "repeatable",
+    "repeatable-read",
+    "snapshot",
+    "optimistic",
+    "serializable",
+];
+
+pub(super) const TRANSACTIONS: &[Control] = &[
+    choice(
+        "Modelled on",
+        After("like"),
+        &[
+            ("postgres", "PostgreSQL"),
+            ("mysql", "MySQL"),
+            ("sqlserver", "SQL Server"),
+            ("oracle", "Oracle"),
+            ("tidb", "TiDB"),
+            ("cockroachdb", "CockroachDB"),
+            ("foundationdb", "FoundationDB"),
+            ("locking", "Two-phase locking"),
+        ],
+    )
+    .or("postgres"),
+    choice(
+        "Isolation",
+        Phrase(LEVEL_WORDS),
+        &[
+            ("read-uncommitted", "Read uncommitted"),
+            ("read-committed", "Read committed"),
+            ("repeatable-read", "Repeatable read"),
+            ("serializable", "Serializable"),
+        ],
+    )
+    .automatic("Product default"),
+    REPLICAS,
+    count("Rows", &["row"], "2 10 50 100 500").only_if(|it| it.has_any(&["row", "rows"])),
+    CLIENTS.only_if(|it| it.has_any(&["client", "clients"])),
+];
+
+const PROTOCOL_WORDS: Words =
+    &["two-phase", "percolator", "parallel", "saga", "queued", "calvin", "escrow", "counters"];
+
+pub(super) const COMMIT: &[Control] = &[
+    count("Shards", &["shard"], "2 3 4 5 6 8").or("3"),
+    count("Replicas", &["replica"], "1 3 5").or("1"),
+    choice(
+        "Protocol",
+        Phrase(PROTOCOL_WORDS),
+        &[
+            ("two-phase", "Two-phase commit"),
+            ("percolator", "Percolator"),
+            ("parallel", "Parallel commits"),
+            ("saga", "Saga"),
+            ("calvin", "Calvin"),
+        ],
+    )
+    .or("two-phase"),
+    count("Accounts", &["account"], "12 24 100 1000").or("12"),
+    CLIENTS.automatic("None"),
+];
+
+pub(super) const STORAGE: &[Control] = &[
+    choice(
+        "Engine",
+        First,
+        &[("lsm levelled", "LSM, levelled"), ("lsm tiered", "LSM, tiered"), ("btree", "B-tree")],
+    )
+    .dropping(|engine| {
+        if engine == "btree" { &["memtable", "fanout", "filter"] } else { &["page", "log"] }
+    }),
+    amount("Cache", After("cache"), "16kB 64kB 256kB 1MB").or("256kB"),
+    count("Keys", &["key"], "500 2000 10000").or("10000"),
+    count("Workers", &["worker"], "1 2 4 8").or("8"),
+    amount("Reads", After("reads"), "0% 30% 50% 90%").or("0%").only_if(|it| !it.has_any(&["ycsb"])),
+];
+
+pub(super) const IDS: &[Control] = &[
+    count("Nodes", &["node", "shard"], SIZES).or("1"),
+    choice(
+        "Scheme",
+        First,
+        &[
+            ("auto-increment", "Auto-increment"),
+            ("uuidv4", "UUIDv4"),
+            ("uuidv7", "UUIDv7"),
+            ("ulid", "ULID"),
+            ("snowflake", "Snowflake"),
+            ("instagram", "Instagram"),
+            ("composite", "Shard and counter"),
+        ],
+    ),
+    amount("Rate per node", Rate, "10/s 50/s 100/s 1000/s").or("1000/s"),
+    count("IDs", &["id"], "1000 10000 50000").or("10000"),
+];

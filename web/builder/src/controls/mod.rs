@@ -1,0 +1,166 @@
+//! The controls of each kind of statement.
+
+mod clusters;
+mod workloads;
+
+use shardlab_runtime::lab::strategy;
+
+use crate::field::Field;
+use crate::statement::Statement;
+
+/// The subject of a section: a cluster of one lab, or a setting that clusters share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Kind {
+    Sql,
+    Shards,
+    Ring,
+    Quorum,
+    Raft,
+    Transactions,
+    Commit,
+    Storage,
+    Placement,
+    Ids,
+    Regions,
+    Data,
+    Traffic,
+    Workload,
+}
+
+impl Kind {
+    pub(crate) fn of(statement: &Statement<'_>) -> Option<Self> {
+        Some(match statement.keyword().raw {
+            "traffic" => Self::Traffic,
+            "workload" if !statement.has_any(&["off"]) => Self::Workload,
+            _ if !statement.prefix().is_empty() => return None,
+            "load" => Self::Data,
+            "sql" => Self::Sql,
+            "shards" => Self::Shards,
+            "quorum" => Self::Quorum,
+            "raft" => Self::Raft,
+            "database" => Self::Transactions,
+            "transfers" => Self::Commit,
+            "engine" => Self::Storage,
+            "place" => Self::Placement,
+            "ids" => Self::Ids,
+            keyword => strategy::from_keyword(keyword).map(|_| Self::Ring)?,
+        })
+    }
+
+    #[must_use]
+    pub fn is_cluster(self) -> bool {
+        !matches!(self, Self::Regions | Self::Data | Self::Traffic | Self::Workload)
+    }
+
+    /// Whether this shared setting has an effect on a kind of cluster.
+    pub(crate) fn applies_to(self, cluster: Self) -> bool {
+        let is_key_value = matches!(cluster, Self::Shards | Self::Ring | Self::Quorum | Self::Raft);
+        match self {
+            Self::Regions => is_key_value || cluster == Self::Sql,
+            Self::Data => is_key_value || cluster == Self::Placement,
+            Self::Traffic => is_key_value,
+            Self::Workload => cluster == Self::Sql,
+            _ => false,
+        }
+    }
+
+    /// The statement that adds this setting to a scenario.
+    pub(crate) fn template(self) -> &'static str {
+        match self {
+            Self::Data => "load     1000 keys \"user:{n}\"\n",
+            Self::Traffic => "traffic  web: 20/s, 80% get 20% put, 4 clients\n",
+            Self::Workload => "workload ycsb-b, 1000 records, 20/s, 8 clients\n",
+            _ => "",
+        }
+    }
+
+    pub(crate) fn title_and_controls(self) -> (&'static str, &'static [Control]) {
+        match self {
+            Self::Sql => ("SQL cluster", clusters::SQL),
+            Self::Shards => ("Sharded store", clusters::SHARDS),
+            Self::Ring => ("Partitioned store", clusters::RING),
+            Self::Quorum => ("Leaderless store", clusters::QUORUM),
+            Self::Raft => ("Raft group", clusters::RAFT),
+            Self::Transactions => ("Database", clusters::TRANSACTIONS),
+            Self::Commit => ("Sharded bank", clusters::COMMIT),
+            Self::Storage => ("Storage engine", clusters::STORAGE),
+            Self::Placement => ("Placement", clusters::PLACEMENT),
+            Self::Ids => ("ID generators", clusters::IDS),
+            Self::Regions => ("Geography", &[]),
+            Self::Data => ("Data", workloads::DATA),
+            Self::Traffic => ("Traffic", workloads::TRAFFIC),
+            Self::Workload => ("Data and traffic", workloads::SQL),
+        }
+    }
+}
+
+pub(crate) type Words = &'static [&'static str];
+
+#[derive(Clone, Copy)]
+pub(crate) enum Values {
+    /// Ascending and separated by spaces.
+    Amounts(&'static str),
+    /// Pairs of scenario text and label.
+    Named(&'static [(&'static str, &'static str)]),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Control {
+    /// Unique within a section.
+    pub(crate) label: &'static str,
+    pub(crate) field: Field,
+    pub(crate) values: Values,
+    /// The engine's value if the statement omits the option.
+    pub(crate) default: &'static str,
+    /// The label of a choice that omits the option, if the engine then derives a value.
+    pub(crate) automatic: Option<&'static str>,
+    pub(crate) applies: fn(&Statement<'_>) -> bool,
+    /// Words of the options that a new value makes meaningless, such as `vnodes` for `modulo`.
+    pub(crate) obsolete: fn(&str) -> Words,
+}
+
+impl Control {
+    const fn new(label: &'static str, field: Field, values: Values) -> Self {
+        Self {
+            label,
+            field,
+            values,
+            default: "",
+            automatic: None,
+            applies: |_| true,
+            obsolete: |_| &[],
+        }
+    }
+
+    const fn or(self, default: &'static str) -> Self {
+        Self { default, ..self }
+    }
+
+    const fn automatic(self, label: &'static str) -> Self {
+        Self { automatic: Some(label), ..self }
+    }
+
+    const fn only_if(self, applies: fn(&Statement<'_>) -> bool) -> Self {
+        Self { applies, ..self }
+    }
+
+    const fn dropping(self, obsolete: fn(&str) -> Words) -> Self {
+        Self { obsolete, ..self }
+    }
+}
+
+const fn amount(label: &'static str, field: Field, amounts: &'static str) -> Control {
+    Control::new(label, field, Values::Amounts(amounts))
+}
+
+const fn count(label: &'static str, nouns: Words, amounts: &'static str) -> Control {
+    amount(label, Field::Count(nouns), amounts)
+}
+
+const fn choice(
+    label: &'static str,
+    field: Field,
+    values: &'static [(&'static str, &'static str)],
+) -> Control {
+    Control::new(label, field, Values::Named(values))
+}

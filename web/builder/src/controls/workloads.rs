@@ -1,0 +1,77 @@
+//! The controls of `load`, `traffic` and `workload`.
+
+use shardlab_base::text::token::TokenKind;
+
+use super::{Control, Words, amount, choice, count};
+use crate::field::Field::{After, First, Mix, Phrase, Rate};
+
+const RATE: Control = amount("Requests", Rate, "5/s 10/s 20/s 50/s 100/s 200/s");
+const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16 32");
+
+pub(super) const DATA: &[Control] = &[
+    count("Keys", &["key"], "100 300 1000 3000 10000").only_if(|it| it.has_any(&["keys"])),
+    amount("Value size", After("values"), "10B 100B 500B 1kB").or("100B"),
+];
+
+pub(super) const TRAFFIC: &[Control] = &[
+    RATE.or("100/s").only_if(|it| !it.has_any(&["closed"])),
+    CLIENTS.or("10"),
+    choice(
+        "Operations",
+        Mix,
+        &[
+            ("100% get", "Only reads"),
+            ("80% get 20% put", "80% reads"),
+            ("50% get 50% put", "50% reads"),
+            ("100% put", "Only writes"),
+        ],
+    )
+    .or("80% get 20% put"),
+    choice(
+        "Key popularity",
+        Phrase(&["keys"]),
+        &[
+            ("keys uniform", "Uniform"),
+            ("keys zipf 1.0", "Skewed (Zipf)"),
+            ("keys hot 1% 90%", "A few hot keys"),
+            ("keys sequential", "Sequential"),
+        ],
+    )
+    .or("keys uniform")
+    .only_if(|it| it.has_any(&["keys"]) || !it.has_any(&["ycsb"])),
+];
+
+pub(super) const SQL: &[Control] = &[
+    choice(
+        "Workload",
+        First,
+        &[
+            ("bank", "Bank transfers"),
+            ("ycsb-b", "95% reads (YCSB B)"),
+            ("ycsb-a", "50% reads (YCSB A)"),
+            ("ycsb-e", "Scans (YCSB E)"),
+            ("tpcc", "Orders (TPC-C)"),
+        ],
+    )
+    .only_if(|it| it.body().iter().all(|token| token.kind != TokenKind::Quoted))
+    .dropping(options_of_other_workloads),
+    count("Accounts", &["account"], "10 100 1000 5000")
+        .or("100")
+        .only_if(|it| it.has_any(&["bank"])),
+    count("Rows", &["record"], "100 1000 5000 10000")
+        .or("1000")
+        .only_if(|it| it.body().iter().any(|token| token.raw.starts_with("ycsb"))),
+    count("Warehouses", &["warehouse"], "1 2 4 8").or("4").only_if(|it| it.has_any(&["tpcc"])),
+    RATE,
+    CLIENTS,
+];
+
+fn options_of_other_workloads(workload: &str) -> Words {
+    match workload {
+        "tpcc" => &["accounts", "records", "lists", "check"],
+        "bank" => {
+            &["records", "lists", "warehouse", "warehouses", "remote-lines", "remote-payments"]
+        }
+        _ => &["accounts", "lists", "warehouse", "warehouses", "remote-lines", "remote-payments"],
+    }
+}

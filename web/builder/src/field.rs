@@ -1,0 +1,96 @@
+//! Where in a statement a control's value is written.
+
+use shardlab_base::text::token::Token;
+
+use crate::statement::{Splice, Statement, join, span};
+
+#[derive(Clone, Copy)]
+pub(crate) enum Field {
+    /// The statement's keyword.
+    Keyword,
+    /// The first option.
+    First,
+    /// The number before one of these singular nouns, as in `3 replicas`.
+    Count(&'static [&'static str]),
+    /// The noun of a count, and the number to write if the count is missing.
+    Noun(&'static [&'static str], u32),
+    /// The token after this word, as in `read 2`.
+    After(&'static str),
+    /// An option that begins with one of these words, as in `keys zipf 1.0`.
+    Phrase(&'static [&'static str]),
+    /// A rate, as in `100/s`.
+    Rate,
+    /// The operation mix of `traffic`.
+    Mix,
+}
+
+impl Field {
+    fn find<'s, 't>(self, statement: &'s Statement<'t>) -> Option<&'s [Token<'t>]> {
+        match self {
+            Self::Keyword => Some(&statement.tokens[..1]),
+            Self::First => statement.options().next(),
+            // A repeated option overrides the earlier ones.
+            _ => statement.options().filter_map(|option| self.find_in(option)).last(),
+        }
+    }
+
+    fn find_in<'s, 't>(self, option: &'s [Token<'t>]) -> Option<&'s [Token<'t>]> {
+        let first = option[0].raw;
+        match self {
+            Self::Keyword | Self::First => None,
+            Self::Count(nouns) | Self::Noun(nouns, _) => {
+                option.get(..2).filter(|pair| nouns.contains(&singular(pair[1].raw)))
+            }
+            Self::After(word) => option.get(1..2).filter(|_| first == word),
+            Self::Phrase(words) => {
+                // Other controls own `like mysql` before a phrase and `of 100` after it.
+                let rest = if first == "like" { option.get(2..)? } else { option };
+                let phrase = rest.split(|token| token.raw == "of").next()?;
+                words.contains(&phrase.first()?.raw).then_some(phrase)
+            }
+            Self::Rate => first.ends_with("/s").then_some(&option[..1]),
+            Self::Mix => (first.ends_with('%') || first == "ycsb").then_some(option),
+        }
+    }
+
+    pub(crate) fn read(self, statement: &Statement<'_>) -> Option<String> {
+        self.find(statement).map(|tokens| match self {
+            Self::Count(_) => tokens[0].raw.to_owned(),
+            Self::Noun(..) => singular(tokens[1].raw).to_owned(),
+            _ => join(tokens),
+        })
+    }
+
+    /// An empty value removes the option.
+    pub(crate) fn write(self, text: &str, statement: &Statement<'_>, value: &str) -> Vec<Splice> {
+        let Some(tokens) = self.find(statement) else {
+            return Vec::from_iter((!value.is_empty()).then(|| self.insert(statement, value)));
+        };
+        let replacement = match self {
+            _ if value.is_empty() => return statement.remove(text, tokens),
+            Self::Count(_) => counted(value, singular(tokens[1].raw)),
+            Self::Noun(..) => counted(tokens[0].raw, value),
+            _ => value.to_owned(),
+        };
+        vec![(span(tokens), replacement)]
+    }
+
+    fn insert(self, statement: &Statement<'_>, value: &str) -> Splice {
+        match self {
+            Self::Count(nouns) => statement.append(&counted(value, nouns[0])),
+            Self::Noun(_, count) => statement.append(&counted(&count.to_string(), value)),
+            // `like` resets the isolation level, so it must precede it.
+            Self::After("like") => statement.prepend(&format!("like {value}")),
+            Self::After(word) => statement.append(&format!("{word} {value}")),
+            _ => statement.append(value),
+        }
+    }
+}
+
+fn singular(noun: &str) -> &str {
+    noun.strip_suffix('s').unwrap_or(noun)
+}
+
+fn counted(count: &str, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}

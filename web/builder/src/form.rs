@@ -1,0 +1,135 @@
+//! Reads the form from scenario text.
+
+use shardlab_base::text::quantity::parse_quantity;
+
+use crate::controls::{Control, Kind, Values};
+use crate::regions;
+use crate::statement::{Statement, join, statements};
+
+/// Scenarios are untrusted, so the form is bounded.
+const MAX_SECTIONS_PER_KIND: usize = 24;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct SectionId {
+    pub kind: Kind,
+    /// Position among the statements of this kind.
+    pub index: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Section {
+    pub id: SectionId,
+    pub title: &'static str,
+    /// The statement's name and timing.
+    pub detail: String,
+    /// Empty if the scenario lacks the statement, which can then be added.
+    pub controls: Vec<ControlView>,
+    pub can_remove: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ControlView {
+    pub label: &'static str,
+    /// Always the value of one of the choices.
+    pub value: String,
+    pub choices: Vec<Choice>,
+    /// Whether the choices are ascending amounts.
+    pub is_ordered: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Choice {
+    pub value: String,
+    pub label: String,
+}
+
+impl Choice {
+    fn new(value: &str, label: &str) -> Self {
+        Self { value: value.to_owned(), label: label.to_owned() }
+    }
+}
+
+impl ControlView {
+    pub(crate) fn new(
+        label: &'static str,
+        values: Values,
+        automatic: Option<&str>,
+        value: String,
+    ) -> Self {
+        let mut choices = Vec::from_iter(automatic.map(|label| Choice::new("", label)));
+        match values {
+            Values::Amounts(all) => choices.extend(all.split(' ').map(|it| Choice::new(it, it))),
+            Values::Named(all) => choices.extend(all.iter().map(|it| Choice::new(it.0, it.1))),
+        }
+        if choices.iter().all(|choice| choice.value != value) {
+            choices.push(Choice::new(&value, if value.is_empty() { "Default" } else { &value }));
+        }
+        let is_ordered = matches!(values, Values::Amounts(_));
+        if is_ordered {
+            choices.sort_by_key(|choice| parse_quantity(&choice.value).map(|it| it.millionths));
+        }
+        Self { label, value, choices, is_ordered }
+    }
+
+    /// The value `steps` choices after the current one.
+    #[must_use]
+    pub fn step(&self, steps: isize) -> Option<String> {
+        let index = self.choices.iter().position(|choice| choice.value == self.value)?;
+        Some(self.choices.get(index.checked_add_signed(steps)?)?.value.clone())
+    }
+}
+
+/// One section per cluster, followed by the shared settings that apply to those clusters.
+#[must_use]
+pub fn sections(text: &str) -> Vec<Section> {
+    let statements = statements(text);
+    let (mut sections, settings): (Vec<_>, Vec<_>) =
+        declared_sections(&statements).into_iter().partition(|it| it.id.kind.is_cluster());
+    if let [only_cluster] = &mut sections[..] {
+        only_cluster.can_remove = false;
+    }
+    for kind in [Kind::Regions, Kind::Data, Kind::Traffic, Kind::Workload] {
+        if settings.iter().any(|it| it.id.kind == kind) {
+            sections.extend(settings.iter().filter(|it| it.id.kind == kind).cloned());
+        } else if sections.iter().any(|it| kind.applies_to(it.id.kind)) {
+            sections.push(Section {
+                id: SectionId { kind, index: 0 },
+                title: kind.title_and_controls().0,
+                detail: String::new(),
+                controls: Vec::from_iter(
+                    (kind == Kind::Regions).then(|| regions::control(&statements)),
+                ),
+                can_remove: false,
+            });
+        }
+    }
+    sections
+}
+
+fn declared_sections(statements: &[Statement<'_>]) -> Vec<Section> {
+    let mut sections: Vec<Section> = Vec::new();
+    for statement in statements {
+        let Some(kind) = Kind::of(statement) else { continue };
+        let index = sections.iter().filter(|it| it.id.kind == kind).count();
+        if index < MAX_SECTIONS_PER_KIND {
+            sections.push(section(SectionId { kind, index }, statement));
+        }
+    }
+    sections
+}
+
+fn section(id: SectionId, statement: &Statement<'_>) -> Section {
+    let (title, controls) = id.kind.title_and_controls();
+    let view = |control: &Control| {
+        let value = control.field.read(statement).unwrap_or_else(|| control.default.to_owned());
+        ControlView::new(control.label, control.values, control.automatic, value)
+    };
+    let prefix = statement.prefix().iter().copied().filter(|token| token.raw != ":");
+    Section {
+        id,
+        title,
+        detail: join(&Vec::from_iter(statement.name().into_iter().chain(prefix))),
+        controls: controls.iter().filter(|it| (it.applies)(statement)).map(view).collect(),
+        can_remove: true,
+    }
+}

@@ -1,0 +1,181 @@
+//! Starting points for a new scenario.
+
+pub struct Preset {
+    pub id: &'static str,
+    pub name: &'static str,
+    pub models: &'static str,
+    pub omits: &'static str,
+    statements: &'static str,
+}
+
+impl Preset {
+    /// The summary repeats the omissions, so that they travel with a shared link.
+    #[must_use]
+    pub fn scenario(&self) -> String {
+        let Self { name, omits, statements, .. } = self;
+        format!("title    {name} playground\nsummary  Not modelled: {omits}\n{statements}")
+    }
+}
+
+/// One preset per lab.
+pub const SYSTEMS: &[Preset] = &[
+    Preset {
+        id: "sql",
+        name: "Distributed SQL",
+        models: "Sharded tables, query plans and transactions, with Raft replication and online \
+            resharding.",
+        omits: "Merging shards, and parts of SQL such as arrays and JSON functions.",
+        statements: include_str!("../presets/sql.lab"),
+    },
+    Preset {
+        id: "shards",
+        name: "Sharded key-value store",
+        models: "Raft groups that hold hash or range shards and migrate them under traffic.",
+        omits: "SQL, and transactions beyond a write of two keys.",
+        statements: include_str!("../presets/shards.lab"),
+    },
+    Preset {
+        id: "ring",
+        name: "Hash ring",
+        models: "Keys that move as nodes join, leave and crash, under a choice of placement \
+            strategies.",
+        omits: "Consensus, quorum reads and a replicated controller.",
+        statements: include_str!("../presets/ring.lab"),
+    },
+    Preset {
+        id: "quorum",
+        name: "Leaderless replication",
+        models: "Read and write quorums, version vectors, hinted handoff and repair, as in the \
+            Dynamo paper.",
+        omits: "Nodes that join or leave during a run.",
+        statements: include_str!("../presets/quorum.lab"),
+    },
+    Preset {
+        id: "raft",
+        name: "Raft consensus",
+        models: "Elections, log replication, snapshots and membership changes in one group.",
+        omits: "Sharding and multi-key transactions.",
+        statements: include_str!("../presets/raft.lab"),
+    },
+    Preset {
+        id: "transactions",
+        name: "Transaction isolation",
+        models: "Concurrent sessions with the locks, snapshots and anomalies of each isolation \
+            level.",
+        omits: "SQL, indexes and sharding.",
+        statements: include_str!("../presets/transactions.lab"),
+    },
+    Preset {
+        id: "commit",
+        name: "Atomic commit",
+        models: "Bank transfers across shards with two-phase commit, Percolator, sagas or \
+            Calvin.",
+        omits: "General transactions, and batching of timestamp requests.",
+        statements: include_str!("../presets/commit.lab"),
+    },
+    Preset {
+        id: "storage",
+        name: "Storage engine",
+        models: "An LSM tree or a B-tree on one disk, with a write-ahead log, a cache and crash \
+            recovery.",
+        omits: "Replication, compression and a file system.",
+        statements: include_str!("../presets/storage.lab"),
+    },
+    Preset {
+        id: "placement",
+        name: "Key placement",
+        models: "Where a strategy puts each key, how evenly, and how many keys a new node \
+            takes.",
+        omits: "Messages, replicas and the time that a move takes.",
+        statements: include_str!("../presets/placement.lab"),
+    },
+    Preset {
+        id: "ids",
+        name: "Unique IDs",
+        models: "Snowflake, UUID, ULID and counters: collisions, ordering and clock faults.",
+        omits: "Assigning machine IDs, and the rows that the IDs identify.",
+        statements: include_str!("../presets/ids.lab"),
+    },
+];
+
+/// Labs configured to resemble a product.
+pub const PRODUCTS: &[Preset] = &[
+    Preset {
+        id: "cassandra",
+        name: "Cassandra",
+        models: "Three replicas at QUORUM, last write wins, hinted handoff, read repair and \
+            Merkle trees.",
+        omits: "CQL, SSTables, gossip, lightweight transactions and adding nodes to a live \
+            ring.",
+        statements: include_str!("../presets/cassandra.lab"),
+    },
+    Preset {
+        id: "dynamodb",
+        name: "DynamoDB",
+        models: "Hash partitions, each with three replicas and a leader, and strongly \
+            consistent reads.",
+        omits: "Multi-Paxos (Raft stands in), eventually consistent reads, capacity limits, \
+            splits and indexes.",
+        statements: include_str!("../presets/dynamodb.lab"),
+    },
+    Preset {
+        id: "mongodb",
+        name: "MongoDB",
+        models: "Key ranges on replica sets, config servers and a balancer that evens out data \
+            size.",
+        omits: "Documents, mongos, read and write concerns, and the oplog (Raft stands in). \
+            Ranges are far smaller.",
+        statements: include_str!("../presets/mongodb.lab"),
+    },
+    Preset {
+        id: "postgresql",
+        name: "PostgreSQL",
+        models: "One server with MVCC, row locks, deadlock detection and its three isolation \
+            levels.",
+        omits: "SQL, the planner, indexes and streaming replication (added replicas use Raft).",
+        statements: include_str!("../presets/postgresql.lab"),
+    },
+    Preset {
+        id: "citus",
+        name: "Citus",
+        models: "A coordinator and 32 shards on four workers, with tenants placed by the Citus \
+            hash function.",
+        omits: "Its planner and rebalancer. Reads here share one snapshot across shards; in \
+            Citus they do not.",
+        statements: include_str!("../presets/citus.lab"),
+    },
+    Preset {
+        id: "vitess",
+        name: "Vitess",
+        models: "Stateless gateways that route to replicated shards by the Vitess hash vindex.",
+        omits: "MySQL, its replication (Raft stands in) and VReplication. Cross-shard commits \
+            here are always atomic.",
+        statements: include_str!("../presets/vitess.lab"),
+    },
+    Preset {
+        id: "redis",
+        name: "Redis Cluster",
+        models: "16,384 CRC16 hash slots with hash tags on three primaries, and slots that move \
+            to new nodes.",
+        omits: "Data types, gossip, asynchronous replication and failover. Writes here are \
+            durable.",
+        statements: include_str!("../presets/redis.lab"),
+    },
+    Preset {
+        id: "etcd",
+        name: "etcd",
+        models: "One Raft group with pre-vote, ReadIndex reads and the default heartbeat and \
+            election timeout.",
+        omits: "Watches, leases on keys, revisions and multi-key transactions.",
+        statements: include_str!("../presets/etcd.lab"),
+    },
+    Preset {
+        id: "tikv",
+        name: "TiKV",
+        models: "One Raft group per key range, splits by size and load, and a placement driver \
+            that moves replicas.",
+        omits: "RocksDB, lease reads, the coprocessor and general transactions. Ranges are far \
+            smaller.",
+        statements: include_str!("../presets/tikv.lab"),
+    },
+];

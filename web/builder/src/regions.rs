@@ -1,0 +1,68 @@
+//! Spreads numbered nodes over regions, round-robin, with slower links between the regions.
+
+use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::parse;
+
+use crate::controls::Values;
+use crate::edit::add_lines;
+use crate::form::ControlView;
+use crate::statement::{Statement, splice, statements};
+
+const NAMES: [&str; 3] = ["east", "west", "north"];
+/// One way. A round trip must fit within every lab's default timeouts.
+const LATENCY: &str = "15ms";
+
+fn names<'t>(statements: &[Statement<'t>]) -> Vec<&'t str> {
+    let regions = statements.iter().filter(|it| it.starts_with("region"));
+    regions.filter_map(|it| Some(it.name()?.raw)).collect()
+}
+
+pub(crate) fn control(statements: &[Statement<'_>]) -> ControlView {
+    let count = names(statements).len().max(1);
+    ControlView::new("Regions", Values::Amounts("1 2 3"), None, count.to_string())
+}
+
+/// Replaces all regions and the links between them.
+pub(crate) fn set(labs: Registry, text: &str, count: usize) -> Result<String, String> {
+    let statements = statements(text);
+    let names = names(&statements);
+    let is_regional = |it: &&Statement<'_>| {
+        it.starts_with("region") || it.starts_with("link") && it.has_any(&names)
+    };
+    let text = splice(text, statements.iter().filter(is_regional).map(Statement::delete));
+    if count < 2 {
+        return Ok(text);
+    }
+    let mut lines = region_lines(labs, &text, count)?;
+    for (index, to) in NAMES.iter().enumerate().take(count) {
+        lines.extend(
+            NAMES[..index].iter().map(|from| format!("link     {from} | {to} latency {LATENCY}\n")),
+        );
+    }
+    Ok(add_lines(&text, &lines))
+}
+
+/// Reassigns the nodes after an edit, unless the regions were written by hand.
+pub(crate) fn follow_resize(labs: Registry, before: &str, after: String) -> Result<String, String> {
+    let count = names(&statements(before)).len();
+    match (count > 1).then(|| region_lines(labs, before, count)) {
+        Some(Ok(old)) if after.contains(&old) => {
+            Ok(after.replacen(&old, &region_lines(labs, &after, count)?, 1))
+        }
+        _ => Ok(after),
+    }
+}
+
+fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, String> {
+    let (scenario, _) = parse(labs, text);
+    // If no cluster parses, the caller reports the parser's error instead.
+    let nodes = scenario.clusters.iter().map(|it| it.common.nodes as usize).max().unwrap_or(count);
+    if nodes < count {
+        return Err(format!("{count} regions need at least {count} nodes"));
+    }
+    let line = |(first, name): (usize, &str)| {
+        let members = Vec::from_iter((first..=nodes).step_by(count).map(|it| format!("n{it}")));
+        format!("region   {name}: {}\n", members.join(" "))
+    };
+    Ok((1..=count).zip(NAMES).map(line).collect())
+}

@@ -1,0 +1,121 @@
+//! Statements as tokens with source positions.
+
+use std::ops::Range;
+
+use shardlab_base::text::token::{Token, tokenize};
+
+/// A byte range and its new text.
+pub(crate) type Splice = (Range<usize>, String);
+
+/// `[at TIME] [subject:] keyword [name:] option, option`
+pub(crate) struct Statement<'t> {
+    pub(crate) tokens: Vec<Token<'t>>,
+    /// Includes continuation lines, comments and the final newline.
+    pub(crate) bytes: Range<usize>,
+    keyword_index: usize,
+}
+
+pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
+    let lines = tokenize(text);
+    let ends: Vec<_> =
+        lines.iter().skip(1).map(|it| it.start as usize).chain([text.len()]).collect();
+    let lines = lines.into_iter().zip(ends);
+    lines.filter_map(|(line, end)| Statement::new(line.tokens, line.start as usize..end)).collect()
+}
+
+impl<'t> Statement<'t> {
+    fn new(tokens: Vec<Token<'t>>, bytes: Range<usize>) -> Option<Self> {
+        let timing = if matches!(tokens.first()?.raw, "at" | "after") { 2 } else { 0 };
+        let has_subject = tokens.get(timing + 1).is_some_and(|it| it.raw == ":");
+        let keyword_index = if has_subject { timing + 2 } else { timing };
+        (keyword_index < tokens.len()).then_some(Self { tokens, bytes, keyword_index })
+    }
+
+    pub(crate) fn keyword(&self) -> Token<'t> {
+        self.tokens[self.keyword_index]
+    }
+
+    /// The timing and the subject.
+    pub(crate) fn prefix(&self) -> &[Token<'t>] {
+        &self.tokens[..self.keyword_index]
+    }
+
+    pub(crate) fn starts_with(&self, word: &str) -> bool {
+        self.tokens[0].raw == word
+    }
+
+    pub(crate) fn name(&self) -> Option<Token<'t>> {
+        match self.tokens[self.keyword_index..] {
+            [_, name, colon, ..] if colon.raw == ":" => Some(name),
+            _ => None,
+        }
+    }
+
+    /// The tokens after the keyword and the name.
+    pub(crate) fn body(&self) -> &[Token<'t>] {
+        &self.tokens[self.keyword_index + if self.name().is_some() { 3 } else { 1 }..]
+    }
+
+    pub(crate) fn options(&self) -> impl Iterator<Item = &[Token<'t>]> {
+        self.body().split(|token| token.raw == ",").filter(|option| !option.is_empty())
+    }
+
+    pub(crate) fn has_any(&self, words: &[&str]) -> bool {
+        words.contains(&self.keyword().raw) || self.body().iter().any(|it| words.contains(&it.raw))
+    }
+
+    pub(crate) fn append(&self, option: &str) -> Splice {
+        let last = self.tokens[self.tokens.len() - 1];
+        let comma = if self.body().is_empty() || last.raw == "," { "" } else { "," };
+        insertion(last.end() as usize, format!("{comma} {option}"))
+    }
+
+    pub(crate) fn prepend(&self, option: &str) -> Splice {
+        match self.body().first() {
+            Some(first) => insertion(first.start as usize, format!("{option}, ")),
+            None => self.append(option),
+        }
+    }
+
+    /// Removes consecutive tokens, with one comma if they are a whole option.
+    pub(crate) fn remove(&self, text: &str, tokens: &[Token<'_>]) -> Vec<Splice> {
+        let bytes = span(tokens);
+        let before = self.body().iter().rfind(|it| (it.start as usize) < bytes.start);
+        let after = self.body().iter().find(|it| it.start as usize >= bytes.end);
+        let is_whole_option = before.iter().chain(&after).all(|it| it.raw == ",");
+        let comma = before.or(after).filter(|_| is_whole_option);
+        // Indentation marks a continuation line, so it must stay.
+        let head = &text[..bytes.start];
+        let has_space = head.ends_with(' ') && !head.trim_end_matches(' ').ends_with('\n');
+        let ranges = std::iter::once(bytes.start - usize::from(has_space)..bytes.end);
+        ranges.chain(comma.map(|it| span(&[*it]))).map(|range| (range, String::new())).collect()
+    }
+
+    pub(crate) fn delete(&self) -> Splice {
+        (self.bytes.clone(), String::new())
+    }
+}
+
+/// The bytes of one or more consecutive tokens.
+pub(crate) fn span(tokens: &[Token<'_>]) -> Range<usize> {
+    tokens[0].start as usize..tokens[tokens.len() - 1].end() as usize
+}
+
+pub(crate) fn join(tokens: &[Token<'_>]) -> String {
+    tokens.iter().map(|token| token.raw).collect::<Vec<_>>().join(" ")
+}
+
+pub(crate) fn insertion(offset: usize, text: String) -> Splice {
+    (offset..offset, text)
+}
+
+/// Applies splices whose ranges are disjoint.
+pub(crate) fn splice(text: &str, splices: impl IntoIterator<Item = Splice>) -> String {
+    let mut splices = Vec::from_iter(splices);
+    splices.sort_by_key(|(range, _)| (range.start, range.end));
+    let mut text = text.to_owned();
+    for (range, replacement) in splices.into_iter().rev() {
+        text.replace_range(range, &replacement);
+    }
+    text
+}

@@ -1,0 +1,82 @@
+use shardlab::LABS;
+use shardlab_builder::{Change, Kind, apply, sections};
+
+fn set(text: &str, label: &str, value: &str) -> Result<String, String> {
+    let section =
+        sections(text).into_iter().find(|it| it.controls.iter().any(|it| it.label == label));
+    apply(LABS, text, section.unwrap().id, Change::Set { label, value }).map(|it| it.text)
+}
+
+fn change(text: &str, section: usize, change: Change<'_>) -> String {
+    apply(LABS, text, sections(text)[section].id, change).unwrap().text
+}
+
+#[test]
+fn preserves_comments_and_continuation_lines() {
+    let text = "ring  3 nodes, # 7 vnodes\n  5 vnodes, 1 replica # why\n";
+    assert_eq!(set(text, "Replicas", "2").unwrap(), text.replace("1 replica", "2 replicas"));
+    assert_eq!(
+        set(text, "Strategy", "jump").unwrap(),
+        "jump  3 nodes # 7 vnodes\n  , 1 replica # why\n"
+    );
+    assert_eq!(set("sql 2 shards # x", "Replicas", "3").unwrap(), "sql 2 shards, 3 replicas # x\n");
+    assert_eq!(set("sql 2 machines, 2 shards", "Machines", "").unwrap(), "sql 2 shards\n");
+}
+
+#[test]
+fn explains_invalid_combinations() {
+    assert_eq!(
+        set("sql 2 machines", "Replicas", "3").unwrap_err(),
+        "3 replicas need at least 3 machines"
+    );
+    assert!(
+        set("raft 5 nodes\nat 1s crash n5", "Nodes", "3").unwrap_err().contains("at 1s crash n5")
+    );
+    assert!(set("raft 5 nodes\nnonsense", "Nodes", "3").is_ok());
+}
+
+#[test]
+fn generated_regions_follow_the_node_count() {
+    for (text, label) in [("raft 3 nodes\n", "Nodes"), ("sql 3 shards\n", "Shards")] {
+        let spread = set(text, "Regions", "2").unwrap();
+        let grown = set(&spread, label, "4").unwrap();
+        assert!(grown.contains("east: n1 n3\nregion   west: n2 n4\n"), "{grown}");
+        assert_eq!(set(&spread, "Regions", "1").unwrap(), text);
+    }
+}
+
+#[test]
+fn a_duplicate_gets_the_same_data_and_faults() {
+    assert_eq!(change("raft 3 nodes", 0, Change::Duplicate), "raft a: 3 nodes\nraft b: 3 nodes\n");
+    let text = "ring a: 3 nodes\nload a: 9 keys\nafter 1s crash a.n1\nexpect lost(a) = 0\n";
+    let both = change(text, 0, Change::Duplicate);
+    assert!(both.contains("load b: 9 keys\nafter 1s crash a.n1\nafter 0ms crash b.n1\n"), "{both}");
+    assert_eq!(change(&both, 1, Change::Remove), text);
+}
+
+#[test]
+fn offers_only_applicable_settings() {
+    let kinds = |text| Vec::from_iter(sections(text).iter().map(|it| it.id.kind));
+    assert_eq!(kinds("engine btree"), [Kind::Storage]);
+    assert_eq!(kinds("sql 2 shards"), [Kind::Sql, Kind::Regions, Kind::Workload]);
+    for (text, section) in [("sql 2 shards", 2), ("raft 3 nodes", 2), ("raft 3 nodes", 3)] {
+        assert!(sections(&change(text, section, Change::Add))[section].can_remove);
+    }
+}
+
+#[test]
+fn edits_gallery_scenarios() {
+    let list = |path| std::fs::read_dir(path).into_iter().flatten().map(|it| it.unwrap().path());
+    for path in list(std::path::PathBuf::from("../../static/scenarios")).flat_map(list) {
+        let text = std::fs::read_to_string(&path).unwrap();
+        let clusters =
+            |text: &str| sections(text).iter().filter(|it| it.id.kind.is_cluster()).count();
+        let count = shardlab_runtime::scenario::parse(LABS, &text).0.clusters.len();
+        assert_eq!(clusters(&text), count, "{path:?}");
+        let Some(first) = sections(&text).into_iter().next() else { continue };
+        match apply(LABS, &text, first.id, Change::Duplicate) {
+            Ok(edited) => assert_eq!(clusters(&edited.text), count + 1, "{path:?}"),
+            Err(reason) => println!("{path:?}: {reason}"),
+        }
+    }
+}

@@ -1,0 +1,87 @@
+use shardlab::LABS;
+use shardlab_base::Time;
+use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
+use shardlab_builder::{Change, Kind, apply, sections};
+use shardlab_runtime::scenario::{Edit, apply_edit};
+use shardlab_runtime::session::Session;
+
+/// A quarter of the event limit, which leaves room for a larger cluster and a duplicate.
+const MAX_PRESET_EVENTS: u32 = 250_000;
+
+fn presets() -> impl Iterator<Item = &'static Preset> {
+    SYSTEMS.iter().chain(PRODUCTS)
+}
+
+/// Runs a scenario and returns its event count if its requests succeed.
+fn run(text: &str) -> Result<u32, String> {
+    let mut session = Session::open(LABS, text);
+    session.run_to_end();
+    let metrics = session.final_metrics();
+    let is_positive = |keyword| metrics.iter().any(|it| it.keyword == keyword && it.value > 0);
+    let has_traffic = sections(text)
+        .iter()
+        .flat_map(|it| &it.controls)
+        .any(|it| matches!(it.label, "Clients" | "Workers") && !it.value.is_empty());
+    if is_positive("failed") || has_traffic && !is_positive("throughput") {
+        return Err(format!("requests fail in:\n{text}"));
+    }
+    Ok(session.event_count())
+}
+
+/// The scenarios that differ from `text` in one control, or the reason for rejecting each.
+fn variants(text: &str) -> Vec<Result<String, String>> {
+    let mut variants = Vec::new();
+    for (index, section) in sections(text).iter().enumerate() {
+        for control in &section.controls {
+            for choice in control.choices.iter().filter(|it| it.value != control.value) {
+                let change = Change::Set { label: control.label, value: &choice.value };
+                let edited = apply(LABS, text, section.id, change).map(|it| it.text);
+                variants.push(edited.inspect(|text| {
+                    let controls = &sections(text)[index].controls;
+                    assert!(
+                        controls
+                            .iter()
+                            .any(|it| it.label == control.label && it.value == choice.value),
+                        "{text}"
+                    );
+                }));
+            }
+        }
+    }
+    variants
+}
+
+#[test]
+fn every_lab_has_a_preset() {
+    let kinds = SYSTEMS.iter().map(|it| sections(&it.scenario())[0].id.kind);
+    assert_eq!(kinds.collect::<std::collections::HashSet<Kind>>().len(), LABS.iter().count());
+}
+
+#[test]
+fn presets_run_and_can_be_duplicated() {
+    for text in presets().map(Preset::scenario) {
+        assert_eq!(Session::open(LABS, &text).diagnostics(), [], "{text}");
+        let events = run(&text).unwrap();
+        assert!(events < MAX_PRESET_EVENTS, "{events} events in:\n{text}");
+        let copy = apply(LABS, &text, sections(&text)[0].id, Change::Duplicate).unwrap();
+        assert_eq!(copy.warning, None, "{text}");
+    }
+}
+
+#[test]
+fn every_control_value_runs_or_conflicts_with_another() {
+    let variants = Vec::from_iter(presets().flat_map(|it| variants(&it.scenario())));
+    let is_conflict = |reason: &str| {
+        reason.contains("replicas")
+            || reason.contains("need at least")
+            || reason.contains("does not support")
+    };
+    let reasons = variants.iter().filter_map(|it| it.clone().err());
+    let mut failures =
+        Vec::from_iter(reasons.inspect(|it| println!("REJ {it}")).filter(|it| !is_conflict(it)));
+    for text in variants.iter().flatten().step_by(shardlab_test_scale::step(7, 1)) {
+        let end = Time(3_000_000);
+        failures.extend(run(&apply_edit(text, &Edit::End(end), end)).err());
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
