@@ -106,6 +106,15 @@ pub(crate) fn remove(text: &str, cluster: &Statement<'_>) -> String {
             splices.push(statement.delete());
         } else {
             splices.extend(own.iter().map(|it| (span(&[it.token]), String::new())));
+            // The nodes of a lone cluster have no qualified names.
+            if names.len() == 2 {
+                let qualifiers = others.iter().map(|it| it.bytes.start..it.bytes.end + 1);
+                splices.extend(
+                    qualifiers
+                        .filter(|it| text.get(it.clone()).is_some_and(|it| it.ends_with('.')))
+                        .map(|it| (it, String::new())),
+                );
+            }
         }
     }
     splice(text, splices)

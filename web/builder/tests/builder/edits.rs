@@ -48,10 +48,11 @@ fn generated_regions_follow_the_node_count() {
 #[test]
 fn a_duplicate_gets_the_same_data_and_faults() {
     assert_eq!(change("raft 3 nodes", 0, Change::Duplicate), "raft a: 3 nodes\nraft b: 3 nodes\n");
-    let text = "ring a: 3 nodes\nload a: 9 keys\nafter 1s crash a.n1\nexpect lost(a) = 0\n";
+    let text = "ring a: 3 nodes\nring z: 3 nodes\nload a: 9 keys\nafter 1s crash a.n1\nexpect lost(a) = 0\n";
     let both = change(text, 0, Change::Duplicate);
     assert!(both.contains("load b: 9 keys\nafter 1s crash a.n1\nafter 0ms crash b.n1\n"), "{both}");
     assert_eq!(change(&both, 1, Change::Remove), text);
+    assert!(change(text, 1, Change::Remove).contains("after 1s crash n1\n"));
 }
 
 #[test]
@@ -74,9 +75,9 @@ fn edits_gallery_scenarios() {
         let count = shardlab_runtime::scenario::parse(LABS, &text).0.clusters.len();
         assert_eq!(clusters(&text), count, "{path:?}");
         let Some(first) = sections(&text).into_iter().next() else { continue };
-        match apply(LABS, &text, first.id, Change::Duplicate) {
-            Ok(edited) => assert_eq!(clusters(&edited.text), count + 1, "{path:?}"),
-            Err(reason) => println!("{path:?}: {reason}"),
+        assert_eq!(clusters(&change(&text, 0, Change::Duplicate)), count + 1, "{path:?}");
+        if first.can_remove {
+            assert_eq!(clusters(&change(&text, 0, Change::Remove)), count - 1, "{path:?}");
         }
     }
 }

@@ -72,13 +72,10 @@ fn presets_run_and_can_be_duplicated() {
 fn every_control_value_runs_or_conflicts_with_another() {
     let variants = Vec::from_iter(presets().flat_map(|it| variants(&it.scenario())));
     let is_conflict = |reason: &str| {
-        reason.contains("replicas")
-            || reason.contains("need at least")
-            || reason.contains("does not support")
+        ["at least", "exceeds", "does not support"].iter().any(|it| reason.contains(it))
     };
     let reasons = variants.iter().filter_map(|it| it.clone().err());
-    let mut failures =
-        Vec::from_iter(reasons.inspect(|it| println!("REJ {it}")).filter(|it| !is_conflict(it)));
+    let mut failures = Vec::from_iter(reasons.filter(|it| !is_conflict(it)));
     for text in variants.iter().flatten().step_by(shardlab_test_scale::step(7, 1)) {
         let end = Time(3_000_000);
         failures.extend(run(&apply_edit(text, &Edit::End(end), end)).err());
