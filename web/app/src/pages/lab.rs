@@ -26,6 +26,7 @@ use crate::lab::results::Results;
 use crate::lab::seed_variance::SeedVariance;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
 use crate::lab::timeline::Timeline;
+use crate::panels::builder::{AddNode, Builder};
 use crate::panels::caption::{Caption, CaptionSteps};
 use crate::panels::files::{KeyImportPanel, MissingFilePrompt};
 use crate::panels::history::HistoryView;
@@ -471,6 +472,7 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
         stage_mode: Some(player.stage_mode.get_untracked())
             .filter(|mode| *mode != player.read(StageMode::default_for)),
         embed,
+        builder: false,
     }
 }
 
