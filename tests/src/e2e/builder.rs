@@ -27,7 +27,7 @@ pub(super) fn builds_breaks_and_shares_a_sql_cluster(
     let address = window.address()?;
     let (_, fragment) = address.split_once('#').ok_or("the link has no fragment")?;
     // Opening clears the storage, so the link alone must reproduce the cluster.
-    ctx.open(&format!("#{fragment}"))?;
+    ctx.open_as_new_visitor(&format!("#{fragment}"))?;
     window.find(broken_cluster).map(drop)
 }
 
@@ -57,7 +57,7 @@ pub(super) fn explains_conflicts_and_saves_work(ctx: &mut TestContext<'_>) -> Re
 }
 
 fn open_preset<'a, 'b>(ctx: &'a mut TestContext<'b>, id: &str) -> Result<LabPage<'a, 'b>, String> {
-    ctx.open("#new")?;
+    ctx.open_as_new_visitor("#new")?;
     ctx.window.click(&format!("[data-preset={id}]"))?;
     let lab = LabPage(ctx);
     lab.wait_until_open()?;

@@ -182,7 +182,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
 
     view! {
         <Show when=move || ready.get() fallback=|| view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }>
-            <Lab player=player initial_notice=notice.clone() embed=is_embedded />
+            <Lab player=player initial_notice=notice.clone() embed=is_embedded opens_builder=initial.builder />
         </Show>
     }
 }

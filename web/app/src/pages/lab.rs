@@ -17,6 +17,7 @@ use wasm_bindgen::JsCast;
 use super::scenarios;
 use super::shortcuts::{self, PageCommand};
 use super::side_panels::PanelState;
+use super::site_header::SiteNav;
 use crate::lab::branches::{BranchStage, Branches, SavedBranch};
 use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
@@ -71,6 +72,7 @@ pub fn Lab(
     initial_notice: Option<Notice>,
     /// Shows only the stage and the playback controls.
     embed: bool,
+    opens_builder: bool,
 ) -> impl IntoView {
     let notice = RwSignal::new(initial_notice);
     let help_open = RwSignal::new(false);
@@ -80,7 +82,7 @@ pub fn Lab(
         ["open.script", "open.inspector", "open.timeline"].map(PanelState::stored);
     inspector.open_on_selection(player);
     // The builder takes the script's place in the drawer.
-    let builder_open = RwSignal::new(false);
+    let builder_open = RwSignal::new(opens_builder);
     let script_open = Memo::new(move |_| script.is_open.get() && !builder_open.get());
     let toggle_script = move |()| {
         if !(builder_open.get_untracked() && script.is_open.get_untracked()) {
@@ -127,6 +129,11 @@ pub fn Lab(
                 "The browser blocked copying. Copy the link from the address bar.",
             )));
         }
+    };
+    let show_verdicts = move |()| {
+        inspector.is_open.set(true);
+        tab.set("results");
+        request_animation_frame(|| focus("panel-results"));
     };
     let focus_editor = move || {
         script.is_open.set(true);
@@ -255,6 +262,7 @@ pub fn Lab(
                     <div class="header-title">
                         <h1>{move || scenario_title.get()}</h1>
                     </div>
+                    <SiteNav />
                     <div class="header-tools">
                         <Button label="Undo" icon="undo" icon_only=true class="plain" shortcut="Ctrl+Z" data_role="undo"
                             disabled=player.watch_text(|session| !session.can_undo()) on_press=move |()| player.undo() />
@@ -276,6 +284,7 @@ pub fn Lab(
                 </header>
                 <section class="brief" aria-label="Question and result">
                     <Question player=player />
+                    <Answer player=player on_details=show_verdicts />
                 </section>
             </Show>
             <NoticeBar notice=notice />
@@ -289,6 +298,7 @@ pub fn Lab(
             <main class="lab-body">
                 <Show when=move || !embed>
                     <section class="side build-side" id="panel-build" aria-label="Build" hidden=move || !shows_builder.get()>
+                        <Show when=move || shows_builder.get()><Builder player=player /></Show>
                     </section>
                     <section class="side script-side" id="panel-script" aria-label="Script" hidden=shows_builder>
                         <Deferred><Script player=player /></Deferred>
@@ -300,6 +310,7 @@ pub fn Lab(
                     <Splitter label="Width of the drawer" width=script_width />
                 </Show>
                 <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage">
+                    <h2 class="visually-hidden">"Stage"</h2>
                     <div class="stage-view">
                         <Show when=move || mode.get() != StageMode::Nodes fallback=move || {
                             view! {
@@ -316,6 +327,7 @@ pub fn Lab(
                             <Show when=move || mode.get() == StageMode::Results><Results player=player variance=variance /></Show>
                             <SimulationProgress player=player />
                         </Show>
+                        <AddNode player=player />
                         <HaltNotice player=player />
                         <div class="stage-tools">
                             <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()><Legend player=player /></Show>
@@ -339,7 +351,7 @@ pub fn Lab(
                                 <Collapsible name="keys" title="Import keys" open=false><KeyImportPanel player=player notice=notice /></Collapsible>
                             </Show>
                         </div>
-                        <div id="panel-results" class="side-section">
+                        <div id="panel-results" tabindex="-1" class="side-section">
                             {panels(|lab_ui| lab_ui.result_panels)}
                             <Collapsible name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><NextScenario player=player /></Collapsible>
                             <Collapsible name="sweep" title="Seed sweep" open=false><SweepPanel player=player /></Collapsible>
@@ -509,7 +521,7 @@ pub fn open_player(labs: &'static Labs, text: &str, url_state: &UrlState) -> Pla
     let player = Player::open(labs, text);
     let end = player.read(|session| session.end().0);
     player.speed_index.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
-    player.auto_speed.set(true);
+    player.auto_speed.set(!url_state.builder);
     shardlab_ui::shell::save_scenario_for_crash(text);
     if let Some(at) = url_state.time_micros {
         player.seek(at);

@@ -9,7 +9,7 @@ use super::gallery::EXAMPLES_ROUTE;
 
 /// The label, route and `data-role` of each link.
 const SECTIONS: [(&str, &str, &str); 3] = [
-    ("Playground", "new", "playground-link"),
+    ("Playground", url::NEW_ROUTE, "playground-link"),
     ("Advisor", url::CHOOSE_KEY_ROUTE, "advisor-link"),
     ("Examples", EXAMPLES_ROUTE, "examples-link"),
 ];

@@ -2,12 +2,11 @@
 
 pub mod your_work;
 
+use super::site_header::SiteHeader;
 use leptos::prelude::*;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
 use shardlab_ui::player::encode_link;
 use shardlab_ui::url::UrlState;
-use shardlab_ui::widgets::icon::Wordmark;
-use shardlab_ui::widgets::theme::ThemeSwitch;
 
 use your_work::YourWork;
 
@@ -15,10 +14,7 @@ use your_work::YourWork;
 pub fn Playground() -> impl IntoView {
     view! {
         <div class="gallery-page">
-            <header class="header wide">
-                <a class="wordmark" href="#" title="Back to the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
-                <div class="header-tools"><ThemeSwitch /></div>
-            </header>
+            <SiteHeader />
             <main class="playground">
                 <h1>"Playground"</h1>
                 <p>"Pick a starting point. Then set its nodes, replicas, data and traffic, and break it while it runs."</p>
