@@ -21,6 +21,15 @@ load     5000 keys \"user:{n}\"
 traffic  c: 5000/s, 80% get 20% put
 ";
 
+/// The cluster picture with 768 shard replicas under traffic.
+const SHARDED_SCENARIO: &str = "\
+seed     7
+end      12s
+network  latency 5ms..10ms
+sql      256 shards, 16 machines, 3 replicas
+workload ycsb-a, 2000 records, 200/s, 16 clients
+";
+
 /// Records the start time of each frame and the total duration of its callbacks.
 const INSTRUMENTATION: &str = "
     window.frameDurations = []; window.frameStarts = [];
@@ -54,17 +63,29 @@ const FRAME_STATS: &str = "
     clearInterval(watch);
     const durations = window.frameDurations.slice(from).sort((one, other) => one - other);
     return [durations.length / 6, durations[durations.length >> 1] ?? 0, durations[Math.floor(durations.length * .99)] ?? 0,
-            durations[durations.length - 1] ?? 0, document.querySelectorAll('[data-role=storage]').length, minPainted,
+            durations[durations.length - 1] ?? 0, document.querySelectorAll('[data-role=storage], [data-role=machine]').length, minPainted,
             document.querySelector('.speed output').textContent];";
 
 pub(super) fn stage(dist: &Path) -> Result<bool, String> {
+    let ring_ok = measure(dist, "a busy ring", BUSY_SCENARIO, 50.0, Some(1000.0))?;
+    // The picture samples its messages, so their number has no target.
+    Ok(ring_ok & measure(dist, "256 SQL shards", SHARDED_SCENARIO, 16.0, None)?)
+}
+
+fn measure(
+    dist: &Path,
+    name: &str,
+    scenario: &str,
+    node_target: f64,
+    message_target: Option<f64>,
+) -> Result<bool, String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
     window
         .devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": INSTRUMENTATION }))?;
     // `at` is the initial playback time in microseconds.
-    window.navigate(&format!("{}#{}&at=2000000", server.address(), encode_link(BUSY_SCENARIO)))?;
+    window.navigate(&format!("{}#{}&at=2000000", server.address(), encode_link(scenario)))?;
     window.find("[data-role='play']")?;
     // Let the simulation finish first, so that only playback is measured. Until then, an overlay
     // covers the part of the timeline that has not been computed.
@@ -73,17 +94,24 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     let stats = window.run_async(FRAME_STATS, &[])?;
     let stat = |index: usize| stats[index].as_f64().unwrap_or_default();
     let speed = stats[6].as_str().unwrap_or_default();
-    println!("stage: six seconds of a busy scenario at {speed} speed in Chromium");
+    println!("stage: six seconds of {name} at {speed} speed in Chromium");
     let (rate, median, p99, max) = (stat(0), stat(1), stat(2), stat(3));
     let (nodes, min_messages) = (stat(4), stat(5));
-    let nodes_ok = report_target("  nodes on the stage", &format!("{nodes}"), "50", nodes >= 50.0);
-    let target = "at least 1000 drawn in every sample";
-    let messages_ok = report_target(
-        "  messages in flight",
-        &format!("{min_messages}"),
-        target,
-        min_messages >= 1000.0,
+    let nodes_ok = report_target(
+        "  nodes on the stage",
+        &format!("{nodes}"),
+        &format!("{node_target}"),
+        nodes >= node_target,
     );
+    let messages_ok = message_target.is_none_or(|count| {
+        let target = format!("at least {count} drawn in every sample");
+        report_target(
+            "  messages in flight",
+            &format!("{min_messages}"),
+            &target,
+            min_messages >= count,
+        )
+    });
     let rate_ok =
         report_target("  frames a second", &format!("{rate:.1}"), "58 at least", rate >= 58.0);
     let target = format!("33 ms at most; median {median:.1} ms, p99 {p99:.1} ms");

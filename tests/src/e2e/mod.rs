@@ -21,6 +21,7 @@ mod link;
 mod loading;
 mod overlap;
 pub mod package;
+mod picture;
 mod placement;
 mod playback;
 mod raft;
@@ -65,6 +66,7 @@ const MAIN_FLOWS: &[Flow] = flows![
     raft::reelects_after_leader_crash,
     sql::runs_queries,
     sql::workload_survives_join_and_leader_crash,
+    picture::adds_shard_and_injects_faults,
     transfers::moves_shards_and_drains_machines,
     sweep::sweeps_seeds_and_shrinks_failures,
     robustness::exposes_script_api,

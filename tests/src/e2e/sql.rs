@@ -188,16 +188,15 @@ pub(super) fn workload_survives_join_and_leader_crash(
     // The new machine founds a group, for which the cluster splits off a third shard.
     window.click("[data-role=sql-add-machine]")?;
     lab.wait_for_scenario_text("join n7")?;
-    lab.wait_for_text("[data-group=g3] [data-shard=s2]", "rows")?;
+    lab.wait_for_text("[data-group=g3][data-shard=s2]", "rows")?;
     lab.pause()?;
-    window.click("[data-group=g1] [data-leader]")?;
-    window.click("[data-role=sql-power]")?;
+    window.click("[data-role=crash-leader]")?;
     lab.wait_for_scenario_text("crash n")?;
     lab.wait_for_text("[data-group=g1]", "no leader")?;
     window.click("[data-role=play]")?;
-    window.find("[data-group=g1] [data-leader]")?;
+    window.find(".leader[data-group=g1]")?;
     wait_for_more_commits(&lab, 200)?;
-    lab.wait_for_text("[data-group=g1]", "is down")?;
+    lab.wait_for_text("[data-role=machine]", "down")?;
     window.click("[data-role=sql-workload-stop]")?;
     lab.wait_for_text("[data-role=sql-workload]", "stopped")?;
     lab.pause()?;

@@ -29,7 +29,7 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     let lab = lab::open(ctx, BANK)?;
     seek_to_end(&lab)?;
     lab.wait_for("the accounts in doubt", |lab| {
-        Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.in-doubt")?.len() == 2)
+        Ok(lab.0.window.find_all("[data-sheet='transfers'] .picture-replica.fault")?.len() == 2)
     })?;
     // The details of a bank transfer have one lane per participating shard.
     let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
@@ -51,7 +51,8 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     lab.wait_for_text("[data-role=shard]", "copying")?;
     lab.focus_and_press("[aria-label='Pause migration of s0']", "Enter")?;
     lab.wait_for_scenario_text("pause-move s0")?;
-    lab.focus_and_press("[aria-label='Drain n3']", "Enter")?;
+    lab.focus_and_press("[data-node=n3]", "Enter")?;
+    lab.focus_and_press("[data-role=drain]", "Enter")?;
     lab.wait_for_scenario_text("drain n3")?;
     let lab =
         lab::open(lab.0, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
@@ -59,7 +60,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     lab.focus_and_press("[aria-label='Revert migration of s0']", "Enter")?;
     lab.wait_for_scenario_text("move s0 to g1")?;
     lab.pause()?;
-    // Selecting a shard reveals `move-shard`, the "Move s3 here" button of the other group.
+    // Selecting a shard reveals `move-shard`, whose destination defaults to the other group.
     lab.focus_and_press("[data-shard=s3]", "Enter")?;
     lab.focus_and_press("[data-role=move-shard]", "Enter")?;
     lab.wait_for_scenario_text("move s3 to g1")?;
@@ -68,11 +69,13 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
         "shards a: 3 machines, 2 groups, 6 shards\nshards b: 3 machines\nend 4s\n",
     )?;
     seek_to_end(&lab)?;
-    lab.wait_for_text("[data-role=shard-group]", "s0")?;
+    lab.wait_for_text("[data-role=shard]", "s0")?;
+    // The groups of the selected machine can be removed.
+    lab.focus_and_press("[data-node='a.n1']", "Enter")?;
     for (button, statement) in [
         ("[data-role=add-machine]", "join a.n7"),
         ("[data-role=throttle]", "a: throttle-moves 100kB/s"),
-        ("[aria-label='Remove g1']", "leave a.g1"),
+        ("[data-role=group-leave]", "leave a.g1"),
     ] {
         lab.pause()?;
         lab.focus_and_press(button, "Enter")?;
@@ -80,7 +83,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     }
     seek_to_end(&lab)?;
     // The added machines form the new group `g3`, which must receive some shard (`s` and a number).
-    lab.wait_for_text("[data-group=g3] [data-role=shard]", "s")?;
+    lab.wait_for_text("[data-group=g3][data-role=shard]", "s")?;
     lab.wait_for_text("[data-role=throttle]", "Remove migration limit")
 }
 

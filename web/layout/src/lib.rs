@@ -11,6 +11,7 @@ pub mod fault_mix;
 pub mod history;
 pub mod load_distribution;
 pub mod matrix;
+pub mod picture;
 pub mod placement_analysis;
 pub mod placement_comparison;
 pub mod point;

@@ -121,7 +121,7 @@ async fn focus_survives_playback() {
         (RAFT, "dfn.term"),
         (SHARDS, "[data-shard=s0]"),
         // The button that represents a node in the commit lab.
-        (COMMIT, "[data-role=bank-node]"),
+        (COMMIT, "[data-role=machine]"),
     ] {
         page::open(&format!("#{}&at=1000000&sel=n1&view=nodes", encode_link(scenario))).await;
         expect_clock(1_000_000).await;

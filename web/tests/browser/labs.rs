@@ -109,7 +109,7 @@ fn every_registered_lab_has_a_case() {
 }
 
 async fn commit() {
-    const IN_DOUBT: &str = "[data-sheet=transfers] .tile.in-doubt";
+    const IN_DOUBT: &str = "[data-sheet=transfers] .picture-replica.fault";
     expect_count(IN_DOUBT, 2).await;
     // Resolving forces a decision on one of the two in-doubt participants.
     click("[data-role=resolve]").await;
@@ -160,11 +160,11 @@ async fn ring() {
 
 async fn shards() {
     expect_count("[data-role=shard]", 2).await;
-    // Select `s1`, then press "Move s1 here" on the other group.
-    click("[data-group=g2] [data-shard=s1]").await;
+    // Select `s1`, then move it to the other group.
+    click("[data-group=g2][data-shard=s1]").await;
     click("[data-role=move-shard]").await;
     page::set_playing(true).await;
-    page::find("[data-group=g1] [data-shard=s1]").await;
+    page::find("[data-group=g1][data-shard=s1]").await;
 }
 
 async fn sql() {

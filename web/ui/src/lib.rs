@@ -7,6 +7,7 @@ pub mod executor;
 pub mod export;
 pub mod lab;
 pub mod paint;
+pub mod picture;
 pub mod player;
 pub mod shell;
 pub mod url;

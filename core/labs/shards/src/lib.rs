@@ -43,6 +43,7 @@ pub mod spec;
 pub mod store;
 pub mod strategy;
 pub mod stream;
+pub mod usage;
 pub mod view_model;
 
 pub use app::{ApplyResult, KvCommand, KvOutput, KvService, ReplicaState, ShardCommand, ShardsApp};

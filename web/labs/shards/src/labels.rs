@@ -8,8 +8,8 @@
 use std::collections::BTreeSet;
 
 use shardlab_lab_shards::inspect::{
-    MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardMachineView,
-    ShardRole, ShardTile, ShardedStoreView,
+    MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardTile,
+    ShardedStoreView,
 };
 use shardlab_lab_shards::strategy::MigrationStrategy;
 use shardlab_layout::unit;
@@ -61,29 +61,6 @@ pub fn status(store: &ShardedStoreView) -> (&'static str, String) {
 }
 
 #[must_use]
-pub fn group(group: &ShardGroupView) -> String {
-    let leader = match &group.leader {
-        Some(leader) => format!("led by {leader}"),
-        None => "no leader".to_owned(),
-    };
-    let membership_note = if group.is_member { "" } else { ", removed" };
-    format!("{leader}, configuration {}{membership_note}", group.epoch)
-}
-
-/// The CSS class and description of a shard's state in one group.
-#[must_use]
-pub fn tile(tile: &ShardTile) -> (&'static str, String) {
-    let other = tile.peer_group.as_deref().unwrap_or("another group");
-    match tile.role {
-        ShardRole::Served => ("served", "served here".to_owned()),
-        ShardRole::Awaited => ("pending", format!("incoming from {other}")),
-        ShardRole::HandedOff => {
-            ("handed-off", format!("handed off to {other}, retained until installed there"))
-        }
-    }
-}
-
-#[must_use]
 pub fn locks(tile: &ShardTile) -> Option<String> {
     match tile.locked_key_names.as_slice() {
         [] => None,
@@ -93,7 +70,7 @@ pub fn locks(tile: &ShardTile) -> Option<String> {
     }
 }
 
-/// A region's key range, and its size and load.
+/// A region's key range, and its size.
 #[must_use]
 pub fn region(region: &RegionView) -> (String, String) {
     // The range is the first key and the next region's first key; empty means unbounded.
@@ -105,22 +82,14 @@ pub fn region(region: &RegionView) -> (String, String) {
     };
     let old_versions = match region.old_version_count {
         0 => String::new(),
-        count => format!(" with {}", unit::format_value(count as f64, "old versions")),
+        count => format!(", {}", unit::format_value(count as f64, "old versions")),
     };
-    let requests = if region.ops_per_second == 1 { "request" } else { "requests" };
-    (
-        keys,
-        format!(
-            "{}{old_versions}, {} {requests}/s",
-            unit::bytes(region.bytes as f64),
-            region.ops_per_second
-        ),
-    )
+    (keys, unit::bytes(region.bytes as f64) + &old_versions)
 }
 
 /// While *switching*, the source has stopped serving and the final chunk is outstanding. While
 /// *fetching*, the target already serves although keys are still arriving.
-fn phase(phase: MigrationPhase, percent: u64) -> String {
+pub(crate) fn phase(phase: MigrationPhase, percent: u64) -> String {
     match phase {
         MigrationPhase::Waiting => "pending".to_owned(),
         MigrationPhase::Copying => format!("copying {percent} %"),
@@ -128,30 +97,6 @@ fn phase(phase: MigrationPhase, percent: u64) -> String {
         MigrationPhase::Switching => "switching".to_owned(),
         MigrationPhase::Fetching => format!("fetching {percent} %"),
         MigrationPhase::CleaningUp => "cleaning up".to_owned(),
-    }
-}
-
-/// A tile's short caption during a migration: `→ destination` or `← source`, and the phase.
-#[must_use]
-pub fn migration_hint(tile: &ShardTile) -> Option<String> {
-    let arrow = if tile.role == ShardRole::HandedOff { '→' } else { '←' };
-    let other = tile.peer_group.as_ref().map(|other| format!("{arrow} {other}"));
-    let all: Vec<String> = other
-        .into_iter()
-        .chain(tile.migration_progress.map(|(current, percent)| phase(current, percent)))
-        .collect();
-    (!all.is_empty()).then(|| all.join(", "))
-}
-
-#[must_use]
-pub fn machine(machine: &ShardMachineView) -> String {
-    let roles = machine.replicas.iter().map(|replica| match replica.is_leader {
-        true => format!("{} (leader)", replica.group),
-        false => replica.group.clone(),
-    });
-    match machine.is_up {
-        true => format!("{}: {}", machine.name, roles.collect::<Vec<_>>().join(", ")),
-        false => format!("{}: down", machine.name),
     }
 }
 
@@ -348,8 +293,10 @@ mod tests {
         let tiles: usize = store.groups.iter().map(|it| it.tiles.len()).sum();
         // The seven machines are the four declared ones and three controllers.
         assert_eq!((store.groups.len(), tiles, store.machines.len()), (3, 6, 7));
-        assert!(group(&store.groups[0]).contains("led by"));
-        assert!(machine(&store.machines[0]).contains("n1: "));
+        let usage = shardlab_lab_shards::usage::usage_view(&session, 0).expect("the store exists");
+        let model = crate::picture::model(&store, &usage);
+        assert_eq!((model.owned_shards().count(), model.services.len()), (6, 3));
+        assert!(model.groups.iter().all(|it| it.members.len() == 3 && it.leader.is_some()));
     }
 
     #[test]

@@ -58,8 +58,9 @@ fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoVi
                 {(!is_thumbnail).then(|| view! { <actions::AddMachine cluster /> })}
                 {textarea.map(|_| view! { <workload::WorkloadForm player /> })}
             </div>
+            <topology::Topology cluster is_thumbnail />
             <workload::WorkloadStatus cluster />
-            {(!is_thumbnail).then(|| view! { <topology::Topology cluster /><progress::Operations cluster /> })}
+            {(!is_thumbnail).then(|| view! { <progress::Operations cluster /> })}
             {open_transactions}
             <tables::Tables cluster />
             {textarea.map(|textarea| view! { <editor::QueryForm player cluster_view=cluster.view textarea /> })}

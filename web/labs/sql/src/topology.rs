@@ -1,119 +1,145 @@
-//! The gateways, the controllers, and each Raft group with its replicas and shards.
+//! The cluster picture of a SQL database.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::NodeView;
+use shardlab_lab_sql::inspect::{
+    ActivityView, GroupView, MoveView, NodeView, RowCopyView, SqlClusterView, activity_view,
+};
+use shardlab_layout::picture::model::{ClusterModel, Group, Service, Shard, Tone, Transfer};
 use shardlab_layout::unit;
-use shardlab_ui::player::{Player, SelectedItem};
-use shardlab_ui::views::display::short_name;
-use web_sys::MouseEvent;
+use shardlab_ui::picture::{ClusterPicture, Picture, label_by_kind};
+use shardlab_ui::player::session::InFlightMessageView;
 
-use crate::actions::{SelectionActions, Target};
+use crate::actions::SelectionActions;
 use crate::cluster::Cluster;
 
-/// A group with more shards lists them only on request.
-const MAX_LISTED_SHARDS: usize = 6;
-
-type Selection = RwSignal<Option<Target>>;
+const MAX_HEIGHT: f64 = 320.0;
 
 #[component]
-pub(crate) fn Topology(cluster: Cluster) -> impl IntoView {
-    let selection = Selection::new(None);
-    let ungrouped =
-        cluster.select(|it| Some([&it.gateways[..], &it.controllers, &it.spare_machines].concat()));
-    let group_count = cluster.select(|it| Some(it.groups.len()));
-    view! {
-        <div class="sql-topology" data-role="sql-nodes">
-            <div class="sql-nodes" role="group" aria-label="Gateways, controllers and spare machines">{node_buttons(cluster.player, ungrouped, selection)}</div>
-            <ul class="sql-groups" aria-label="Raft groups">
-                <For each=move || 0..group_count.get() key=|index| *index children=move |index| group(cluster, index, selection) />
-            </ul>
-        </div>
-        <SelectionActions cluster selection />
-    }
-}
-
-fn group(cluster: Cluster, index: usize, selection: Selection) -> impl IntoView {
-    let name = cluster.select(move |it| Some(it.groups.get(index)?.name.clone()));
-    let replicas = cluster.select(move |it| Some(it.groups.get(index)?.replicas.clone()));
-    let is_leaderless = move || !replicas.read().iter().any(|it| it.is_leader);
-    view! {
-        <li class="sql-nodes" class:leaderless=is_leaderless data-group=name>
-            <b>{name}</b>
-            {node_buttons(cluster.player, replicas, selection)}
-            {shard_list(cluster, index, selection)}
-            <Show when=is_leaderless><small>"no leader"</small></Show>
-        </li>
-    }
-}
-
-fn toggle(selection: Selection, target: Target) {
-    selection.update(|it| *it = (it.as_ref() != Some(&target)).then_some(target));
-}
-
-fn node_buttons(player: Player, nodes: Memo<Vec<NodeView>>, selection: Selection) -> impl IntoView {
-    let button = move |index: usize| {
-        let node = Memo::new(move |_| nodes.read().get(index).cloned().unwrap_or_default());
-        let target = move || Target::Node(node.read().name.clone());
-        let select = move |event: MouseEvent| {
-            toggle(selection, target());
-            let item = SelectedItem::Node(node.get().name);
-            if selection.read().is_some() != player.selection.read().contains(&item) {
-                player.toggle_selection(item, event.shift_key());
-            }
-        };
-        // Leadership is of no interest in a group of one.
-        let is_starred = move || node.read().is_leader && nodes.read().len() > 1;
-        view! {
-            <button type="button" class=move || format!("state {}", node_status(&node.read()).0)
-                data-machine=move || node.read().name.clone() data-leader=move || node.read().is_leader
-                aria-pressed=move || (selection.get() == Some(target())).to_string() on:click=select>
-                {move || node.with(|it| format!("{}{}", short_name(&it.name), node_status(it).1))}
-                <Show when=is_starred><span class="sql-leader" role="img" aria-label="leader">" ★"</span></Show>
-            </button>
-        }
-    };
-    view! { <For each=move || 0..nodes.read().len() key=|index| *index children=button /> }
-}
-
-/// The CSS class and the suffix of a node's label.
-fn node_status(node: &NodeView) -> (&'static str, &'static str) {
-    match node {
-        NodeView { is_up: false, .. } => ("fault", " is down"),
-        NodeView { is_marked_for_drain: true, .. } => ("waiting", " (drain)"),
-        _ => ("neutral", ""),
-    }
-}
-
-fn shard_list(cluster: Cluster, group: usize, selection: Selection) -> impl IntoView {
-    let shards = cluster.select(move |it| Some(it.groups.get(group)?.shards.clone()));
-    let summary = cluster.select(move |it| {
-        let shards = &it.groups.get(group)?.shards;
-        let rows = shards.iter().map(|shard| it.shards[*shard].rows).sum();
-        Some(format!("{} shards, {}", shards.len(), describe_rows(rows)))
+pub(crate) fn Topology(cluster: Cluster, #[prop(optional)] is_thumbnail: bool) -> impl IntoView {
+    let Cluster { player, index, .. } = cluster;
+    let model = Memo::new(move |_| {
+        player.coarse_revision.track();
+        let activity = player.read(|session| activity_view(session, index));
+        cluster.view.with(|view| model(view, &activity))
     });
-    let is_expanded = RwSignal::new(false);
-    let is_long = move || shards.read().len() > MAX_LISTED_SHARDS;
-    let listed = move || if is_long() && !is_expanded.get() { Vec::new() } else { shards.get() };
+    let picture = Picture::new(player, index, model);
     view! {
-        <Show when=is_long>
-            <button type="button" class="link" aria-expanded=move || is_expanded.get().to_string()
-                on:click=move |_| is_expanded.update(|it| *it = !*it)>{summary}</button>
-        </Show>
-        <For each=listed key=|shard| *shard children=move |shard| shard_button(cluster, shard, selection) />
+        <ClusterPicture picture is_thumbnail max_height=MAX_HEIGHT message_label>
+            <SelectionActions cluster picture />
+        </ClusterPicture>
     }
 }
 
-fn describe_rows(rows: Option<u64>) -> String {
-    rows.map_or_else(|| "offline".to_owned(), unit::rows)
+fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
+    let service = |role| {
+        move |it: &NodeView| Service { node: it.name.clone(), role, is_leader: it.is_leader }
+    };
+    let gateways = view.gateways.iter().map(service("gateway"));
+    let draining = view.machines().filter(|it| it.is_marked_for_drain);
+    let mut model = ClusterModel {
+        services: gateways.chain(view.controllers.iter().map(service("controller"))).collect(),
+        groups: view.groups.iter().map(group).collect(),
+        shards: (0..view.shards.len()).filter_map(|id| shard(view, activity, id)).collect(),
+        transfers: Vec::new(),
+        draining_nodes: draining.map(|it| it.name.clone()).collect(),
+        detail_chars: "12.5 k rows".len(),
+    };
+    for shard_move in &view.moves {
+        add_incoming(
+            &mut model,
+            shard_move.shard,
+            &shard_move.to,
+            unit::rows(shard_move.copied_rows),
+        );
+        model.transfers.extend(move_transfer(&model.groups, shard_move));
+    }
+    for copy in activity.row_copies.iter().filter(|_| view.resharding.is_some()) {
+        if let Some((id, group)) = copy.target.as_ref().filter(|(id, _)| *id >= view.shards.len()) {
+            add_incoming(&mut model, *id, group, "filling".to_owned());
+        }
+        model.transfers.push(copy_transfer(copy));
+    }
+    model
 }
 
-fn shard_button(cluster: Cluster, shard: usize, selection: Selection) -> impl IntoView {
-    let rows = cluster.select(move |it| Some(it.shards.get(shard)?.rows));
-    let is_moving = cluster.select(move |it| Some(it.moves.iter().any(|it| it.shard == shard)));
-    view! {
-        <button type="button" class="sql-shard" class:moving=is_moving data-shard=format!("s{shard}")
-            aria-pressed=move || (selection.get() == Some(Target::Shard(shard))).to_string() on:click=move |_| toggle(selection, Target::Shard(shard))>
-            <b>{format!("s{shard} ")}</b>{move || describe_rows(rows.get())}
-        </button>
+fn group(group: &GroupView) -> Group {
+    Group {
+        name: group.name.clone(),
+        members: group.replicas.iter().map(|it| it.name.clone()).collect(),
+        leader: group.replicas.iter().find(|it| it.is_leader).map(|it| it.name.clone()),
+    }
+}
+
+fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Shard> {
+    let size = match view.shards[id].rows {
+        Some(rows) => (Tone::Neutral, unit::format_value(rows as f64, "rows")),
+        None => (Tone::Waiting, "offline".to_owned()),
+    };
+    Some(Shard {
+        name: format!("s{id}"),
+        group: view.groups.iter().position(|it| it.name == view.shards[id].group)?,
+        details: vec![size],
+        requests_per_second: activity.requests_per_second.get(&id).copied().unwrap_or(0),
+        is_incoming: false,
+    })
+}
+
+fn add_incoming(model: &mut ClusterModel, id: usize, group: &str, progress: String) {
+    let Some(group) = model.groups.iter().position(|it| it.name == group) else { return };
+    let (name, details) = (format!("s{id}"), vec![(Tone::Moved, progress)]);
+    let shard = Shard { name, group, details, requests_per_second: 0, is_incoming: true };
+    if !model.shards.contains(&shard) {
+        model.shards.push(shard);
+    }
+}
+
+fn move_transfer(groups: &[Group], shard_move: &MoveView) -> Option<Transfer> {
+    let node = |name: &str| groups.iter().find(|it| it.name == name)?.representative().cloned();
+    Some(Transfer {
+        from: node(&shard_move.from)?,
+        to: node(&shard_move.to)?,
+        label: format!("s{} to {}", shard_move.shard, shard_move.to),
+        is_flowing: shard_move.copied_rows > 0,
+    })
+}
+
+fn copy_transfer(RowCopyView { from, to, target }: &RowCopyView) -> Transfer {
+    let label = target.as_ref().map(|(shard, _)| format!("rows to s{shard}")).unwrap_or_default();
+    Transfer { from: from.clone(), to: to.clone(), label, is_flowing: true }
+}
+
+fn message_label(message: &InFlightMessageView) -> Option<String> {
+    label_by_kind(message).map(|kind| refine_label(kind, &message.text))
+}
+
+/// Names a statement by its first keyword, and says how many rows a message carries.
+fn refine_label(kind: String, description: &str) -> String {
+    let words: Vec<_> = description.split(' ').collect();
+    let is_row_count = |pair: &&[&str]| {
+        pair[0].starts_with(|it: char| it.is_ascii_digit()) && matches!(pair[1], "row" | "rows")
+    };
+    match (kind.as_str(), words.windows(2).find(is_row_count)) {
+        ("statement", _) => {
+            let keyword =
+                description.split_once(": ").and_then(|(_, sql)| sql.split([' ', ';']).next());
+            keyword.map_or(kind, str::to_uppercase)
+        }
+        ("response" | "result", Some(rows)) => rows.join(" "),
+        ("write" | "import", Some(rows)) => format!("{kind} {}", rows.join(" ")),
+        _ => kind,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_name_statements_and_count_rows() {
+        let label = |kind: &str, description| refine_label(kind.to_owned(), description);
+        assert_eq!(label("statement", "ann: select 1"), "SELECT");
+        assert_eq!(label("response", "4 rows returned, 90 rows scanned"), "4 rows");
+        assert_eq!(label("write", "transaction 7 on s1: write 1 row"), "write 1 row");
+        assert_eq!(label("prepare", "transaction 7 on s1: prepare"), "prepare");
     }
 }

@@ -22,13 +22,9 @@ pub fn MessageMarks(
     layout: Memo<ClusterLayout>,
     /// Whether the drawing is a small preview, whose marks take no keyboard focus.
     thumbnail: bool,
-    /// A throttled player (too many events to animate) paints messages on a canvas instead. Set
-    /// this if there is no canvas, so that SVG marks are drawn regardless.
-    #[prop(optional)]
-    without_canvas: bool,
 ) -> impl IntoView {
     let messages = Memo::new(move |_| {
-        if !without_canvas && player.rendering_throttled.get() {
+        if player.rendering_throttled.get() {
             return Vec::new();
         }
         player.snapshot.with(|snapshot| {

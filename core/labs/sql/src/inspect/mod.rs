@@ -1,11 +1,13 @@
 //! View models of a SQL cluster, read from the memory of its running nodes.
 
+mod activity;
 mod progress;
 mod state;
 mod tables;
 mod topology;
 mod workload;
 
+pub use activity::{ActivityView, RowCopyView, activity_view};
 pub use progress::{MoveView, ReshardingView};
 pub(crate) use state::{ClusterState, running_gateways};
 pub use tables::{PartitionSize, TableView};

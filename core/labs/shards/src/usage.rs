@@ -1,0 +1,63 @@
+//! A view model of where each group runs, and how large and busy each shard is.
+
+use crate::Process;
+use crate::configuration::ShardId;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_raft::Role;
+use shardlab_runtime::session::Session;
+use shardlab_sharding::display::group_name;
+
+/// The maps are keyed by group or shard name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct UsageView {
+    /// The last configured machines of each group, including those that are down.
+    pub members: BTreeMap<String, Vec<String>>,
+    /// The leader with the highest term; a deposed one may not know of its successor yet.
+    pub leaders: BTreeMap<String, String>,
+    /// Lacks the shards that no running machine stores.
+    pub key_counts: BTreeMap<String, u64>,
+    pub ops_per_second: BTreeMap<String, u64>,
+    pub is_range_sharded: bool,
+}
+
+#[must_use]
+pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
+    let view = session.lab_view::<Process>(cluster)?;
+    let metrics = view.lab_metrics()?;
+    let mut groups = BTreeMap::new();
+    for (_, configuration) in metrics.configurations.iter() {
+        groups.extend(configuration.groups.iter().map(|it| (it.id, &it.machines)));
+    }
+    let (mut replicas, mut leaders, mut key_counts) =
+        (Vec::new(), BTreeMap::new(), BTreeMap::new());
+    for node in view.cluster.nodes() {
+        if let Some(Process::Server(server)) = view.cluster.machine(node) {
+            replicas.extend(server.replicas().map(|(group, replica)| (node, group, replica)));
+        }
+    }
+    // Newer replicas overwrite the entries of older ones.
+    replicas.sort_by_key(|(.., it)| (it.node().term(), it.node().applied_index()));
+    for (node, group, replica) in replicas {
+        if replica.node().role() == Role::Leader {
+            leaders.insert(group_name(group), session.node_name(node));
+        }
+        key_counts.extend(replica.state().store.shards().map(|(id, it)| (id, it.data.key_count())));
+    }
+    let members = groups.into_iter().map(|(id, machines)| {
+        (group_name(id), machines.iter().map(|it| session.node_name(*it)).collect())
+    });
+    let named = |(shard, count): (ShardId, u64)| (format!("s{}", shard.0), count);
+    // `recent_ops` covers two seconds.
+    let rates = metrics.recent_ops(session.now()).into_iter().map(|(id, count)| (id, count / 2));
+    Some(UsageView {
+        members: members.collect(),
+        leaders,
+        key_counts: key_counts.into_iter().map(named).collect(),
+        ops_per_second: rates.map(named).collect(),
+        is_range_sharded: metrics.is_range_sharded(),
+    })
+}

@@ -1,0 +1,65 @@
+//! Recent requests to shards, read from the trace.
+
+use crate::{Message, Process};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::Time;
+use shardlab_runtime::session::Session;
+use shardlab_sharding::display::group_name;
+use shardlab_sim::SimEventKind;
+use shardlab_sql::shard::ShardRequest;
+
+const WINDOW_MICROS: u64 = 1_000_000;
+/// Shortens the window under heavy load, which bounds the cost of a refresh.
+const MAX_SCANNED_EVENTS: u32 = 20_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct ActivityView {
+    /// By shard ID; idle shards are absent.
+    pub requests_per_second: BTreeMap<usize, u64>,
+    pub row_copies: Vec<RowCopyView>,
+}
+
+/// A link over which resharding has recently copied rows, to or from a gateway.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct RowCopyView {
+    pub from: String,
+    pub to: String,
+    /// The shard that imports the rows, and its group; `None` on the way to the gateway.
+    pub target: Option<(usize, String)>,
+}
+
+/// The activity of the last second.
+#[must_use]
+pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
+    let (now, trace) = (session.now(), session.timeline().trace());
+    let end = session.seq_after(now);
+    let window_start = session.seq_after(Time(now.0.saturating_sub(WINDOW_MICROS)));
+    let start = window_start.max(end.saturating_sub(MAX_SCANNED_EVENTS));
+    let oldest = trace.get(start).filter(|_| start > window_start);
+    let micros = oldest.map_or(WINDOW_MICROS, |it| now.since(it.at).0.max(1));
+    let nodes = session.cluster_nodes::<Process>(cluster);
+    let (mut counts, mut copies) = (BTreeMap::<usize, u64>::new(), BTreeSet::new());
+    for event in trace.since(start).take((end - start) as usize) {
+        let SimEventKind::Sent { to, message, .. } = &event.kind else { continue };
+        let message = message.get::<Process>().filter(|_| nodes.contains(event.node));
+        let Some(Message::Shard(group, call)) = message else { continue };
+        *counts.entry(call.shard.index()).or_default() += 1;
+        copies.extend(match call.request {
+            ShardRequest::Export { .. } => Some((*to, event.node, None)),
+            ShardRequest::Import(_) => {
+                Some((event.node, *to, Some((call.shard.index(), group_name(*group)))))
+            }
+            _ => None,
+        });
+    }
+    counts.values_mut().for_each(|count| *count = *count * 1_000_000 / micros);
+    let row_copies = copies.into_iter().map(|(from, to, target)| RowCopyView {
+        from: session.node_name(from),
+        to: session.node_name(to),
+        target,
+    });
+    ActivityView { requests_per_second: counts, row_copies: row_copies.collect() }
+}

@@ -1,0 +1,82 @@
+//! Commands for a store, and for its selected machine or shard.
+
+use leptos::prelude::*;
+use shardlab_lab_shards::inspect::ShardedStoreView;
+use shardlab_ui::picture::{MoveShard, Picture};
+use shardlab_ui::player::Player;
+use shardlab_ui::views::display::short_name;
+use shardlab_ui::widgets::button::Button;
+
+use crate::labels;
+
+#[derive(Clone, PartialEq)]
+struct Command {
+    data_role: &'static str,
+    label: String,
+    statement: String,
+}
+
+#[component]
+pub(crate) fn StoreActions(
+    player: Player,
+    cluster: usize,
+    store: Memo<Option<ShardedStoreView>>,
+    picture: Picture,
+) -> impl IntoView {
+    let add_machine = move |()| {
+        let name = player.read(|session| session.next_node_name(Some(cluster)));
+        player.inject_statement(&format!("join {name}"));
+    };
+    let groups = Memo::new(move |_| {
+        let store = store.read();
+        let members = store.iter().flat_map(|it| &it.groups).filter(|it| it.is_member);
+        members.map(|it| it.name.clone()).collect::<Vec<_>>()
+    });
+    let on_move = move |command: String| {
+        let name = store.read_untracked().as_ref().map(|it| it.name.clone()).unwrap_or_default();
+        player.inject_statement(&labels::with_store_prefix(&name, &command));
+    };
+    let commands = Memo::new(move |_| {
+        store
+            .read()
+            .as_ref()
+            .map(|it| commands(it, picture.selected_node.get().as_deref()))
+            .unwrap_or_default()
+    });
+    let button = move |Command { data_role, label, statement }| {
+        view! { <button type="button" class="button small" data-role=data_role on:click=move |_| player.inject_statement(&statement)>{label}</button> }
+    };
+    view! {
+        <Button label="Add machine" icon="plus" class="small" data_role="add-machine" on_press=add_machine />
+        {move || commands.get().into_iter().map(button).collect_view()}
+        <MoveShard picture groups on_move=Callback::new(on_move) />
+    }
+}
+
+fn commands(store: &ShardedStoreView, selected_node: Option<&str>) -> Vec<Command> {
+    let (statement, label) = labels::throttle_toggle(store);
+    let mut commands = vec![Command { data_role: "throttle", label: label.to_owned(), statement }];
+    let Some(machine) = store.machines.iter().find(|it| Some(it.name.as_str()) == selected_node)
+    else {
+        return commands;
+    };
+    // `None` means that the cluster cannot move replicas.
+    if let Some(is_marked) = machine.is_marked_for_drain {
+        let verb = if is_marked { "Undrain" } else { "Drain" };
+        commands.push(Command {
+            data_role: "drain",
+            label: format!("{verb} {}", short_name(&machine.name)),
+            statement: format!("{} {}", verb.to_lowercase(), machine.name),
+        });
+    }
+    let hosted = store
+        .groups
+        .iter()
+        .filter(|group| machine.replicas.iter().any(|it| it.group == group.name));
+    commands.extend(hosted.filter(|it| labels::may_leave(store, it)).map(|group| Command {
+        data_role: "group-leave",
+        label: format!("Remove {}", group.name),
+        statement: format!("leave {}", labels::qualified_group(store, &group.name)),
+    }));
+    commands
+}

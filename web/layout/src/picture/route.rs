@@ -1,0 +1,97 @@
+//! Curves between nodes, and labels that cover neither a node nor each other.
+
+use super::CHAR_WIDTH;
+use crate::point::{Point, Rect, format_px};
+
+const LABEL_HEIGHT: f64 = 16.0;
+/// Positions along a route at which a label may sit, best first.
+const LABEL_POSITIONS: [f64; 9] = [0.5, 0.65, 0.35, 0.78, 0.22, 0.86, 0.14, 0.93, 0.07];
+
+/// A node as the end of a route.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Port {
+    pub frame: Rect,
+    pub is_front: bool,
+}
+
+impl Port {
+    /// The end point and its control point. Routes leave front nodes downward and machines upward.
+    fn handle(self, reach: f64) -> [Point; 2] {
+        let Rect { y, height, .. } = self.frame;
+        let (y, reach) = if self.is_front { (y + height, reach) } else { (y, -reach) };
+        [y, y + reach].map(|y| Point::new(self.frame.center().x, y))
+    }
+}
+
+/// A cubic Bézier curve.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Route([Point; 4]);
+
+impl Route {
+    #[must_use]
+    pub fn between(from: Port, to: Port) -> Self {
+        let (a, b) = (from.frame.center(), to.frame.center());
+        let distance = (b.x - a.x).abs();
+        if from.is_front && to.is_front && a.y == b.y && distance > 1.2 * from.frame.width {
+            let edge = from.frame.width / 2.0 / distance;
+            let (start, end) = (a.lerp(b, edge), b.lerp(a, edge));
+            return Self([0.0, 1.0, 2.0, 3.0].map(|third| start.lerp(end, third / 3.0)));
+        }
+        let reach = (16.0 + distance / 24.0).min(36.0);
+        let ([start, first], [end, second]) = (from.handle(reach), to.handle(reach));
+        Self([start, first, second, end])
+    }
+
+    #[must_use]
+    pub fn at(self, t: f64) -> Point {
+        let [a, b, c] = [0, 1, 2].map(|index| self.0[index].lerp(self.0[index + 1], t));
+        a.lerp(b, t).lerp(b.lerp(c, t), t)
+    }
+
+    #[must_use]
+    pub fn angle_degrees(self, t: f64) -> f64 {
+        let (before, after) = (self.at(t - 0.01), self.at(t + 0.01));
+        f64::atan2(after.y - before.y, after.x - before.x).to_degrees()
+    }
+
+    #[must_use]
+    pub fn path(self) -> String {
+        let [a, b, c, d] = self.0.map(|it| format!("{} {}", format_px(it.x), format_px(it.y)));
+        format!("M{a}C{b} {c} {d}")
+    }
+
+    /// Finds free room on the route for `text`, and adds it to `occupied`.
+    pub fn place_label(self, text: &str, max_x: f64, occupied: &mut Vec<Rect>) -> Option<Rect> {
+        let width = text.chars().count() as f64 * CHAR_WIDTH + 10.0;
+        let mut candidates = LABEL_POSITIONS.into_iter().map(|t| self.at(t)).map(|center| Rect {
+            x: (center.x - width / 2.0).min(max_x - width).max(0.0),
+            y: center.y - LABEL_HEIGHT / 2.0,
+            width,
+            height: LABEL_HEIGHT,
+        });
+        let free = candidates.find(|label| !occupied.iter().any(|it| intersects(*it, *label)))?;
+        occupied.push(free);
+        Some(free)
+    }
+}
+
+pub(super) fn intersects(a: Rect, b: Rect) -> bool {
+    a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_are_dropped_once_a_route_is_full() {
+        let port =
+            |y, is_front| Port { frame: Rect { x: 0.0, y, width: 80.0, height: 30.0 }, is_front };
+        let (gateway, machine) = (port(0.0, true), port(60.0, false));
+        let route = Route::between(gateway, machine);
+        assert_eq!([route.at(0.0).y, route.at(1.0).y], [30.0, 60.0]);
+        let mut occupied = vec![gateway.frame, machine.frame];
+        assert!(route.place_label("prepare", 300.0, &mut occupied).is_some());
+        assert_eq!(route.place_label("commit", 300.0, &mut occupied), None);
+    }
+}

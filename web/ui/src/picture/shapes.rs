@@ -1,0 +1,183 @@
+//! Zones, nodes and shard replicas. Focusable shapes are keyed, so that they keep focus as they change.
+
+use leptos::prelude::*;
+use shardlab_layout::picture::CHAR_WIDTH;
+use shardlab_layout::picture::grid::{HEADER_HEIGHT, LINE_HEIGHT, MARGIN};
+use shardlab_layout::picture::model::Tone;
+use shardlab_layout::picture::scene::{NodeBox, ReplicaStyle, Scene, Tile, TileKey};
+use shardlab_layout::point::{Rect, format_px};
+use shardlab_layout::unit;
+use web_sys::{KeyboardEvent, MouseEvent};
+
+use super::Picture;
+use crate::player::SelectedItem;
+use crate::views::display::short_name;
+
+const TEXT_INSET: f64 = 5.0;
+const BASELINE: f64 = 16.0;
+
+pub(super) fn rect(class: &'static str, frame: Rect) -> AnyView {
+    let [x, y, width, height] = [frame.x, frame.y, frame.width, frame.height].map(format_px);
+    view! { <rect class=class x=x y=y width=width height=height rx="4"></rect> }.into_any()
+}
+
+pub(super) fn text(class: &str, x: f64, y: f64, content: String) -> AnyView {
+    let class = class.to_owned();
+    view! { <text class=class x=format_px(x) y=format_px(y)>{content}</text> }.into_any()
+}
+
+fn tooltip(content: String) -> AnyView {
+    leptos::svg::title().child(content).into_any()
+}
+
+/// Consumes the event if it presses a button.
+fn is_press(event: &KeyboardEvent) -> bool {
+    let is_press = matches!(event.key().as_str(), "Enter" | " ");
+    if is_press {
+        event.prevent_default();
+        event.stop_propagation();
+    }
+    is_press
+}
+
+pub(super) fn zones(scene: Memo<Scene>) -> AnyView {
+    let zones = Memo::new(move |_| scene.read().zones.clone());
+    let zone = |(name, frame): (String, Rect)| {
+        let name = unit::truncate(name, frame.width / CHAR_WIDTH);
+        [
+            rect("picture-zone", frame),
+            text("centered", frame.center().x, frame.y + frame.height - 8.0, name),
+        ]
+    };
+    (move || zones.get().into_iter().flat_map(zone).collect_view()).into_any()
+}
+
+pub(super) fn nodes(picture: Picture, scene: Memo<Scene>) -> AnyView {
+    let names =
+        move || scene.read().nodes.iter().map(|it| it.node.name.clone()).collect::<Vec<_>>();
+    view! { <For each=names key=String::clone children=move |name| node(picture, scene, name) /> }
+        .into_any()
+}
+
+fn node(Picture { player, .. }: Picture, scene: Memo<Scene>, name: String) -> AnyView {
+    let key = name.clone();
+    let state = Memo::new(move |_| {
+        scene.read().nodes.iter().find(|it| it.node.name == key).cloned().unwrap_or_default()
+    });
+    let item = move || SelectedItem::Node(state.read().node.name.clone());
+    let select = move |extend| player.toggle_selection(untrack(item), extend);
+    view! {
+        <g class="picture-node" class:down=move || state.read().node.is_down
+            data-role=move || state.read().role data-node=name role="button" tabindex="0"
+            aria-pressed=move || player.is_selected(&item()).to_string()
+            on:click=move |event: MouseEvent| select(event.shift_key())
+            on:keydown=move |event: KeyboardEvent| if is_press(&event) { select(event.shift_key()) }>
+            {move || state.with(node_shapes)}
+        </g>
+    }
+    .into_any()
+}
+
+fn node_shapes(state: &NodeBox) -> Vec<AnyView> {
+    let NodeBox { node, port, role, note: (_, note), .. } = state;
+    let mut shapes =
+        vec![tooltip(format!("{}, {role} {note}", node.name)), rect("picture-box", port.frame)];
+    shapes.extend(if port.is_front { front_labels(state) } else { machine_labels(state) });
+    if node.is_cut_off {
+        let Rect { x, y, width, height } = port.frame;
+        let (width, height) = (width + 2.0 * MARGIN, height + 2.0 * MARGIN);
+        shapes.push(rect("picture-fence", Rect { x: x - MARGIN, y: y - MARGIN, width, height }));
+    }
+    shapes
+}
+
+fn front_labels(
+    NodeBox { node, port, is_leader, note: (tone, note), .. }: &NodeBox,
+) -> [AnyView; 2] {
+    let (center, max_chars) = (port.frame.center(), port.frame.width / CHAR_WIDTH);
+    let name = unit::truncate(short_name(&node.name).to_owned(), max_chars);
+    let note = match (is_leader, note.as_str()) {
+        (true, "") => "★ leader".to_owned(),
+        (true, note) => format!("★{note}"),
+        (false, note) => note.to_owned(),
+    };
+    let name_y = center.y + if note.is_empty() { 4.0 } else { -3.0 };
+    let class = format!("centered {}", tone.class());
+    [
+        text("centered strong", center.x, name_y, name),
+        text(&class, center.x, center.y + 11.0, unit::truncate(note, max_chars)),
+    ]
+}
+
+fn machine_labels(NodeBox { node, port, note: (tone, note), .. }: &NodeBox) -> [AnyView; 2] {
+    let (Rect { x, y, width, .. }, name) = (port.frame, short_name(&node.name));
+    let max_chars = (width - 3.0 * TEXT_INSET) / CHAR_WIDTH - name.len() as f64;
+    let note = match tone {
+        _ if note.chars().count() as f64 <= max_chars => note.as_str(),
+        Tone::Neutral => "",
+        _ if node.is_down => "×",
+        _ => "!",
+    };
+    let (class, y) = (format!("trailing {}", tone.class()), y + HEADER_HEIGHT - 8.0);
+    [
+        text("strong", x + TEXT_INSET, y, name.to_owned()),
+        text(&class, x + width - TEXT_INSET, y, note.to_owned()),
+    ]
+}
+
+fn replica_class(
+    base: &str,
+    ReplicaStyle { hue, role, tone, is_selected }: ReplicaStyle,
+) -> String {
+    let selected = if is_selected { " selected" } else { "" };
+    format!("{base} picture-hue-{hue} {role} {}{selected}", tone.class())
+}
+
+pub(super) fn replicas(picture: Picture, scene: Memo<Scene>) -> AnyView {
+    let keys = move || scene.read().tiles.iter().map(|it| it.key.clone()).collect::<Vec<_>>();
+    let dots = Memo::new(move |_| scene.read().dots.clone());
+    let dot_path = |(style, path): (ReplicaStyle, String)| {
+        view! { <path class=replica_class("picture-dots", style) d=path></path> }
+    };
+    view! {
+        <For each=keys key=TileKey::clone children=move |key| tile(picture, scene, key) />
+        {move || dots.get().into_iter().map(dot_path).collect_view()}
+        <path class="picture-load" d=move || scene.read().load_bars.clone()></path>
+    }
+    .into_any()
+}
+
+fn tile(picture: Picture, scene: Memo<Scene>, key: TileKey) -> AnyView {
+    let TileKey { group, shard, .. } = key.clone();
+    let tile = Memo::new(move |_| {
+        scene.read().tiles.iter().find(|it| it.key == key).cloned().unwrap_or_default()
+    });
+    let toggle = move || {
+        let Tile { key, style, .. } = tile.get_untracked();
+        picture.chosen_shard.set((!style.is_selected).then_some(key.shard));
+    };
+    view! {
+        <g class=move || replica_class("picture-replica", tile.read().style) role="button"
+            data-role=move || tile.read().is_representative.then_some("shard") data-shard=shard data-group=group
+            tabindex=move || if tile.read().is_representative { "0" } else { "-1" }
+            aria-pressed=move || tile.read().style.is_selected.to_string()
+            on:click=move |_| toggle() on:keydown=move |event: KeyboardEvent| if is_press(&event) { toggle() }>
+            {move || tile_shapes(tile.get())}
+        </g>
+    }
+    .into_any()
+}
+
+fn tile_shapes(Tile { frame, heading, load, details, description, .. }: Tile) -> Vec<AnyView> {
+    let (x, y) = (frame.x + TEXT_INSET, frame.y + BASELINE - 1.0);
+    let mut shapes = vec![
+        tooltip(description),
+        rect("", frame),
+        text("strong", x, y, heading),
+        text("trailing", frame.x + frame.width - TEXT_INSET, y, load),
+    ];
+    for (line, (tone, content)) in (1..).zip(details) {
+        shapes.push(text(tone.class(), x, y + f64::from(line) * LINE_HEIGHT, content));
+    }
+    shapes
+}

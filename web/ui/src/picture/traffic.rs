@@ -1,0 +1,209 @@
+//! Messages in flight, recently used links and data transfers.
+//!
+//! Only glyphs move with the clock. A label stays in one place on its route, where it can be read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use leptos::prelude::*;
+use shardlab_layout::chord::{message_radius, transit_fraction};
+use shardlab_layout::picture::model::Transfer;
+use shardlab_layout::picture::route::{Port, Route};
+use shardlab_layout::picture::scene::Scene;
+use shardlab_layout::point::{Rect, format_px};
+
+use super::shapes::{rect, text};
+use super::{MessageLabel, Picture};
+use crate::player::session::{InFlightMessageView, MessageClass, Session, Time};
+use crate::player::{Player, SelectedItem};
+use crate::views::glyph::glyph_path;
+
+const MAX_FLIGHTS: usize = 16;
+const MAX_LABELS: usize = 8;
+const MAX_RECENT_LINKS: usize = 40;
+const RECENT_MICROS: u64 = 1_000_000;
+const MAX_RECENT_EVENTS: u32 = 4_000;
+/// The simulated time in which a transfer's dashes advance by one pixel.
+const MICROS_PER_PIXEL: u64 = 8_000;
+/// Must match the dash array of `.picture-flow`.
+const DASH_PERIOD: u64 = 14;
+
+/// The part of a scene that traffic depends on, which changes far less often than the labels.
+#[derive(PartialEq)]
+struct Network {
+    width: f64,
+    ports: BTreeMap<u32, Port>,
+    streams: Vec<(Route, Transfer)>,
+}
+
+impl Network {
+    fn new(scene: &Scene, transfers: &[Transfer]) -> Self {
+        let find = |name: &str| scene.nodes.iter().find(|it| it.node.name == name);
+        let stream = |transfer: &Transfer| {
+            let (from, to) = (find(&transfer.from)?, find(&transfer.to)?);
+            let is_blocked =
+                from.node.is_down || to.node.is_down || from.node.is_cut_off != to.node.is_cut_off;
+            let is_flowing = transfer.is_flowing && !is_blocked;
+            Some((Route::between(from.port, to.port), Transfer { is_flowing, ..transfer.clone() }))
+        };
+        Self {
+            width: scene.width,
+            ports: scene.nodes.iter().map(|it| (it.node.id, it.port)).collect(),
+            streams: transfers.iter().filter_map(stream).collect(),
+        }
+    }
+
+    fn route(&self, from: u32, to: u32) -> Option<Route> {
+        let (start, end) = (self.ports.get(&from)?, self.ports.get(&to)?);
+        (from != to).then(|| Route::between(*start, *end))
+    }
+
+    /// The next message to arrive on each link, up to `MAX_FLIGHTS`.
+    fn sample(&self, messages: &[InFlightMessageView], label: MessageLabel) -> Vec<Flight> {
+        let mut links = BTreeSet::new();
+        let flights = messages.iter().filter_map(|message| {
+            let (route, label) = (self.route(message.from.0, message.to.0)?, label(message)?);
+            links.insert((message.from, message.to)).then(|| Flight {
+                route,
+                label,
+                message: message.clone(),
+            })
+        });
+        flights.take(MAX_FLIGHTS).collect()
+    }
+
+    /// Path data of the links that recently delivered requests, and writes. At full speed, most
+    /// messages arrive between two frames, and these lines are all that shows of them.
+    fn recent_links(&self, session: &Session) -> [String; 2] {
+        let now = session.now();
+        let end = session.seq_after(now);
+        let start = session.seq_after(Time(now.0.saturating_sub(RECENT_MICROS)));
+        let start = start.max(end.saturating_sub(MAX_RECENT_EVENTS));
+        let arrivals = session.arrivals(start, end - start);
+        [MessageClass::Request, MessageClass::Data].map(|class| {
+            let matching = arrivals.iter().filter(|it| it.2 == class);
+            let links: BTreeSet<_> = matching.map(|(from, to, _)| (from.0, to.0)).collect();
+            let routes = links.into_iter().filter_map(|(from, to)| self.route(from, to));
+            routes.take(MAX_RECENT_LINKS).map(Route::path).collect()
+        })
+    }
+
+    fn labels(&self, flights: &[Flight]) -> Vec<Label> {
+        let mut occupied: Vec<_> = self.ports.values().map(|it| it.frame).collect();
+        let streams = self.streams.iter().map(|(route, it)| (*route, &it.label, "centered moved"));
+        let flights = flights.iter().map(|it| (it.route, &it.label, "centered"));
+        let labels = streams.chain(flights).filter(|(_, text, _)| !text.is_empty());
+        let placed = labels.filter_map(|(route, text, class)| {
+            let frame = route.place_label(text, self.width, &mut occupied)?;
+            Some(Label { frame, class, content: text.clone() })
+        });
+        placed.take(MAX_LABELS).collect()
+    }
+}
+
+#[derive(Clone, PartialEq)]
+struct Flight {
+    route: Route,
+    label: String,
+    message: InFlightMessageView,
+}
+
+#[derive(Clone, PartialEq)]
+struct Label {
+    frame: Rect,
+    class: &'static str,
+    content: String,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Traffic {
+    player: Player,
+    network: Memo<Network>,
+    flights: Memo<Vec<Flight>>,
+}
+
+impl Traffic {
+    pub(super) fn new(
+        Picture { player, model, .. }: Picture,
+        scene: Memo<Scene>,
+        label: MessageLabel,
+    ) -> Self {
+        let network = Memo::new(move |_| {
+            let transfers = model.read().transfers.clone();
+            Network::new(&scene.read(), &transfers)
+        });
+        let flights = Memo::new(move |_| {
+            let network = network.read();
+            network.sample(&player.snapshot.read().in_flight, label)
+        });
+        Self { player, network, flights }
+    }
+
+    /// The lines, which pass behind the nodes.
+    pub(super) fn wires(self) -> AnyView {
+        let Self { player, network, flights } = self;
+        let recent = Memo::new(move |_| {
+            player.coarse_revision.track();
+            network.with(|network| player.read(|session| network.recent_links(session)))
+        });
+        let streams = move |include_stalled: bool| {
+            let network = network.read();
+            let shown = network.streams.iter().filter(|(_, it)| include_stalled || it.is_flowing);
+            shown.map(|(route, _)| route.path()).collect::<String>()
+        };
+        let active = move || flights.read().iter().map(|it| it.route.path()).collect::<String>();
+        let dash_offset = move || {
+            let is_idle = network.read().streams.is_empty();
+            (!is_idle).then(|| DASH_PERIOD - player.clock.get() / MICROS_PER_PIXEL % DASH_PERIOD)
+        };
+        view! {
+            <g class="picture-wires">
+                <path class="picture-writes" d=move || recent.read()[1].clone()></path>
+                <path class="picture-requests" d=move || recent.read()[0].clone()></path>
+                <path class="picture-active" d=active></path>
+                <path class="picture-stream" d=move || streams(true)></path>
+                <path class="picture-flow" d=move || streams(false) stroke-dashoffset=dash_offset></path>
+            </g>
+        }
+        .into_any()
+    }
+
+    /// Glyphs and labels. The message diagram offers the same messages to keyboards and screen readers.
+    pub(super) fn marks(self) -> AnyView {
+        let Self { player, network, flights } = self;
+        let labels = Memo::new(move |_| flights.with(|flights| network.read().labels(flights)));
+        let label = |Label { frame, class, content }| {
+            [rect("", frame), text(class, frame.center().x, frame.center().y + 4.0, content)]
+        };
+        let key = |it: &Flight| (it.message.seq, it.message.due.0, it.route.path());
+        view! {
+            <g aria-hidden="true">
+                <For each=move || flights.get() key=key children=move |it| glyph(player, &it) />
+                <g class="picture-labels">{move || labels.get().into_iter().flat_map(label).collect_view()}</g>
+            </g>
+        }
+        .into_any()
+    }
+}
+
+fn glyph(player: Player, flight: &Flight) -> AnyView {
+    let InFlightMessageView { seq, sent_at, due, class, bytes, .. } = flight.message;
+    let route = flight.route;
+    let transform = move || {
+        let t = transit_fraction(sent_at.0, due.0, player.render_time());
+        let angle = if class == MessageClass::Request { route.angle_degrees(t) } else { 0.0 };
+        let position = route.at(t);
+        let [x, y, angle] = [position.x, position.y, angle].map(format_px);
+        format!("translate({x},{y}) rotate({angle})")
+    };
+    let select = move |_| {
+        player.pause();
+        player.toggle_selection(SelectedItem::Message(seq), /* extend */ false);
+    };
+    view! {
+        <g class=format!("message {}", class.css_class()) data-message=seq transform=transform on:click=select>
+            <circle class="message-hit-area" r="8"></circle>
+            <path class="message-shape" d=glyph_path(class, message_radius(bytes.into()))></path>
+        </g>
+    }
+    .into_any()
+}
