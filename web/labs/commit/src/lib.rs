@@ -5,7 +5,7 @@
 
 mod comparison;
 pub mod lanes;
-mod picture;
+pub mod picture;
 pub mod results;
 
 use leptos::prelude::*;

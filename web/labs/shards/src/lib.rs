@@ -6,7 +6,7 @@
 //! which adds a scenario statement at the current time. With `is_thumbnail`, a sheet is drawn in a
 //! compact form without controls.
 
-mod actions;
+pub mod actions;
 pub mod heat;
 pub mod history;
 pub mod labels;

@@ -3,7 +3,7 @@
 //! A lab supplies groups, shards and transfers as a `ClusterModel`, a few times a second. Nodes,
 //! faults and messages come from the player's snapshot.
 
-mod controls;
+pub mod controls;
 mod faults;
 mod shapes;
 mod traffic;
