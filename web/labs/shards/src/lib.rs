@@ -98,7 +98,7 @@ const LEGEND: [(MessageClass, &str); 5] = [
     (MessageClass::Bulk, "shard data"),
 ];
 
-const MAX_PICTURE_HEIGHT: f64 = 480.0;
+const MAX_PICTURE_HEIGHT: f64 = 440.0;
 
 #[component]
 fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {

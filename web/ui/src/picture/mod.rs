@@ -13,14 +13,14 @@ use leptos::prelude::*;
 use shardlab_layout::picture::model::{ClusterModel, Node};
 use shardlab_layout::picture::scene::Scene;
 
-use crate::player::session::InFlightMessageView;
+use crate::player::session::{InFlightMessageView, MessageClass};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::measure::use_element_size;
 pub use controls::MoveShard;
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;
-const THUMBNAIL_HEIGHT: f64 = 200.0;
+const THUMBNAIL_HEIGHT: f64 = 260.0;
 
 /// The state that a picture shares with the lab's own controls.
 #[derive(Clone, Copy)]
@@ -63,7 +63,10 @@ pub type MessageLabel = fn(&InFlightMessageView) -> Option<String>;
 #[must_use]
 pub fn label_by_kind(message: &InFlightMessageView) -> Option<String> {
     const PERIODIC: [&str; 5] = ["heartbeat", "liveness", "keep-alive", "configuration", "load"];
-    (!PERIODIC.iter().any(|it| message.kind.contains(it))).then(|| message.kind.to_owned())
+    // Raft's commit index notice would be mistaken for a transaction's commit.
+    let is_commit_notice = message.kind == "commit" && message.class == MessageClass::Heartbeat;
+    let is_omitted = is_commit_notice || PERIODIC.iter().any(|it| message.kind.contains(it));
+    (!is_omitted).then(|| message.kind.to_owned())
 }
 
 #[component]
@@ -81,7 +84,17 @@ pub fn ClusterPicture(
     let Picture { model, nodes, chosen_shard, .. } = picture;
     let container = NodeRef::<html::Div>::new();
     let size = use_element_size(container);
-    let width = Memo::new(move |_| size.get().0.max(MIN_WIDTH));
+    let width = Memo::new(move |_| {
+        let (available, node_count) = (size.get().0, nodes.read().len());
+        let zoom = match is_thumbnail {
+            true if node_count > 8 => 0.58,
+            true => 0.85,
+            // Enlarge a picture that has the whole stage to itself.
+            false if available > 1_200.0 && max_height > 400.0 => 1.25,
+            false => 1.0,
+        };
+        (available / zoom).floor().max(MIN_WIDTH)
+    });
     let max_height = if is_thumbnail { THUMBNAIL_HEIGHT } else { max_height };
     let scene = Memo::new(move |_| {
         let (bounds, selected) = ((width.get(), max_height), chosen_shard.get());
