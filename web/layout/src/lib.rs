@@ -12,6 +12,7 @@ pub mod history;
 pub mod load_distribution;
 pub mod matrix;
 pub mod pacing;
+pub mod picture;
 pub mod placement_analysis;
 pub mod placement_comparison;
 pub mod point;

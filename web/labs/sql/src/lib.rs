@@ -79,6 +79,7 @@ fn thumbnail(cluster: cluster::Cluster, selection: history::Selection) -> impl I
     view! {
         <section class="sheet sql" data-sheet="sql">
             <h3>{move || cluster.view.with(title)}</h3>
+            <topology::Topology cluster is_thumbnail=true />
             <workload::WorkloadStatus cluster />
             {tables::thumbnail(cluster)}
             {statements::thumbnail(selection)}
@@ -100,7 +101,7 @@ fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView
                 <actions::AddMachine cluster />
                 {has_workload_form.then(|| view! { <workload::WorkloadForm player /> })}
             </div>
-            <topology::Topology cluster />
+            <topology::Topology cluster is_thumbnail=false />
             <progress::Operations cluster />
             {open_transactions}
         </div>

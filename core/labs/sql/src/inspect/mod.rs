@@ -1,5 +1,6 @@
 //! View models of a SQL cluster, read from the memory of its running nodes.
 
+mod activity;
 mod progress;
 mod schema;
 mod state;
@@ -7,6 +8,7 @@ mod tables;
 mod topology;
 mod workload;
 
+pub use activity::{ActivityView, RowCopyView, activity_view};
 pub use progress::{MoveView, ReshardingView};
 pub use schema::ColumnView;
 pub(crate) use state::{ClusterState, running_gateways};
