@@ -28,10 +28,7 @@ impl Engine {
     #[must_use]
     pub fn watermark_holder(&self) -> Option<(TransactionId, Vec<TransactionId>)> {
         let (snapshot, holder) = self.oldest_snapshot()?;
-        let committed_later = self.transactions.entries().filter(
-            |(_, txn)| matches!(txn.state, TxnState::Committed(commit_ts) if commit_ts > snapshot),
-        );
-        Some((holder, committed_later.map(|(id, _)| id).collect()))
+        Some((holder, self.committed_after(snapshot)))
     }
 
     /// Prunes the transaction table and dependent state. Returns the watermark: the oldest active

@@ -91,6 +91,24 @@ impl Engine {
         self.version_in_view(self.read_view(id), row)
     }
 
+    /// Each active transaction that reads from one snapshot throughout, with the transactions that
+    /// committed after that snapshot.
+    pub fn active_snapshots(&self) -> impl Iterator<Item = (TransactionId, Vec<TransactionId>)> {
+        let holders = self.transactions.entries().filter(|(_, txn)| {
+            txn.state == TxnState::Active
+                && txn.level.rules().read_policy == ReadPolicy::TransactionSnapshot
+        });
+        holders
+            .filter_map(|(id, txn)| Some((id, self.committed_after(txn.read_ts.or(txn.snapshot)?))))
+    }
+
+    pub(super) fn committed_after(&self, snapshot: u64) -> Vec<TransactionId> {
+        let later = self.transactions.entries().filter(
+            |(_, txn)| matches!(txn.state, TxnState::Committed(commit_ts) if commit_ts > snapshot),
+        );
+        later.map(|(id, _)| id).collect()
+    }
+
     fn read_view(&self, reader: TransactionId) -> ReadView {
         let read_uncommitted = self.rules(reader).read_policy == ReadPolicy::Uncommitted;
         let txn = &self.transactions[reader.index()];

@@ -19,6 +19,7 @@ mod history;
 mod lab;
 mod link;
 mod loading;
+mod mechanisms;
 mod overlap;
 pub mod package;
 mod placement;
@@ -123,6 +124,8 @@ const OTHER_FLOWS: &[Flow] = flows![
     results::hides_verdicts_until_run_ends,
     transactions::explains_reads_and_anomalies,
     transactions::fits_a_narrow_screen,
+    mechanisms::draws_each_mechanism,
+    mechanisms::runs_transactions_with_buttons,
     results::plots_parameter_sweep,
     sql::compares_shard_keys_and_plans,
     sql::scrolls_large_result_and_imports_schema,

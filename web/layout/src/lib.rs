@@ -3,11 +3,13 @@
 //! The functions are pure and independent of the DOM and the engine, so they are tested natively.
 
 pub mod before_after;
+pub mod buckets;
 pub mod chart;
 pub mod chord;
 pub mod comparison;
 pub mod comparison_spec;
 pub mod fault_mix;
+pub mod figure;
 pub mod history;
 pub mod load_distribution;
 pub mod matrix;

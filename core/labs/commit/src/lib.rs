@@ -58,6 +58,7 @@ mod read_cost;
 mod request_metrics;
 mod routing;
 mod saga;
+pub mod sequence;
 pub mod sequencer;
 mod serializability;
 pub mod settings;

@@ -26,21 +26,12 @@ pub struct TransferView {
     pub description: String,
     pub status: TransferStatus,
     pub summary: String,
-    /// Time until the last participant finished, or until now.
-    pub duration: Duration,
-    /// Time from the start of the transfer to the decision to commit or abort.
-    pub decided_at: Option<Duration>,
     pub lanes: Vec<ParticipantLane>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ParticipantLane {
     pub name: String,
-    /// When locks were held, relative to the transfer's start; ends now if they still are.
-    pub lock_interval: Option<(Duration, Duration)>,
-    /// When this participant last changed its balances, relative to the transfer's start. A saga's
-    /// compensation counts as a change.
-    pub last_write_at: Option<Duration>,
     pub was_in_doubt: bool,
     pub summary: String,
 }
@@ -105,13 +96,7 @@ fn lane(
             None => String::from("no request received yet"),
         },
     };
-    ParticipantLane {
-        name: nodes.name(node),
-        lock_interval,
-        last_write_at: compensated_at.or(applied_at),
-        was_in_doubt,
-        summary,
-    }
+    ParticipantLane { name: nodes.name(node), was_in_doubt, summary }
 }
 
 impl TransferView {
@@ -139,28 +124,14 @@ impl TransferView {
                 format!("{} after {duration}", display::format_outcome(outcome))
             }
         };
-        let decision =
-            timeline.steps.iter().find(|step| matches!(step.kind, BankEventKind::Decided { .. }));
         let lanes: Vec<ParticipantLane> =
             shards.iter().map(|shard| lane(timeline, *shard, start, now, nodes)).collect();
-        let holds_locks = |lane: &ParticipantLane| {
-            lane.lock_interval.is_some_and(|(_, until)| until == now.since(start))
-                && lane.last_write_at.is_none()
-        };
-        let last = timeline.steps.last().map_or(now, |step| step.at);
-        let end = if lanes.iter().any(holds_locks) || status == TransferStatus::InFlight {
-            now
-        } else {
-            last
-        };
         Self {
             name: display::txn_name(timeline.transfer.txn),
             // A leg is the debit or credit of one account.
             description: display::format_legs(&timeline.transfer.legs),
             status,
             summary,
-            duration: end.since(start),
-            decided_at: decision.map(|step| step.at.since(start)),
             lanes,
         }
     }

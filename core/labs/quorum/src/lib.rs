@@ -32,6 +32,7 @@ pub mod machine;
 pub mod message;
 pub mod metrics;
 pub mod node;
+pub mod quorum_sets;
 mod read_attribution;
 pub mod record;
 pub mod router;

@@ -96,8 +96,8 @@ pub struct LsmView {
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LsmLevelView {
-    /// Sorted runs, newest first. Per table: its size in bytes and whether it is being compacted.
-    pub runs: Vec<Vec<(u64, bool)>>,
+    /// Sorted runs, newest first.
+    pub runs: Vec<Vec<TableView>>,
     /// Current size and target size, if any.
     pub bytes: (u64, Option<u64>),
 }
@@ -112,12 +112,29 @@ pub enum PageState {
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct BtreeView {
-    /// Pages by level from the root, in key order, with their fill factor in thousandths.
-    pub levels: Vec<Vec<(u32, PageState)>>,
+    /// Pages by level from the root, in key order.
+    pub levels: Vec<Vec<PageView>>,
     /// Cached pages and capacity.
     pub cache: PartOfTotal,
     /// Completed and total steps of the running checkpoint.
     pub checkpoint: Option<PartOfTotal>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct TableView {
+    /// The first and last key.
+    pub key_range: (u64, u64),
+    pub is_compacting: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct PageView {
+    /// The inclusive fence keys.
+    pub key_range: (u64, u64),
+    pub fill_permille: u32,
+    pub state: PageState,
+    /// Indexes into the next level; empty for a leaf.
+    pub children: core::ops::Range<usize>,
 }
 
 fn lsm_view(tree: &Lsm) -> LsmView {
@@ -128,7 +145,12 @@ fn lsm_view(tree: &Lsm) -> LsmView {
         |file: u32| inputs.is_some_and(|tables| tables.iter().any(|it| it.file == file));
     let levels = tree.levels().runs_by_level.iter().enumerate().map(|(level, runs)| {
         let tables = |run: &shardlab_storage::disk::lsm::levels::SortedRun| {
-            run.iter().map(|table| (table.bytes, is_compacting(table.file))).collect()
+            run.iter()
+                .map(|table| TableView {
+                    key_range: (table.first_key, table.last_key),
+                    is_compacting: is_compacting(table.file),
+                })
+                .collect()
         };
         let capacity = config.level_capacity(level);
         LsmLevelView {
@@ -163,10 +185,16 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
                 },
             };
             let fill = page.used_bytes() * 1_000 / u64::from(page.size.max(1));
-            level.push((fill.min(1_000) as u32, state));
+            let first_child = child_page_ids.len();
             if let PageKind::Inner(children) = &page.kind {
                 child_page_ids.extend(children.iter().map(|(_, id)| *id));
             }
+            level.push(PageView {
+                key_range: (page.low, page.high),
+                fill_permille: fill.min(1_000) as u32,
+                state,
+                children: first_child..child_page_ids.len(),
+            });
         }
         levels.push(level);
         // Limit the depth, because corrupt pages may form a cycle.

@@ -287,7 +287,11 @@ impl History {
 
     /// Looks up an engine transaction ID in the current epoch.
     pub(super) fn transaction_by_id(&self, id: u32) -> Option<&TxnRecord> {
-        self.transactions.iter().rfind(|it| it.epoch_and_id == (self.epoch, id))
+        self.transactions.get(self.transaction_position(id)?)
+    }
+
+    pub(super) fn transaction_position(&self, id: u32) -> Option<usize> {
+        self.transactions.iter().rposition(|it| it.epoch_and_id == (self.epoch, id))
     }
 
     /// Index of the row's latest committed version.

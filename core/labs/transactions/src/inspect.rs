@@ -108,6 +108,15 @@ pub struct DatabaseView {
     /// The session with the oldest snapshot, and the first step whose commit it cannot see.
     /// Versions superseded before that step can be garbage-collected.
     pub watermark: Option<(Arc<str>, u32)>,
+    pub snapshots: Vec<SnapshotView>,
+}
+
+/// The snapshot of an open transaction. Both fields index `DatabaseView::transactions`.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct SnapshotView {
+    pub transaction: usize,
+    /// The committed transactions that the snapshot excludes.
+    pub later_commits: Vec<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -264,8 +273,18 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         replicas: replicas(view.cluster),
         locks: scripted_database.map(Database::locks).unwrap_or_default(),
         watermark: scripted_database.and_then(|database| watermark(database, history)),
+        snapshots: scripted_database.map(|it| snapshots(it, history)).unwrap_or_default(),
         is_serializable: !verdict.violated_levels.contains(&"serializable"),
     })
+}
+
+fn snapshots(database: &Database, history: &History) -> Vec<SnapshotView> {
+    let index = |id: shardlab_isolation::TransactionId| history.transaction_position(id.0);
+    let snapshots = database.engine.active_snapshots().filter_map(|(holder, later)| {
+        let later_commits = later.into_iter().filter_map(index).collect();
+        Some(SnapshotView { transaction: index(holder)?, later_commits })
+    });
+    snapshots.collect()
 }
 
 fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {

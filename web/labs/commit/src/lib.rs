@@ -6,6 +6,7 @@
 mod comparison;
 pub mod lanes;
 pub mod results;
+mod sequence;
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::{AccountView, BankNodeView, BankShardView, BankView};
@@ -22,6 +23,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <BankPanel player cluster is_thumbnail /> }.into_any()
     }),
+    stage_label: Some("Protocol"),
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
     time_series_metrics: &["latency", "throughput", "failed"],
@@ -56,9 +58,9 @@ const MAX_ACCOUNT_TILES: usize = 24;
 fn BankPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let bank = player.watch(move |session| view_model::bank(session, cluster));
     view! {
+        {(!is_thumbnail).then(|| view! { <lanes::Transfers player cluster bank /> })}
         <section class="sheet transfers" data-sheet="transfers">
             {move || bank.read().as_ref().map(|bank| overview(player, bank, is_thumbnail))}
-            {(!is_thumbnail).then(|| view! { <lanes::Transfers bank /> })}
         </section>
     }
 }

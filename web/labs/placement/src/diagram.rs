@@ -10,7 +10,7 @@
 //! A *slot* is one of a fixed number of hash buckets, each assigned to a node. `cluster` is the
 //! placement's index among the scenario's clusters.
 
-use leptos::either::{Either, EitherOf4};
+use leptos::either::{Either, EitherOf5};
 use leptos::prelude::*;
 use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_ui::cluster::pointer_position;
@@ -52,16 +52,21 @@ pub(super) fn draw(
 ) -> impl IntoView + use<> {
     match &geometry.diagram {
         DiagramKind::Ring(ring_geometry) => {
-            EitherOf4::A(ring_diagram(stage_state, cluster, placement, ring_geometry, geometry))
+            EitherOf5::A(ring_diagram(stage_state, cluster, placement, ring_geometry, geometry))
         }
         DiagramKind::SlotMap { frame, columns, stride } => {
-            EitherOf4::B(slot_map(stage_state, placement, *frame, *columns, *stride, geometry))
+            EitherOf5::B(slot_map(stage_state, placement, *frame, *columns, *stride, geometry))
         }
         DiagramKind::Ranges(bars) => {
-            EitherOf4::C(range_bars(stage_state, placement, bars, geometry))
+            EitherOf5::C(range_bars(stage_state, placement, bars, geometry))
+        }
+        DiagramKind::Buckets { caption } => {
+            let buckets =
+                super::buckets::draw(stage_state.player, cluster, placement, geometry, *caption);
+            EitherOf5::E((drop_target(geometry.frame), buckets))
         }
         // A bar diagram consists only of its nodes.
-        DiagramKind::Bars => EitherOf4::D(drop_target(geometry.frame)),
+        DiagramKind::Bars => EitherOf5::D(drop_target(geometry.frame)),
     }
 }
 

@@ -4,6 +4,7 @@
 //! and are empty for strategies without a ring.
 
 use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_layout::buckets::CAPTION_HEIGHT;
 use shardlab_layout::placement_analysis::{self as placement_layout, MAX_CELLS, RingZoom};
 use shardlab_layout::point::{Point, Rect, ring_angle};
 use shardlab_layout::ring;
@@ -12,6 +13,8 @@ use shardlab_ui::player::session::NodeId;
 
 /// A ring with more nodes is drawn without node symbols.
 pub const MAX_RING_NODES: usize = 64;
+/// Modulo hashing over more nodes is drawn as plain bars.
+const MAX_BUCKETS: usize = 32;
 /// Fraction of the diagram's height for slots or ranges; the node bars get the rest.
 const PARTITION_HEIGHT_SHARE: f64 = 0.6;
 const TITLE_HEIGHT: f64 = 44.0;
@@ -28,6 +31,10 @@ pub enum DiagramKind {
     },
     /// One bar per key range, sized by its key count.
     Ranges(Vec<Rect>),
+    /// One bucket per remainder of modulo hashing.
+    Buckets {
+        caption: Option<Point>,
+    },
     /// Only the bars that show each node's key count.
     Bars,
 }
@@ -127,7 +134,15 @@ impl Geometry {
             };
             geometry.diagram = DiagramKind::Ranges(placement_layout::bars(&counts, range_area));
         }
-        let node_area_offset = if has_partitions {
+        let has_buckets = placement.strategy == "modulo" && node_count <= MAX_BUCKETS;
+        let has_caption = has_buckets && has_labels && inner.height > 160.0 && inner.width > 170.0;
+        if has_buckets {
+            let caption = has_caption.then(|| Point::new(inner.center().x, inner.y + label_height));
+            geometry.diagram = DiagramKind::Buckets { caption };
+        }
+        let node_area_offset = if has_caption {
+            CAPTION_HEIGHT + label_height * 2.0
+        } else if has_partitions {
             inner.height * PARTITION_HEIGHT_SHARE + label_height
         } else {
             label_height
@@ -138,8 +153,9 @@ impl Geometry {
             ..inner
         };
         geometry.baseline = node_area.y + node_area.height;
-        let key_counts: Vec<u32> = placement.nodes.iter().map(|node| node.keys).collect();
-        geometry.node_bounds = placement_layout::bars(&key_counts, node_area);
+        let heights: Vec<u32> =
+            placement.nodes.iter().map(|node| if has_buckets { 1 } else { node.keys }).collect();
+        geometry.node_bounds = placement_layout::bars(&heights, node_area);
         geometry
     }
 

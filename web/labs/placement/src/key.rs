@@ -65,7 +65,7 @@ pub(super) fn highlight(
         }
         DiagramKind::Ranges(bars) => bars.get(location.position as usize).map(|bar| bar.center()),
         // A bar chart of the nodes has no place for an individual key.
-        DiagramKind::Bars => None,
+        DiagramKind::Bars | DiagramKind::Buckets { .. } => None,
     };
     let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
     let outline = |class: &'static str, frame: Rect| {

@@ -5,6 +5,7 @@
 //! placement has a frame. A *compact* frame has only two labels, the name and the share of keys
 //! moved. The `Player` holds the running scenario and its playback position.
 
+mod buckets;
 pub mod compare;
 pub mod diagram;
 pub mod drag;
@@ -36,6 +37,7 @@ use shardlab_ui::views::chart::Chart;
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<placement::Process>,
     stage,
+    stage_label: Some("Placement"),
     // The toolbar wraps to two rows on a narrow stage.
     footer_height: |width| if width < 560.0 { TOOLBAR_HEIGHT * 2.0 } else { TOOLBAR_HEIGHT },
     result_panels: &[

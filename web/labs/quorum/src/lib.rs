@@ -2,6 +2,7 @@
 
 pub mod merkle;
 pub mod overlay;
+pub mod sets;
 
 use leptos::prelude::*;
 use web_sys::Event;
@@ -10,20 +11,15 @@ use overlay::RingOverlay;
 use shardlab_lab_quorum as quorum;
 use shardlab_lab_quorum::view_model::{self, KeyReplicaView};
 use shardlab_ui::cluster;
-use shardlab_ui::lab::{LabUi, Panel};
+use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers};
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
-    // The stage is the page's main drawing area.
-    stage: |context| {
-        cluster::ring_layers(context, |player, cluster, layout| {
-            view! { <RingOverlay player=player cluster=cluster layout=layout /> }.into_any()
-        })
-    },
-    stage_label: Some("Ring"),
+    stage,
+    stage_label: Some("Quorums"),
     legend: &LEGEND,
     time_series_metrics: &cluster::TIME_SERIES_METRICS,
     // Trace events offered in the "Run until" field of the playback controls.
@@ -45,6 +41,27 @@ pub const UI: LabUi = LabUi {
     starter_declaration: "quorum 5 nodes, 3 replicas, read 2, write 2",
     ..LabUi::DEFAULT
 };
+
+/// Draws each cluster's read and write sets beside its ring. A thumbnail has only the ring.
+fn stage(context: StageContext) -> StageLayers {
+    let StageContext { player, thumbnail, clusters, cluster_bounds } = context;
+    let overlay: cluster::RingOverlay =
+        |player, cluster, layout| view! { <RingOverlay player cluster layout /> }.into_any();
+    if thumbnail {
+        return cluster::ring_layers(context, overlay);
+    }
+    let ring_bounds = Memo::new(move |_| {
+        cluster_bounds.get().into_iter().map(|frame| sets::split_frame(frame).1).collect::<Vec<_>>()
+    });
+    let rings =
+        cluster::ring_layers(StageContext { cluster_bounds: ring_bounds, ..context }, overlay);
+    let diagrams = view! {
+        <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
+            <sets::QuorumSets player cluster frame=context.frame(cluster) />
+        </For>
+    };
+    StageLayers { overlay: diagrams.into_any(), ..rings }
+}
 
 const LEGEND: [(MessageClass, &str); 5] = [
     (MessageClass::Request, "request"),

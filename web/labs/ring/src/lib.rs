@@ -12,7 +12,7 @@ pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ring::Process>,
     // `stage` is the main drawing: the shared ring diagram, here with an empty overlay.
     stage: |context| ring_layers(context, |_, _, _| ().into_any()),
-    stage_label: Some("Ring"),
+    stage_label: Some("Cluster"),
     legend: &LEGEND,
     charts: |player| view! { <Transfers player=player /> }.into_any(),
     time_series_metrics: &TIME_SERIES_METRICS,

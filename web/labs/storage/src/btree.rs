@@ -1,106 +1,149 @@
-//! The B-tree diagram: WAL, cache, and the fill factor of pages on each level.
+//! The B-tree diagram: as many pages as fit, drawn as a tree above a strip of all leaves.
 
 use std::fmt::Write as _;
 
-use leptos::prelude::*;
-use shardlab_lab_storage::inspect::{BtreeView, PageState};
+use shardlab_lab_storage::inspect::{BtreeView, PageState, PageView};
+use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered};
+use shardlab_layout::point::Rect;
+use shardlab_layout::unit;
 
+use super::gauges;
 use super::labels::bytes;
-use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
 
-/// Pairs of CSS class and label. The classes only set colors and are named for the LSM diagram.
+/// Pairs of CSS class and label.
 pub const LEGEND: &[(&str, &str)] =
-    &[("table", "page on disk"), ("memory", "cached page"), ("merging", "dirty page")];
+    &[("moved", "page on disk"), ("good", "cached page"), ("waiting", "dirty page")];
 
-const ROW_HEIGHT: u32 = 26;
-const LEVEL_HEIGHT: u32 = 34;
-/// A level with more pages than this draws several pages per bar.
-const MAX_BARS: usize = 110;
+const PAGE_WIDTH: f64 = 64.0;
+const PAGE_HEIGHT: f64 = 36.0;
+/// A page and the gap beside it.
+const SLOT_WIDTH: f64 = 78.0;
+const LEVEL_HEIGHT: f64 = 72.0;
+const STRIP_HEIGHT: f64 = 24.0;
+const MAX_STRIP_BARS: usize = 160;
 /// The default WAL size that triggers a checkpoint. The WAL gauge is full from this size on.
 const WAL_GAUGE_BYTES: u64 = 1_000_000;
 
-pub fn diagram(tree: &BtreeView, wal_bytes: u64) -> impl IntoView + use<> {
-    let (cached, capacity) = tree.cache;
-    // Completed and total steps; an empty bar while no checkpoint is running.
-    let checkpoint = tree.checkpoint.unwrap_or((0, 1));
-    let label =
-        tree.checkpoint.map_or_else(String::new, |(done, total)| format!("{done} of {total}"));
-    // `bar` takes the top edge, a title, (value, full scale), a CSS class and a caption.
-    let gauges = vec![
-        bar(2, "WAL", (wal_bytes, wal_bytes.max(WAL_GAUGE_BYTES)), "table", bytes(wal_bytes)),
-        bar(2 + ROW_HEIGHT, "cache", tree.cache, "memory", format!("{cached} of {capacity} pages")),
-        bar(2 + ROW_HEIGHT * 2, "checkpoint", checkpoint, "merging", label),
-    ];
-    let mut y = 2 + ROW_HEIGHT * 3;
-    let mut levels = Vec::new();
-    for (depth, pages) in tree.levels.iter().enumerate() {
-        let name = match depth {
-            _ if depth + 1 == tree.levels.len() => "leaves",
-            0 => "root",
-            _ => "inner",
-        };
-        let label =
-            if pages.len() == 1 { "1 page".to_owned() } else { format!("{} pages", pages.len()) };
-        levels.push(view! {
-            <text x="0" y=y + 18>{name}</text>
-            <rect class="engine-track" x=BAR_LEFT y=y width=BAR_WIDTH height=LEVEL_HEIGHT - 6></rect>
-            {[PageState::Cold, PageState::Cached, PageState::Dirty].map(|state| {
-                view! { <path class=css_class(state) d=bars(pages, state, y)></path> }
-            }).collect_view()}
-            <text class="annotation" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 18>{label}</text>
-        });
-        y += LEVEL_HEIGHT;
-    }
-    let label = format!("A B-tree with {} levels of pages", tree.levels.len());
-    view! {
-        <svg class="engine-drawing" viewBox=format!("0 0 {DIAGRAM_WIDTH} {y}") role="img" aria-label=label data-role="engine-drawing">
-            {gauges}
-            {levels}
-        </svg>
-    }
+#[must_use]
+pub fn diagram(tree: &BtreeView, wal_bytes: u64, width: f64) -> Figure {
+    let description = format!("A B-tree with {} levels of pages", tree.levels.len());
+    let mut figure = Figure { description, ..Figure::default() };
+    draw_subtree(&mut figure, &tree.levels, 0, Rect { x: 0.0, y: 2.0, width, height: 0.0 }, width);
+    figure.height = 2.0 + tree.levels.len() as f64 * LEVEL_HEIGHT;
+    draw_leaf_strip(&mut figure, tree.levels.last().map_or(&[], Vec::as_slice), width);
+    gauges(
+        &mut figure,
+        width,
+        [
+            (format!("WAL {}", bytes(wal_bytes)), Some((wal_bytes, WAL_GAUGE_BYTES))),
+            (format!("cache {} pages", tree.cache.0), Some(tree.cache)),
+            ("checkpoint".to_owned(), tree.checkpoint),
+        ],
+    );
+    figure
 }
 
-fn css_class(state: PageState) -> &'static str {
-    match state {
-        PageState::Cold => "table",
-        PageState::Cached => "memory",
-        PageState::Dirty => "merging",
+/// Draws page `index` of `levels[0]` at the top of `area`, and a sample of its descendants.
+fn draw_subtree(
+    figure: &mut Figure,
+    levels: &[Vec<PageView>],
+    index: usize,
+    area: Rect,
+    strip_width: f64,
+) {
+    let Some((level, below)) = levels.split_first() else { return };
+    let Some(page) = level.get(index) else { return };
+    let (bottom, y) = ((area.center().x, area.y + PAGE_HEIGHT), area.y + LEVEL_HEIGHT);
+    draw_page(figure, page, area);
+    if below.is_empty() {
+        let x = (index as f64 + 0.5) / level.len() as f64 * strip_width;
+        return figure.line("guide", bottom, (x, y));
     }
-}
-
-/// The SVG path of the bars in `state`. A bar that covers several pages takes their most common
-/// state. Each page is given as (fill factor in thousandths, state).
-fn bars(pages: &[(u32, PageState)], state: PageState, top: u32) -> String {
-    let count = pages.len().clamp(1, MAX_BARS);
-    let width = f64::from(BAR_WIDTH) / count as f64;
-    let mut path = String::new();
-    for bar in 0..count {
-        let bucket = &pages[bar * pages.len() / count..(bar + 1) * pages.len() / count];
-        let count_in_state =
-            |state| bucket.iter().filter(|(_, page_state)| *page_state == state).count();
-        let states = [PageState::Dirty, PageState::Cached, PageState::Cold];
-        let dominant = states.into_iter().max_by_key(|state| count_in_state(*state));
-        if bucket.is_empty() || dominant != Some(state) {
-            continue;
+    // Every remaining level gets about the same fan-out.
+    let fan_out = (area.width / SLOT_WIDTH).floor().powf(1.0 / below.len() as f64).ceil() as usize;
+    let children = spread(page.children.len(), fan_out.max(1));
+    let width = area.width / children.len().max(1) as f64;
+    for (slot, child) in children.iter().enumerate() {
+        let x = area.x + slot as f64 * width;
+        figure.line("wire", bottom, (x + width / 2.0, y));
+        if slot > 0 && children[slot - 1] + 1 < *child {
+            figure.text("small", x, y + PAGE_HEIGHT / 2.0, "…");
         }
-        let fill_permille = bucket.iter().map(|(fill, _)| *fill).sum::<u32>() / bucket.len() as u32;
-        let (x, height) =
-            (f64::from(BAR_LEFT) + bar as f64 * width, (LEVEL_HEIGHT - 6) * fill_permille / 1_000);
-        let (bottom, gap) = (top + LEVEL_HEIGHT - 6, if width > 3.0 { 1.0 } else { 0.3 });
-        let _ = write!(path, "M{x:.1} {bottom}v-{height}h{:.1}v{height}z", width - gap);
+        draw_subtree(
+            figure,
+            below,
+            page.children.start + child,
+            Rect { x, y, width, ..area },
+            strip_width,
+        );
     }
-    path
+}
+
+/// At most `limit` evenly spaced indexes below `count`.
+fn spread(count: usize, limit: usize) -> Vec<usize> {
+    let shown = count.min(limit);
+    (0..shown).map(|slot| slot * (count - 1) / (shown - 1).max(1)).collect()
+}
+
+fn draw_page(figure: &mut Figure, page: &PageView, area: Rect) {
+    let (x, y) = (area.center().x, area.y + PAGE_HEIGHT / 2.0);
+    let width = (area.width - 20.0).clamp(PAGE_WIDTH, 120.0);
+    let class = match page.state {
+        PageState::Cold => "box moved",
+        PageState::Cached => "box good",
+        PageState::Dirty => "box waiting dashed",
+    };
+    let range = match page.key_range {
+        (0, u64::MAX) => "root".to_owned(),
+        (low, high) if high == u64::MAX || width < 84.0 => format!("≥ {low}"),
+        (low, high) => format!("{low}–{high}"),
+    };
+    let contents = match page.children.len() {
+        0 => format!("{} % full", page.fill_permille / 10),
+        count => format!("{count} pages"),
+    };
+    figure.rect(class, centered(x, y, width, PAGE_HEIGHT), 3.0);
+    figure.text("ink", x, y - 7.0, unit::truncate(range, width / CHAR_WIDTH));
+    figure.text("small", x, y + 8.0, contents);
+}
+
+fn draw_leaf_strip(figure: &mut Figure, leaves: &[PageView], width: f64) {
+    let shown = spread(leaves.len(), MAX_STRIP_BARS);
+    let (pitch, bottom) = (width / shown.len().max(1) as f64, figure.height + STRIP_HEIGHT);
+    figure.rect("trough", Rect { x: 0.0, y: figure.height, width, height: STRIP_HEIGHT }, 0.0);
+    for (state, class) in [
+        (PageState::Cold, "solid moved"),
+        (PageState::Cached, "solid good"),
+        (PageState::Dirty, "solid waiting"),
+    ] {
+        let mut path = String::new();
+        for (slot, leaf) in
+            shown.iter().map(|it| &leaves[*it]).enumerate().filter(|(_, it)| it.state == state)
+        {
+            let (x, height) =
+                (slot as f64 * pitch, STRIP_HEIGHT * f64::from(leaf.fill_permille) / 1e3);
+            let _ = write!(path, "M{x:.1} {bottom}v-{height:.1}h{:.1}V{bottom}z", pitch * 0.75);
+        }
+        figure.path(class, path);
+    }
+    figure.text(
+        "small",
+        width / 2.0,
+        bottom + 11.0,
+        format!("Leaves in key order: {}. Height shows fill.", leaves.len()),
+    );
+    figure.height = bottom + 24.0;
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::spread;
 
     #[test]
-    fn bar_height_shows_fill_factor() {
-        let pages = [(1_000, PageState::Cold), (500, PageState::Dirty)];
-        assert_eq!(bars(&pages, PageState::Cold, 0), "M62.0 28v-28h109.0v28z");
-        assert_eq!(bars(&pages, PageState::Dirty, 0), "M172.0 28v-14h109.0v14z");
-        assert_eq!(bars(&pages, PageState::Cached, 0), "");
+    fn sample_includes_the_first_and_last_child() {
+        assert_eq!(spread(101, 3), [0, 50, 100]);
+        assert_eq!(spread(2, 5), [0, 1]);
+        assert_eq!(spread(9, 1), [0]);
+        assert!(spread(0, 3).is_empty());
     }
 }

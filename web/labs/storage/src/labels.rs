@@ -50,10 +50,10 @@ pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
     (measured, expected)
 }
 
-/// The length of a bar that shows `part` of `total`, where `width` is the length of a full bar.
+/// `part / total`, at most 1.
 #[must_use]
-pub fn scaled_width(part: u64, total: u64, width: u32) -> u32 {
-    (part.min(total) * u64::from(width) / total.max(1)) as u32
+pub fn fraction(part: u64, total: u64) -> f64 {
+    part.min(total) as f64 / total.max(1) as f64
 }
 
 #[must_use]
@@ -85,9 +85,6 @@ mod tests {
         let write_amplification_index = 0;
         let (measured, expected) = amplification(&engine, write_amplification_index);
         assert!(measured.ends_with('×') && expected.contains(" to "), "{measured}, {expected}");
-        assert_eq!(
-            (scaled_width(1, 4, 100), scaled_width(9, 4, 100), scaled_width(0, 0, 100)),
-            (25, 100, 0)
-        );
+        assert_eq!((fraction(1, 4), fraction(9, 4), fraction(0, 0)), (0.25, 1.0, 0.0));
     }
 }

@@ -4,14 +4,16 @@ pub mod btree;
 pub mod labels;
 pub mod lsm;
 
-use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_storage::inspect::{EngineLayout, EngineView};
+use shardlab_lab_storage::inspect::{EngineLayout, EngineView, PartOfTotal};
 use shardlab_lab_storage::{Process, view_model};
+use shardlab_layout::figure::Figure;
+use shardlab_layout::point::Rect;
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::views::chart::Tables;
+use shardlab_ui::views::figure;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
@@ -19,6 +21,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <EnginePanel player cluster is_thumbnail /> }.into_any()
     }),
+    stage_label: Some("Engine"),
     time_series_metrics: &["write-amplification", "space-amplification", "read-amplification"],
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
@@ -34,8 +37,10 @@ fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoV
     let engine = player.watch(move |session| view_model::engine(session, cluster));
     view! {
         <section class="sheet engine" data-sheet="engine">
-            {move || engine.read().as_ref().map(|engine| overview(engine, is_thumbnail))}
+            {move || engine.read().as_ref().map(heading)}
+            {figure::responsive("engine-drawing", move |width| diagram(engine.read().as_ref()?, width))}
             <Show when=move || !is_thumbnail && engine.read().is_some()>
+                {move || engine.read().as_ref().map(notes)}
                 <Tables title="Costs">
                     <table class="metrics" data-role="engine-costs">
                         <thead><tr><th scope="col">"Amplification"</th><th scope="col">"Measured"</th><th scope="col">"Expected"</th></tr></thead>
@@ -47,26 +52,33 @@ fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoV
     }
 }
 
-fn overview(engine: &EngineView, is_thumbnail: bool) -> impl IntoView + use<> {
+fn heading(engine: &EngineView) -> impl IntoView + use<> {
     let (class, status) = labels::status(engine);
-    let (drawing, legend) = match &engine.layout {
-        Some(EngineLayout::Lsm(lsm)) => {
-            (Some(Either::Left(lsm::diagram(lsm, engine.wal_bytes))), lsm::LEGEND)
-        }
-        Some(EngineLayout::Btree(tree)) => {
-            (Some(Either::Right(btree::diagram(tree, engine.wal_bytes))), btree::LEGEND)
-        }
-        None => (None, &[][..]),
-    };
-    let legend = legend.iter().map(|(class, label)| view! { <li class=*class>{*label}</li> });
     view! {
         <h3>{labels::title(engine)}</h3>
         <p class=format!("state {class}") data-role="engine-state">{status}</p>
-        {drawing}
-        {engine.versions.filter(|_| !is_thumbnail).map(|(retained, above_watermark)| view! {
+    }
+}
+
+fn diagram(engine: &EngineView, width: f64) -> Option<Figure> {
+    Some(match engine.layout.as_ref()? {
+        EngineLayout::Lsm(lsm) => lsm::diagram(lsm, engine.wal_bytes, width),
+        EngineLayout::Btree(tree) => btree::diagram(tree, engine.wal_bytes, width),
+    })
+}
+
+fn notes(engine: &EngineView) -> impl IntoView + use<> {
+    let legend = match engine.layout {
+        Some(EngineLayout::Lsm(_)) => lsm::LEGEND,
+        Some(EngineLayout::Btree(_)) => btree::LEGEND,
+        None => &[],
+    };
+    let legend = legend.iter().map(|(class, label)| view! { <li class=*class>{*label}</li> });
+    view! {
+        <ul class="figure-legend" aria-label="Legend">{legend.collect_view()}</ul>
+        {engine.versions.map(|(retained, above_watermark)| view! {
             <p data-role="engine-versions">{format!("Versions retained: {retained}. Writes above the GC watermark: {above_watermark}.")}</p>
         })}
-        {(!is_thumbnail).then(|| view! { <ul class="engine-legend" aria-label="Legend">{legend.collect_view()}</ul> })}
     }
 }
 
@@ -78,23 +90,21 @@ fn cost_rows(engine: &EngineView) -> impl IntoView + use<> {
     rows.collect_view()
 }
 
-/// A labelled bar: a full-width background track, filled to `part / total`.
-pub(crate) fn bar(
-    y: u32,
-    name: &str,
-    (part, total): (u64, u64),
-    class: &str,
-    label: String,
-) -> impl IntoView + use<> {
-    let width = labels::scaled_width(part, total, BAR_WIDTH);
-    view! {
-        <text x="0" y=y + 13>{name.to_owned()}</text>
-        <rect class="engine-track" x=BAR_LEFT y=y width=BAR_WIDTH height="18" rx="2"></rect>
-        <rect class=class.to_owned() x=BAR_LEFT y=y width=width height="18" rx="2"></rect>
-        <text class="annotation" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
+/// Appends a row of labelled gauges. A gauge without a value belongs to an idle task.
+fn gauges(figure: &mut Figure, width: f64, gauges: [(String, Option<PartOfTotal>); 3]) {
+    let pitch = (width + 8.0) / gauges.len() as f64;
+    for (index, (label, value)) in gauges.into_iter().enumerate() {
+        let track = Rect {
+            x: index as f64 * pitch,
+            y: figure.height + 20.0,
+            width: pitch - 8.0,
+            height: 5.0,
+        };
+        let filled = value.map_or(0.0, |(part, total)| labels::fraction(part, total));
+        let label = if value.is_some() { label } else { format!("{label} idle") };
+        figure.text("start small", track.x, track.y - 10.0, label);
+        figure.rect("trough", track, 2.0);
+        figure.rect("solid", Rect { width: track.width * filled, ..track }, 2.0);
     }
+    figure.height += 28.0;
 }
-
-pub(crate) const BAR_LEFT: u32 = 62;
-pub(crate) const BAR_WIDTH: u32 = 220;
-pub(crate) const DIAGRAM_WIDTH: u32 = 400;

@@ -1,103 +1,105 @@
-//! The LSM tree diagram: memtable, WAL, levels and compactions.
+//! The LSM tree diagram: the memtable above levels of files, each spanning its key range.
 
-use leptos::prelude::*;
-use shardlab_lab_storage::inspect::{LsmLevelView, LsmView};
+use shardlab_lab_storage::inspect::{LsmLevelView, LsmView, TableView};
+use shardlab_layout::figure::{Figure, centered, text_width};
+use shardlab_layout::point::Rect;
 
-use super::labels::{bytes, scaled_width};
-use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
+use super::gauges;
+use super::labels::{bytes, fraction};
 
-/// Pairs of CSS class and label. The gauges reuse the classes for their colors.
+/// Pairs of CSS class and label.
 pub const LEGEND: &[(&str, &str)] =
-    &[("memory", "in memory"), ("table", "SSTable"), ("merging", "being compacted")];
+    &[("good", "in memory"), ("moved", "sorted file (SSTable)"), ("waiting", "being compacted")];
 
-const ROW_HEIGHT: u32 = 26;
-const RUN_HEIGHT: u32 = 8;
-/// The height of a level's bar, unless its runs need more.
-const MIN_LEVEL_HEIGHT: u32 = 18;
-const EMPTY_GAUGE: (u64, u64) = (0, 1);
+/// Fixed, so that the levels stay in place while runs come and go.
+const LEVEL_HEIGHT: f64 = 48.0;
+const HEADING_HEIGHT: f64 = 24.0;
 
-pub fn diagram(lsm: &LsmView, wal_bytes: u64) -> impl IntoView + use<> {
-    let mut y = 2;
-    let mut allocate_row = |height: u32| {
-        y += height;
-        y - height
-    };
-    let format_usage = |(part, total): (u64, u64)| format!("{} of {}", bytes(part), bytes(total));
-    // `bar` draws a gauge from its top edge, a title, a pair, a CSS class and a caption. The pair
-    // is bytes used and capacity, or work done and total work.
-    let memtable = lsm.memtable;
-    let (_, memtable_capacity) = memtable;
-    // The WAL has no fixed capacity; its gauge is scaled to two memtables.
-    let wal_gauge_bytes = memtable_capacity * 2;
-    let mut gauges = vec![
-        bar(allocate_row(ROW_HEIGHT), "memtable", memtable, "memory", format_usage(memtable)),
-        bar(
-            allocate_row(ROW_HEIGHT),
-            "WAL",
-            (wal_bytes, wal_gauge_bytes),
-            "table",
-            bytes(wal_bytes),
-        ),
-        bar(allocate_row(ROW_HEIGHT), "cache", lsm.cache, "memory", format_usage(lsm.cache)),
-    ];
-    // Idle rows stay visible to keep the layout stable.
-    let flush = lsm.flush.unwrap_or(EMPTY_GAUGE);
-    let label =
-        lsm.flush.map_or_else(String::new, |(_, total)| format!("writing {}", bytes(total)));
-    gauges.push(bar(allocate_row(ROW_HEIGHT), "flush", flush, "merging", label));
-    let (source_level, compaction_progress) = lsm.compaction.unwrap_or((0, EMPTY_GAUGE));
-    let label = lsm
-        .compaction
-        .map_or_else(String::new, |_| format!("level {source_level} into {}", source_level + 1));
-    gauges.push(bar(allocate_row(ROW_HEIGHT), "compact", compaction_progress, "merging", label));
-    let mut levels = Vec::new();
-    for (number, level_view) in lsm.levels.iter().enumerate() {
-        let height = (level_view.runs.len() as u32 * RUN_HEIGHT).max(MIN_LEVEL_HEIGHT) + 8;
-        levels.push(level(allocate_row(height), number, level_view));
+#[must_use]
+pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
+    let description = format!("An LSM tree with {} levels", lsm.levels.len());
+    let mut figure = Figure { description, ..Figure::default() };
+    draw_memtable(&mut figure, lsm.memtable, width);
+    let tables = lsm.levels.iter().flat_map(|level| level.runs.iter().flatten());
+    let max_key = tables.map(|table| table.key_range.1).max().unwrap_or(0);
+    for (number, level) in lsm.levels.iter().enumerate() {
+        let (class, inflow) = match (number, lsm.compaction) {
+            (0, _) if lsm.flush.is_some() => ("strong waiting", "↓ flushing"),
+            (0, _) => ("small", "↓ flush"),
+            (_, Some((source, _))) if source + 1 == number => ("strong waiting", "↓ compacting"),
+            _ => ("small", "↓ compact"),
+        };
+        let y = figure.height + HEADING_HEIGHT / 2.0 + 1.0;
+        figure.text("start strong", 0.0, y, format!("Level {number}"));
+        figure.text(class, width / 2.0, y, inflow);
+        figure.text("end small", width, y, size_label(level));
+        figure.height += HEADING_HEIGHT;
+        draw_level(&mut figure, level, max_key, width);
     }
-    let height = allocate_row(0);
-    let label = format!("An LSM tree with {} levels", lsm.levels.len());
-    view! {
-        <svg class="engine-drawing" viewBox=format!("0 0 {DIAGRAM_WIDTH} {height}") role="img" aria-label=label data-role="engine-drawing">
-            {gauges}
-            {levels}
-        </svg>
+    if max_key > 0 {
+        figure.text("start small", 0.0, figure.height + 11.0, "key 0");
+        figure.text("end small", width, figure.height + 11.0, format!("key {max_key}"));
+    }
+    figure.height += HEADING_HEIGHT;
+    // The WAL has no fixed capacity; its gauge is scaled to two memtables.
+    gauges(
+        &mut figure,
+        width,
+        [
+            (format!("WAL {}", bytes(wal_bytes)), Some((wal_bytes, lsm.memtable.1 * 2))),
+            (format!("cache {}", bytes(lsm.cache.0)), Some(lsm.cache)),
+            ("compaction".to_owned(), lsm.compaction.map(|(_, progress)| progress)),
+        ],
+    );
+    figure
+}
+
+fn draw_memtable(figure: &mut Figure, (used, capacity): (u64, u64), width: f64) {
+    let bounds = centered(width / 2.0, 19.0, 230.0, 34.0);
+    figure.rect("box good", bounds, 3.0);
+    figure.rect(
+        "solid good",
+        Rect { y: 31.0, height: 5.0, width: bounds.width * fraction(used, capacity), ..bounds },
+        0.0,
+    );
+    figure.text(
+        "ink",
+        width / 2.0,
+        17.0,
+        format!("memtable: {} of {}", bytes(used), bytes(capacity)),
+    );
+    figure.height = 38.0;
+}
+
+fn size_label(level: &LsmLevelView) -> String {
+    match (level.bytes, level.runs.len()) {
+        ((size, Some(limit)), _) => format!("{} / {}", bytes(size), bytes(limit)),
+        ((size, None), 1) => format!("{}, 1 run", bytes(size)),
+        ((size, None), runs) => format!("{}, {runs} runs", bytes(size)),
     }
 }
 
-/// One row per sorted run, with table widths proportional to their size.
-fn level(y: u32, number: usize, level: &LsmLevelView) -> impl IntoView + use<> {
-    let (size, size_limit) = level.bytes;
-    let largest_run_bytes =
-        level.runs.iter().map(|run| run.iter().map(|(size, _)| *size).sum()).max();
-    let full_width_bytes = size_limit.unwrap_or(0).max(largest_run_bytes.unwrap_or(0)).max(1);
-    let height = if level.runs.len() == 1 { MIN_LEVEL_HEIGHT } else { RUN_HEIGHT - 2 };
-    let mut tables = Vec::new();
-    for (run, run_index) in level.runs.iter().zip(0..) {
-        let mut offset_bytes = 0;
-        for (size, is_compacting) in run {
-            let (from, until) = (
-                scaled_width(offset_bytes, full_width_bytes, BAR_WIDTH),
-                scaled_width(offset_bytes + size, full_width_bytes, BAR_WIDTH),
+/// One row per sorted run, newest on top.
+fn draw_level(figure: &mut Figure, level: &LsmLevelView, max_key: u64, width: f64) {
+    let top = figure.height;
+    figure.rect("trough", Rect { x: 0.0, y: top, width, height: LEVEL_HEIGHT }, 3.0);
+    let pitch = LEVEL_HEIGHT / level.runs.len().max(1) as f64;
+    for (index, run) in level.runs.iter().enumerate() {
+        for &TableView { key_range: (first, last), is_compacting } in run {
+            let [left, right] = [first, last].map(|key| fraction(key, max_key) * width);
+            let y = top + (index as f64 + 0.5) * pitch;
+            let bounds =
+                centered(left.midpoint(right), y, (right - left - 3.0).max(1.0), pitch * 0.8);
+            figure.rect(
+                if is_compacting { "box waiting dashed" } else { "box moved" },
+                bounds,
+                2.0,
             );
-            offset_bytes += size;
-            let class = if *is_compacting { "merging" } else { "table" };
-            let width = (until - from).saturating_sub(1).max(1);
-            tables.push(view! {
-                <rect class=class x=BAR_LEFT + from y=y + run_index * RUN_HEIGHT width=width height=height></rect>
-            });
+            let label = format!("{first}–{last}");
+            if bounds.height >= 12.0 && text_width(&label) + 4.0 < bounds.width {
+                figure.text("small", bounds.center().x, y, label);
+            }
         }
     }
-    let runs = level.runs.len();
-    let label = match size_limit {
-        Some(size_limit) => format!("{} of {}", bytes(size), bytes(size_limit)),
-        None if runs == 1 => format!("{}, 1 run", bytes(size)),
-        None => format!("{}, {runs} runs", bytes(size)),
-    };
-    view! {
-        <text x="0" y=y + 13>{format!("level {number}")}</text>
-        <rect class="engine-track" x=BAR_LEFT y=y width=BAR_WIDTH height=(runs as u32 * RUN_HEIGHT).max(MIN_LEVEL_HEIGHT)></rect>
-        {tables}
-        <text class="annotation" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
-    }
+    figure.height += LEVEL_HEIGHT;
 }

@@ -79,7 +79,7 @@ pub(super) fn hue(session: usize) -> String {
     format!("var(--node-{})", session % PALETTE_SIZE + 1)
 }
 
-fn status_class(txn_status: TransactionStatus) -> &'static str {
+pub(super) fn status_class(txn_status: TransactionStatus) -> &'static str {
     match txn_status {
         TransactionStatus::Open => "open",
         TransactionStatus::Committed => "kept",

@@ -221,6 +221,7 @@ mod tests {
             replicas: Vec::new(),
             locks: Vec::new(),
             watermark: None,
+            snapshots: Vec::new(),
         };
         assert_eq!(contention_summary(&db), "t1 waited, t1 failed");
         db.steps = vec![failed(StepError::AlreadyAborted)];

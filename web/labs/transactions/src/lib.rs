@@ -3,9 +3,11 @@
 //! Each cluster of this lab is one database, shown as a sheet: an HTML section instead of an SVG
 //! drawing. It runs either scripted transactions or a workload of generated clients.
 
+mod chains;
 pub mod chart;
 mod comparison;
 pub mod contention;
+pub mod controls;
 pub mod cycle;
 pub mod interleavings;
 pub mod labels;
@@ -24,6 +26,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <DatabasePanel player cluster is_thumbnail /> }.into_any()
     }),
+    stage_label: Some("Transactions"),
     run_until_suggestions: &["blocked", "aborted", "committed"],
     has_live_metrics: true,
     comparison: Some(&comparison::DATABASE_COMPARISON),
@@ -43,13 +46,13 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
     view! {
         <Show when=move || !is_thumbnail && clusters.read().first() == Some(&cluster)>
             <Show when=move || !has_workload.get() fallback=move || view! { <contention::Sliders player /> }>
-                <table::StepTable player />
-                <interleavings::InterleavingExplorer player />
+                <controls::SessionControls player database />
             </Show>
         </Show>
         <section class="sheet database" data-sheet="database">
             {move || database.read().as_ref().map(|database| overview(player, database, is_thumbnail))}
             <Show when=is_scripted>
+                {(!is_thumbnail).then_some(move || database.read().as_ref().map(chains::chains))}
                 <chart::Diagram label="Transactions and versions">
                     {move || database.read().as_ref().map(chart::chart)}
                 </chart::Diagram>
@@ -58,6 +61,8 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
             {(!is_thumbnail).then(|| view! { <cycle::Analysis database /> })}
         </section>
         <Show when=move || !is_thumbnail && !has_workload.get() && clusters.read().last() == Some(&cluster)>
+            <table::StepTable player />
+            <interleavings::InterleavingExplorer player />
             <levels::IsolationMatrix labs=player.labs.simulation_registry />
         </Show>
     }

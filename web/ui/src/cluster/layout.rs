@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 
 use leptos::prelude::*;
 
+use super::load_bars::MAX_NODE_MARKS;
 use crate::player::Player;
 use crate::player::session::Role;
+use shardlab_layout::buckets::{self, BucketRow};
 use shardlab_layout::point::{Point, Rect, ring_angle};
 use shardlab_layout::replica_group;
 use shardlab_layout::ring::{self, RingSlice};
@@ -20,6 +22,8 @@ use shardlab_layout::ring_layout::{self, RingGeometry};
 pub struct ClusterLayout {
     /// Node positions are in the order of `storage_ids`.
     pub geometry: RingGeometry,
+    /// Replaces the ring under modulo hashing.
+    pub bucket_row: Option<BucketRow>,
     /// IDs of storage nodes or replicas.
     pub storage_ids: Vec<u32>,
     /// ID and position of each client or controller drawn individually (inside the ring, if any).
@@ -51,6 +55,7 @@ struct Topology {
     partition_runs: Vec<(usize, u32)>,
     /// Each node has exactly one token.
     single_token: bool,
+    is_modulo: bool,
     is_replica_group: bool,
 }
 
@@ -113,6 +118,7 @@ impl ClusterLayout {
                 tokens,
                 partition_runs,
                 single_token,
+                is_modulo: state.is_some_and(|state| state.strategy == "modulo"),
                 is_replica_group,
             }
         });
@@ -140,7 +146,13 @@ impl ClusterLayout {
             false if frame.height < COMPACT_HEIGHT => COMPACT_TITLE_HEIGHT,
             false => TITLE_HEIGHT,
         };
-        let geometry = if topology.is_replica_group {
+        let node_count = topology.storage_ids.len();
+        let has_buckets = topology.is_modulo && node_count <= MAX_NODE_MARKS;
+        let (row_geometry, bucket_row) =
+            has_buckets.then(|| buckets::fit(frame, title_height, node_count)).unzip();
+        let geometry = if let Some(geometry) = row_geometry {
+            geometry
+        } else if topology.is_replica_group {
             // Part of the frame is reserved for drawing the Raft logs, one row per replica.
             let (drawing_frame, _) = replica_group::split_frame(
                 frame,
@@ -185,7 +197,9 @@ impl ClusterLayout {
             .map(|(id, _)| *id)
             .collect();
         let count = ungrouped.len() + usize::from(should_group_clients);
-        let positions = if topology.is_replica_group {
+        let positions = if has_buckets {
+            buckets::client_positions(&geometry, count)
+        } else if topology.is_replica_group {
             let height = (geometry.center.y - geometry.top) * 2.0;
             replica_group::client_positions(
                 Rect { y: geometry.top, height, ..frame },
@@ -213,6 +227,7 @@ impl ClusterLayout {
             (topology.storage_ids.clone(), topology.is_replica_group);
         Self {
             geometry,
+            bucket_row,
             storage_ids,
             inner_nodes,
             client_group,

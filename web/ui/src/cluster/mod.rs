@@ -6,6 +6,7 @@
 //! ring, such as clients.
 
 pub mod arcs;
+pub mod buckets;
 pub mod clients;
 pub mod keys;
 pub mod layout;
@@ -182,8 +183,10 @@ pub fn RingView(
                     {move || subtitle().into_iter().map(|(class, caption)| view! { <tspan class=class>{caption}</tspan> }).collect_view()}
                 </text>
             </Show>
-            <arcs::Arcs player=player cluster=cluster layout=layout />
-            <keys::Keys player=player cluster=cluster layout=layout />
+            <Show when=move || layout.read().bucket_row.is_none() fallback=move || view! { <buckets::Buckets player cluster layout /> }>
+                <arcs::Arcs player=player cluster=cluster layout=layout />
+                <keys::Keys player=player cluster=cluster layout=layout />
+            </Show>
             <streams::Streams player=player layout=layout thumbnail=thumbnail />
             <Show when=move || !thumbnail>{overlay(player, cluster, layout)}</Show>
             <partitions::PartitionLines player=player layout=layout />

@@ -16,6 +16,8 @@ use shardlab_layout::unit;
 
 /// Negative, so that ribbons curve toward the center of the cluster.
 const RIBBON_BEND: f64 = -0.22;
+/// Nodes in a row need a higher arch to clear those between them.
+const ROW_RIBBON_BEND: f64 = -0.95;
 const NO_SIDEWAYS_SHIFT: f64 = 0.0;
 const DASH_SPEED_PX_PER_SECOND: f64 = 48.0;
 /// The dash animation repeats with this period.
@@ -79,8 +81,10 @@ fn StreamMark(
         layout.with(|layout| {
             match (layout.node_circles.get(&pair.0), layout.node_circles.get(&pair.1)) {
                 (Some(&(source, source_radius)), Some(&(target, target_radius))) => {
+                    let bend =
+                        if layout.bucket_row.is_some() { ROW_RIBBON_BEND } else { RIBBON_BEND };
                     Chord::between(source, source_radius, target, target_radius, NO_SIDEWAYS_SHIFT)
-                        .curved_path(layout.geometry.center, RIBBON_BEND)
+                        .curved_path(layout.geometry.center, bend)
                 }
                 _ => String::new(),
             }

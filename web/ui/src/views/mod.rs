@@ -8,6 +8,7 @@ pub mod badge;
 pub mod chart;
 pub mod display;
 pub mod event;
+pub mod figure;
 pub mod gauge;
 pub mod glyph;
 pub mod matrix;

@@ -1,0 +1,277 @@
+//! The sequence diagram of one transfer, reconstructed from the trace.
+//!
+//! The replicas of a Raft group share one lifeline, and their replication traffic is omitted.
+
+mod labels;
+
+use crate::ledger::GlobalLedger;
+use crate::message::BankEventKind;
+use crate::metrics::TransferTimeline;
+use crate::{Process, display};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::session::Session;
+use shardlab_sim::trace::{Fault, SimEventKind};
+
+const MAX_SCANNED_EVENTS: u32 = 40_000;
+const MAX_ROWS: usize = 80;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SequenceView {
+    /// The client first and the shards last.
+    pub lifelines: Vec<(NodeId, String)>,
+    pub rows: Vec<SequenceRow>,
+    /// Some later events are missing.
+    pub is_truncated: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SequenceRow {
+    /// Time since the transfer began.
+    pub elapsed: Duration,
+    pub node: NodeId,
+    pub label: String,
+    pub kind: RowKind,
+    /// Number of identical messages that the row stands for.
+    pub count: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum RowKind {
+    Message {
+        to: NodeId,
+        tone: Tone,
+        delivery: Delivery,
+    },
+    Step {
+        is_logged: bool,
+        lock: Option<LockChange>,
+    },
+    Crash,
+    Restart,
+    /// A crash or restart of one replica, which its group may survive.
+    ReplicaFault,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Tone {
+    Neutral,
+    Success,
+    Failure,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Delivery {
+    InFlight,
+    Delivered,
+    Lost,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum LockChange {
+    Acquired,
+    InDoubt,
+    Released,
+}
+
+impl RowKind {
+    fn is_fault(self) -> bool {
+        matches!(self, Self::Crash | Self::Restart | Self::ReplicaFault)
+    }
+}
+
+/// The events of the recent transfer `name`, up to the playback position.
+#[must_use]
+pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<SequenceView> {
+    let view = session.lab_view::<Process>(cluster)?;
+    let timelines = &view.lab_metrics()?.timelines;
+    let timeline = timelines.iter().rfind(|it| display::txn_name(it.transfer.txn) == name)?;
+    let (first, last) = (timeline.steps.first()?, timeline.steps.last()?);
+    let ledger = GlobalLedger::from_cluster(&view.cluster)?;
+    let now_seq = session.playback_run().world.next_event_seq();
+    let end_seq = now_seq.min(first.seq + MAX_SCANNED_EVENTS);
+    let mut builder =
+        Builder { session, ledger: &ledger, timeline, start: first.at, rows: BTreeMap::new() };
+    for seq in first.seq..end_seq {
+        builder.add_event(seq);
+    }
+    builder.add_steps();
+    let nodes = builder.lifelines(first.node);
+    let is_finished = builder.is_finished();
+    let mut rows =
+        merge_retries(builder.rows.into_values().filter(|row| nodes.contains(&row.node)));
+    while is_finished && rows.last().is_some_and(|row| row.kind.is_fault()) {
+        rows.pop();
+    }
+    let is_truncated =
+        rows.len() > MAX_ROWS || end_seq < if is_finished { last.seq } else { now_seq };
+    rows.truncate(MAX_ROWS);
+    let lifelines = nodes.into_iter().map(|node| (node, session.node_name(node))).collect();
+    Some(SequenceView { lifelines, rows, is_truncated })
+}
+
+struct Builder<'a, 'w> {
+    session: &'a Session,
+    ledger: &'a GlobalLedger<'w>,
+    timeline: &'a TransferTimeline,
+    start: Time,
+    /// By trace sequence number.
+    rows: BTreeMap<u32, SequenceRow>,
+}
+
+impl Builder<'_, '_> {
+    fn insert(&mut self, seq: u32, at: Time, node: NodeId, label: &str, kind: RowKind) {
+        let (elapsed, node) = (at.since(self.start), self.ledger.settings.group_address(node));
+        self.rows.insert(seq, SequenceRow { elapsed, node, label: label.into(), kind, count: 1 });
+    }
+
+    fn is_disk_write(&self, seq: u32) -> bool {
+        let event = self.session.timeline().trace().get(seq);
+        event.is_some_and(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }))
+    }
+
+    fn add_event(&mut self, seq: u32) -> Option<()> {
+        let event = self.session.timeline().trace().get(seq)?;
+        let (at, node) = (event.at, event.node);
+        match &event.kind {
+            SimEventKind::Sent { to, message, .. } => {
+                let (txn, label, tone) = labels::message(message.get::<Process>()?)?;
+                if txn != self.timeline.transfer.txn || !self.is_in_cluster(node) {
+                    return None;
+                }
+                if self.is_disk_write(event.cause) {
+                    let kind = RowKind::Step { is_logged: true, lock: None };
+                    self.insert(event.cause, at, node, "write", kind);
+                }
+                let to = self.ledger.settings.group_address(*to);
+                self.insert(
+                    seq,
+                    at,
+                    node,
+                    label,
+                    RowKind::Message { to, tone, delivery: Delivery::InFlight },
+                );
+            }
+            SimEventKind::Delivered { .. } => self.set_delivery(event.cause, Delivery::Delivered),
+            SimEventKind::Lost { .. } => self.set_delivery(event.cause, Delivery::Lost),
+            SimEventKind::Fault(Fault::Crashed | Fault::Halted) => {
+                self.add_fault(seq, at, node, "crashes", RowKind::Crash);
+            }
+            SimEventKind::Fault(Fault::Started) if at > Time::ZERO => {
+                self.add_fault(seq, at, node, "restarts", RowKind::Restart);
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Attempt IDs are unique only within a cluster.
+    fn is_in_cluster(&self, node: NodeId) -> bool {
+        let cluster = |node| self.session.playback_run().nodes.get(node).map(|it| it.cluster);
+        self.timeline.steps.first().is_some_and(|step| cluster(step.node) == cluster(node))
+    }
+
+    fn set_delivery(&mut self, send_seq: u32, outcome: Delivery) {
+        if let Some(RowKind::Message { delivery, .. }) =
+            self.rows.get_mut(&send_seq).map(|row| &mut row.kind)
+            && *delivery != Delivery::Delivered
+        {
+            *delivery = outcome;
+        }
+    }
+
+    fn add_fault(&mut self, seq: u32, at: Time, node: NodeId, verb: &str, kind: RowKind) {
+        if self.ledger.settings.replicas(node).is_none() {
+            return self.insert(seq, at, node, verb, kind);
+        }
+        let label = format!("{} {verb}", self.session.node_name(node));
+        self.insert(seq, at, node, &label, RowKind::ReplicaFault);
+    }
+
+    fn add_steps(&mut self) {
+        for step in &self.timeline.steps {
+            let Some((label, lock)) = labels::step(&step.kind) else { continue };
+            let Some(event) = self.session.timeline().trace().get(step.seq) else { continue };
+            let SimEventKind::Traced(traced) = &event.kind else { continue };
+            let follows_write = self.is_disk_write(event.cause);
+            if follows_write {
+                // The step describes the write better than the generic row does.
+                self.rows.remove(&event.cause);
+            }
+            let is_replicated = self.ledger.settings.replicas(step.node).is_some()
+                && traced.get::<Process>().is_some_and(|it| it.forced_writes > 0);
+            let kind = RowKind::Step { is_logged: follows_write || is_replicated, lock };
+            self.insert(step.seq, step.at, step.node, &label, kind);
+        }
+    }
+
+    fn lifelines(&self, client: NodeId) -> Vec<NodeId> {
+        let mut nodes = self.ledger.settings.shards_of(&self.timeline.transfer.legs);
+        nodes.push(client);
+        for row in self.rows.values().filter(|row| !row.kind.is_fault()) {
+            nodes.push(row.node);
+            if let RowKind::Message { to, .. } = row.kind {
+                nodes.push(to);
+            }
+        }
+        nodes.sort_by_key(|node| {
+            (*node != client, self.ledger.settings.shards.contains(node), *node)
+        });
+        nodes.dedup();
+        nodes
+    }
+
+    /// Whether the client has an outcome and no shard is still prepared.
+    fn is_finished(&self) -> bool {
+        let TransferTimeline { transfer, steps } = self.timeline;
+        steps.iter().any(|step| matches!(step.kind, BankEventKind::Completed(..)))
+            && self.ledger.nodes.iter().all(|node| !node.state.prepared.contains_key(&transfer.txn))
+    }
+}
+
+/// Counts a retransmission in the row of the original, unless a fault lies between them or their
+/// fates differ.
+fn merge_retries(rows: impl Iterator<Item = SequenceRow>) -> Vec<SequenceRow> {
+    let mut merged: Vec<SequenceRow> = Vec::new();
+    for row in rows {
+        let is_original = |other: &&mut SequenceRow| {
+            matches!(row.kind, RowKind::Message { .. })
+                && (other.node, other.kind, &other.label) == (row.node, row.kind, &row.label)
+        };
+        let mut since_fault = merged.iter_mut().rev().take_while(|it| !it.kind.is_fault());
+        match since_fault.find(is_original) {
+            Some(original) => original.count += 1,
+            None => merged.push(row),
+        }
+    }
+    merged
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_runtime::lab::Registry;
+
+    static LABS: Registry = Registry::new(&[&crate::LAB]);
+
+    #[test]
+    fn two_phase_commit_has_two_rounds_and_five_log_writes() {
+        let text =
+            "transfers 3 shards, 6 accounts = 100, two-phase\nat 100ms pay 30 from 1 to 2\nend 1s";
+        let mut session = Session::open(LABS, text);
+        session.run_to_end();
+        session.seek(session.end());
+        let bank = crate::view_model::bank(&session, 0).unwrap();
+        let rows = sequence(&session, 0, &bank.transfers[0].name).unwrap().rows;
+        for label in ["PREPARE", "vote YES", "COMMIT"] {
+            assert_eq!(rows.iter().filter(|row| row.label == label).count(), 2, "{label}");
+        }
+        let logged =
+            rows.iter().filter(|row| matches!(row.kind, RowKind::Step { is_logged: true, .. }));
+        assert_eq!(logged.count(), 5);
+    }
+}

@@ -1,0 +1,69 @@
+//! Short labels for the rows of a sequence diagram.
+
+use super::LockChange;
+use super::Tone::{self, Failure, Neutral, Success};
+use crate::message::TimestampPurpose::{Commit, Start};
+use crate::message::TransferOutcome::Committed;
+use crate::message::{AttemptId, BankEventKind, Message};
+use alloc::format;
+use alloc::string::String;
+
+/// `None` for a message that belongs to no transfer.
+pub(super) fn message(message: &Message) -> Option<(AttemptId, &'static str, Tone)> {
+    let either = |txn: &AttemptId, succeeded: bool, success, failure| {
+        if succeeded { (*txn, success, Success) } else { (*txn, failure, Failure) }
+    };
+    Some(match message {
+        Message::Transfer { transfer, .. } => (transfer.txn, "transfer", Neutral),
+        Message::Response { txn, outcome, .. } => {
+            either(txn, *outcome == Committed, "committed", "aborted")
+        }
+        Message::Prepare(branch) => (branch.txn, "PREPARE", Neutral),
+        Message::Vote(txn, outcome) | Message::TimestampedVote { txn, outcome, .. } => {
+            either(txn, *outcome == Committed, "vote YES", "vote NO")
+        }
+        Message::MigrationVote { txn, .. } => (*txn, "vote YES", Success),
+        Message::Decision { txn, commit, .. } => either(txn, *commit, "COMMIT", "ABORT"),
+        Message::Ack { txn, committed: true } => (*txn, "ack", Neutral),
+        Message::Ack { txn, committed: false } => (*txn, "aborted", Failure),
+        Message::QueryOutcome(txn) => (*txn, "outcome?", Neutral),
+        Message::QueryVote(txn) => (*txn, "vote?", Neutral),
+        Message::GetTimestamp(txn, Start) => (*txn, "start ts?", Neutral),
+        Message::GetTimestamp(txn, Commit) => (*txn, "commit ts?", Neutral),
+        Message::Timestamp { txn, purpose: Start, .. } => (*txn, "start ts", Neutral),
+        Message::Timestamp { txn, purpose: Commit, .. } => (*txn, "commit ts", Neutral),
+        Message::ExecuteStep(branch) => (branch.txn, "EXECUTE", Neutral),
+        Message::Execute(sequenced) => (sequenced.transfer.txn, "EXECUTE", Neutral),
+        Message::StepResult((txn, _), outcome) => {
+            either(txn, *outcome == Committed, "done", "failed")
+        }
+        Message::Compensate(branch) => (branch.txn, "COMPENSATE", Failure),
+        Message::Compensated((txn, _)) => (*txn, "undone", Neutral),
+        Message::ReadResult { txn, has_funds } => either(txn, *has_funds, "funds OK", "no funds"),
+        Message::QueryReadResult(txn) => (*txn, "funds?", Neutral),
+        Message::Redirect { txn, .. } => (*txn, "redirect", Failure),
+        _ => return None,
+    })
+}
+
+/// `None` for a step that a message already shows.
+pub(super) fn step(kind: &BankEventKind) -> Option<(String, Option<LockChange>)> {
+    let decision = |commit: &bool| if *commit { "commit" } else { "abort" };
+    Some(match kind {
+        BankEventKind::Prepared => ("prepared".into(), Some(LockChange::Acquired)),
+        BankEventKind::InDoubt => ("in doubt".into(), Some(LockChange::InDoubt)),
+        BankEventKind::Applied { delta, .. } => {
+            (format!("apply {delta:+}"), Some(LockChange::Released))
+        }
+        BankEventKind::Aborted => ("roll back".into(), Some(LockChange::Released)),
+        BankEventKind::BecameLeader(_) => ("failover".into(), Some(LockChange::Released)),
+        BankEventKind::Decided { commit } => (format!("decide {}", decision(commit)), None),
+        BankEventKind::HeuristicDecision { commit } => {
+            (format!("forced {}", decision(commit)), None)
+        }
+        BankEventKind::Compensated { delta, .. } => (format!("undo {delta:+}"), None),
+        BankEventKind::LockWait(_) => ("waits for lock".into(), None),
+        BankEventKind::Sequenced(number) => (format!("position {number}"), None),
+        _ => return None,
+    })
+}

@@ -1,0 +1,36 @@
+//! The diagram with which each lab shows its mechanism.
+
+use super::{TestContext, accessibility, lab};
+
+pub(super) fn draws_each_mechanism(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    for (scenario, role, text) in [
+        ("transfers 3 shards\nat 100ms pay 30 from 1 to 2", "sequence", "vote YES"),
+        (
+            "quorum 3 nodes\nload 2 keys\ntraffic c: 50/s, 50% get 50% put",
+            "quorum-outcome",
+            "The sets overlap",
+        ),
+        ("modulo 4 nodes\nload 100 keys", "buckets", "mod 4"),
+        ("engine a: btree, 1000 keys", "engine-drawing", "root"),
+    ] {
+        let lab = lab::open(ctx, &format!("{scenario}\nend 1s\n"))?;
+        lab.0.window.click("[data-role=show-ring]")?;
+        lab.focus_and_press("[data-role=to-start]", "End")?;
+        lab.wait_for_text(&format!("[data-role={role}]"), text)?;
+        accessibility::audit(lab.0)?;
+    }
+    Ok(())
+}
+
+pub(super) fn runs_transactions_with_buttons(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, "database a: repeatable-read, x = 10\nend 5s\n")?;
+    for (session, command) in [("t1", "begin"), ("t1", "read"), ("t2", "write"), ("t2", "commit")] {
+        lab.focus_and_press(
+            &format!("[data-session={session}] [data-role=txn-{command}]"),
+            "Enter",
+        )?;
+        lab.wait_for_scenario_text(&format!("{session}: {command}"))?;
+    }
+    lab.wait_for_text("[data-role=version-chains]", "t2, committed")?;
+    lab.wait_for_text("[data-role=version-chains] ol li:first-child", "t1 snapshot")
+}

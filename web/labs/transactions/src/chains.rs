@@ -1,0 +1,81 @@
+//! Each row's version chain, with the snapshots and reads that point into it.
+
+use leptos::prelude::*;
+use shardlab_lab_transactions::history::TransactionStatus;
+use shardlab_lab_transactions::inspect::{DatabaseView, RowVersionView, SnapshotView};
+
+use super::chart::{hue, status_class};
+
+pub(crate) fn chains(db: &DatabaseView) -> impl IntoView + use<> {
+    let rows = db.rows.iter().enumerate().map(|(row, chain)| {
+        let versions =
+            (0..chain.versions.len()).map(|index| version(db, row, index)).collect_view();
+        view! { <li><code>{chain.name.to_string()}</code><ol>{versions}</ol></li> }
+    });
+    view! { <ul class="version-chains" aria-label="Row versions, oldest first" data-role="version-chains">{rows.collect_view()}</ul> }
+}
+
+/// The newest committed version that a snapshot includes.
+fn version_in_snapshot(versions: &[RowVersionView], snapshot: &SnapshotView) -> Option<usize> {
+    versions.iter().rposition(|version| {
+        version.status == TransactionStatus::Committed
+            && version.writer.is_none_or(|writer| !snapshot.later_commits.contains(&writer))
+    })
+}
+
+fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<> {
+    let versions = &db.rows[row].versions;
+    let RowVersionView { value, writer, status, .. } = versions[index];
+    let writer = writer.map(|writer| &db.transactions[writer]);
+    let origin = match (writer, status) {
+        (None, _) => "initial".to_owned(),
+        (Some(txn), TransactionStatus::Open) => format!("{}, uncommitted", txn.name),
+        (Some(txn), TransactionStatus::Committed) => format!("{}, committed", txn.name),
+        (Some(txn), TransactionStatus::Aborted) => format!("{}, rolled back", txn.name),
+    };
+    let snapshots =
+        db.snapshots.iter().filter(|it| version_in_snapshot(versions, it) == Some(index));
+    let snapshots = snapshots.map(|snapshot| {
+        let txn = &db.transactions[snapshot.transaction];
+        view! { <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue(txn.session))>{format!("▲ {} snapshot", txn.name)}</span> }
+    });
+    let readers = readers(db, (row, index));
+    view! {
+        <li>
+            <span class=format!("row-version {}", status_class(status)) style=("--hue", writer.map(|txn| hue(txn.session)))>
+                <b>{value.map_or_else(|| "deleted".to_owned(), |value| value.to_string())}</b><small>{origin}</small>
+            </span>
+            {snapshots.collect_view()}
+            {(!readers.is_empty()).then(|| view! { <small>{format!("read by {readers}")}</small> })}
+        </li>
+    }
+}
+
+fn readers(db: &DatabaseView, version: (usize, usize)) -> String {
+    let has_read = |txn| {
+        db.steps.iter().any(|step| step.transaction == Some(txn) && step.reads.contains(&version))
+    };
+    let readers = db.transactions.iter().enumerate().filter(|(txn, _)| has_read(*txn));
+    readers.map(|(_, txn)| txn.name.as_str()).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_lab_transactions::{LAB, view_model};
+    use shardlab_runtime::lab::Registry;
+    use shardlab_runtime::session::Session;
+
+    static LABS: Registry = Registry::new(&[&LAB]);
+
+    #[test]
+    fn snapshot_excludes_later_commits() {
+        let text = "end 6s\ndatabase a: repeatable-read, x = 10\nt1: read x\nt2: write x = 12\nt2: commit\nt3: read x";
+        let mut session = Session::open(LABS, text);
+        session.run_to_end();
+        session.seek(session.end());
+        let db = view_model::database(&session, 0).unwrap();
+        let visible = db.snapshots.iter().map(|it| version_in_snapshot(&db.rows[0].versions, it));
+        assert_eq!(visible.collect::<Vec<_>>(), [Some(0), Some(1)]);
+    }
+}

@@ -1,0 +1,85 @@
+//! Buttons that add a session's statement to the scenario, for every database.
+
+use leptos::prelude::*;
+use shardlab_lab_transactions::inspect::DatabaseView;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::session::Session;
+
+use super::chart::hue;
+
+/// Playback advances this far after a statement, so that its result is visible.
+const SETTLE_MICROS: u64 = 100_000;
+
+#[component]
+pub(crate) fn SessionControls(
+    player: Player,
+    database: Memo<Option<DatabaseView>>,
+) -> impl IntoView {
+    let sessions = Memo::new(move |_| session_names(database.read().as_ref()));
+    let rows = Memo::new(move |_| {
+        database
+            .read()
+            .iter()
+            .flat_map(|db| &db.rows)
+            .map(|row| row.name.to_string())
+            .collect::<Vec<_>>()
+    });
+    let (chosen_row, value) = (RwSignal::new(String::new()), RwSignal::new(Some(42_i32)));
+    let row = move || {
+        let (rows, chosen) = (rows.get(), chosen_row.get());
+        if rows.contains(&chosen) { Some(chosen) } else { rows.into_iter().next() }
+    };
+    let command = move |label: &str| match label {
+        "Read" => Some(format!("read {}", row()?)),
+        "Write" => Some(format!("write {} = {}", row()?, value.get()?)),
+        _ => Some(label.to_lowercase()),
+    };
+    let session_buttons = move |(index, name): (usize, String)| {
+        let buttons = ["Begin", "Read", "Write", "Commit", "Abort"].map(|label| {
+            let name = name.clone();
+            let on_click = move |_| {
+                if let Some(command) = command(label) {
+                    run(player, &format!("{name}: {command}"));
+                }
+            };
+            view! { <button type="button" class="button small" data-role=format!("txn-{}", label.to_lowercase()) disabled=move || command(label).is_none() on:click=on_click>{label}</button> }
+        });
+        let (label, title) = (format!("Session {name}"), name.clone());
+        view! { <div role="group" aria-label=label data-session=name><b class="snapshot-tag" style=("--hue", hue(index))>{title}</b>{buttons}</div> }
+    };
+    let option = move |name: String| {
+        let is_selected = row().as_ref() == Some(&name);
+        view! { <option prop:selected=is_selected>{name}</option> }
+    };
+    view! {
+        <div class="session-controls">
+            <For each={move || sessions.get().into_iter().enumerate()} key=Clone::clone children=session_buttons />
+            <div>
+                <label>"Row"<select class="field" data-role="txn-row" on:change=move |event| chosen_row.set(event_target_value(&event))>
+                    {move || rows.get().into_iter().map(option).collect_view()}
+                </select></label>
+                <label>"Value to write"<input class="field" type="number" value=value.get_untracked() data-role="txn-value"
+                    on:input=move |event| value.set(event_target_value(&event).parse().ok()) /></label>
+            </div>
+        </div>
+    }
+}
+
+/// The sessions so far, padded to the two that a conflict needs.
+fn session_names(db: Option<&DatabaseView>) -> Vec<String> {
+    let mut names: Vec<_> =
+        db.iter().flat_map(|db| &db.sessions).map(ToString::to_string).collect();
+    for spare in ["t1", "t2"].map(String::from) {
+        if names.len() < 2 && !names.contains(&spare) {
+            names.push(spare);
+        }
+    }
+    names
+}
+
+fn run(player: Player, statement: &str) {
+    player.pause();
+    let now = player.read(Session::seek_target).0;
+    player.inject_at(now, statement);
+    player.seek(now + SETTLE_MICROS);
+}

@@ -1,0 +1,53 @@
+//! Draws the buckets of a cluster that is sharded by hash modulo the node count.
+
+use leptos::prelude::*;
+use shardlab_layout::buckets::{self, Bucket, SAMPLED_KEYS};
+
+use super::layout::ClusterLayout;
+use crate::player::Player;
+use crate::player::session::Session;
+use crate::views::display::short_name;
+use crate::views::figure;
+
+#[component]
+pub fn Buckets(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
+    let keys = player.watch_text(move |session| {
+        player.coarse_revision.track();
+        sampled_keys(session, cluster)
+    });
+    // Remainders are assigned in order of node ID.
+    let owners = player.watch_snapshot(move |snapshot| {
+        let nodes = snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster);
+        nodes.filter(|node| node.key_space_ppm > 0).map(|node| node.id.0).collect::<Vec<_>>()
+    });
+    let drawing = move || {
+        let (keys, owners, layout) = (keys.get(), owners.get(), layout.get());
+        let row = layout.bucket_row?;
+        let count = |key| keys.iter().filter(|other| **other == key).count();
+        let contents = layout.storage_ids.iter().zip(row.buckets).map(|(id, bounds)| Bucket {
+            bounds,
+            remainder: owners.iter().position(|owner| owner == id),
+            unmoved_keys: count((*id, false)),
+            moved_keys: count((*id, true)),
+        });
+        Some(figure::shapes(buckets::figure(&contents.collect::<Vec<_>>(), row.caption)))
+    };
+    view! { <g data-role="buckets">{drawing}</g> }
+}
+
+/// The node of each copy of the sampled keys, and whether the initial placement had no copy there.
+fn sampled_keys(session: &Session, cluster: usize) -> Vec<(u32, bool)> {
+    let Some(spec) = session.scenario().clusters.get(cluster) else { return Vec::new() };
+    let modulus = u64::from(spec.common.nodes).max(1);
+    let mut copies = Vec::new();
+    for key in session.sample_keys(cluster as u32, SAMPLED_KEYS) {
+        let initial_owner = |rank| format!("n{}", (key.position % modulus + rank) % modulus + 1);
+        let initial: Vec<_> =
+            (0..u64::from(spec.common.replicas).max(1)).map(initial_owner).collect();
+        for holder in key.holders {
+            let name = session.node_name(holder);
+            copies.push((holder.0, initial.iter().all(|owner| owner != short_name(&name))));
+        }
+    }
+    copies
+}

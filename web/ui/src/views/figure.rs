@@ -1,0 +1,44 @@
+//! Renders a `Figure` as SVG.
+
+use leptos::html;
+use leptos::prelude::*;
+use shardlab_layout::figure::{Figure, Shape};
+use shardlab_layout::point::format_px;
+
+use crate::widgets::measure::use_element_size;
+
+/// A narrower figure is scaled down instead of laid out again.
+const MIN_LAYOUT_WIDTH: f64 = 320.0;
+
+/// A figure that `draw` lays out for the available width, so that text keeps its size.
+pub fn responsive(
+    data_role: &'static str,
+    draw: impl Fn(f64) -> Option<Figure> + Send + Sync + 'static,
+) -> AnyView {
+    let container = NodeRef::<html::Div>::new();
+    let size = use_element_size(container);
+    let width = Memo::new(move |_| size.get().0.max(MIN_LAYOUT_WIDTH));
+    let drawing = move || {
+        let width = width.get();
+        let figure = draw(width)?;
+        let (view_box, label) =
+            (format!("0 0 {width} {}", figure.height), figure.description.clone());
+        Some(
+            view! { <svg viewBox=view_box role="img" aria-label=label data-role=data_role>{shapes(figure)}</svg> },
+        )
+    };
+    view! { <div class="figure-frame" node_ref=container>{drawing}</div> }.into_any()
+}
+
+/// The figure as a group within an existing drawing.
+pub fn shapes(figure: Figure) -> AnyView {
+    let shapes = figure.shapes.into_iter().map(|(class, shape)| match shape {
+        Shape::Rect { bounds, corner_radius } => view! {
+            <rect class=class x=format_px(bounds.x) y=format_px(bounds.y) rx=format_px(corner_radius)
+                width=format_px(bounds.width.max(0.0)) height=format_px(bounds.height.max(0.0))></rect>
+        }.into_any(),
+        Shape::Path(path) => view! { <path class=class d=path></path> }.into_any(),
+        Shape::Text { x, y, text } => view! { <text class=class x=format_px(x) y=format_px(y + 4.0)>{text}</text> }.into_any(),
+    });
+    view! { <g class="mechanism">{shapes.collect_view()}</g> }.into_any()
+}
