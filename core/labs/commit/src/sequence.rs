@@ -110,7 +110,8 @@ pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<Sequenc
     let is_truncated =
         rows.len() > MAX_ROWS || end_seq < if is_finished { last.seq } else { now_seq };
     rows.truncate(MAX_ROWS);
-    let lifelines = nodes.into_iter().map(|node| (node, session.node_name(node))).collect();
+    let title = |node| if node == first.node { "client".into() } else { session.node_name(node) };
+    let lifelines = nodes.into_iter().map(|node| (node, title(node))).collect();
     Some(SequenceView { lifelines, rows, is_truncated })
 }
 
@@ -119,14 +120,14 @@ struct Builder<'a, 'w> {
     ledger: &'a GlobalLedger<'w>,
     timeline: &'a TransferTimeline,
     start: Time,
-    /// By trace sequence number.
-    rows: BTreeMap<u32, SequenceRow>,
+    /// Keyed by trace sequence number, and then by order among the rows placed at that event.
+    rows: BTreeMap<(u32, u32), SequenceRow>,
 }
 
 impl Builder<'_, '_> {
-    fn insert(&mut self, seq: u32, at: Time, node: NodeId, label: &str, kind: RowKind) {
+    fn insert(&mut self, key: (u32, u32), at: Time, node: NodeId, label: &str, kind: RowKind) {
         let (elapsed, node) = (at.since(self.start), self.ledger.settings.group_address(node));
-        self.rows.insert(seq, SequenceRow { elapsed, node, label: label.into(), kind, count: 1 });
+        self.rows.insert(key, SequenceRow { elapsed, node, label: label.into(), kind, count: 1 });
     }
 
     fn is_disk_write(&self, seq: u32) -> bool {
@@ -145,11 +146,11 @@ impl Builder<'_, '_> {
                 }
                 if self.is_disk_write(event.cause) {
                     let kind = RowKind::Step { is_logged: true, lock: None };
-                    self.insert(event.cause, at, node, "write", kind);
+                    self.insert((event.cause, 0), at, node, "write", kind);
                 }
                 let to = self.ledger.settings.group_address(*to);
                 self.insert(
-                    seq,
+                    (seq, 0),
                     at,
                     node,
                     label,
@@ -177,7 +178,7 @@ impl Builder<'_, '_> {
 
     fn set_delivery(&mut self, send_seq: u32, outcome: Delivery) {
         if let Some(RowKind::Message { delivery, .. }) =
-            self.rows.get_mut(&send_seq).map(|row| &mut row.kind)
+            self.rows.get_mut(&(send_seq, 0)).map(|row| &mut row.kind)
             && *delivery != Delivery::Delivered
         {
             *delivery = outcome;
@@ -186,10 +187,10 @@ impl Builder<'_, '_> {
 
     fn add_fault(&mut self, seq: u32, at: Time, node: NodeId, verb: &str, kind: RowKind) {
         if self.ledger.settings.replicas(node).is_none() {
-            return self.insert(seq, at, node, verb, kind);
+            return self.insert((seq, 0), at, node, verb, kind);
         }
         let label = format!("{} {verb}", self.session.node_name(node));
-        self.insert(seq, at, node, &label, RowKind::ReplicaFault);
+        self.insert((seq, 0), at, node, &label, RowKind::ReplicaFault);
     }
 
     fn add_steps(&mut self) {
@@ -200,12 +201,16 @@ impl Builder<'_, '_> {
             let follows_write = self.is_disk_write(event.cause);
             if follows_write {
                 // The step describes the write better than the generic row does.
-                self.rows.remove(&event.cause);
+                self.rows.remove(&(event.cause, 0));
             }
             let is_replicated = self.ledger.settings.replicas(step.node).is_some()
                 && traced.get::<Process>().is_some_and(|it| it.forced_writes > 0);
             let kind = RowKind::Step { is_logged: follows_write || is_replicated, lock };
-            self.insert(step.seq, step.at, step.node, &label, kind);
+            // A node traces a step after sending the messages that result from it, so the row goes
+            // at their common cause.
+            let cause = self.session.timeline().trace().get(event.cause);
+            let position = cause.filter(|it| it.at == step.at).map_or(step.seq, |it| it.seq);
+            self.insert((position, step.seq), step.at, step.node, &label, kind);
         }
     }
 
@@ -273,5 +278,7 @@ mod tests {
         let logged =
             rows.iter().filter(|row| matches!(row.kind, RowKind::Step { is_logged: true, .. }));
         assert_eq!(logged.count(), 5);
+        let position = |label| rows.iter().position(|row| row.label == label).unwrap();
+        assert!(["prepared", "vote YES", "decide commit", "COMMIT"].map(position).is_sorted());
     }
 }

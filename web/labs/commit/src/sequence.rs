@@ -133,7 +133,8 @@ impl Diagram<'_> {
             Delivery::Lost => (to - step * 2.0, "m-4 -4l8 8m0 -8l-8 8"),
         };
         self.figure.path(line_class, format!("M{from:.1} {y}H{tip:.1}{head}"));
-        let lost = if delivery == Delivery::Lost { " (lost)" } else { "" };
+        let lost =
+            if delivery == Delivery::Lost && self.column_width > 150.0 { " (lost)" } else { "" };
         let repeats = if row.count > 1 { format!(" ×{}", row.count) } else { String::new() };
         let label = format!("{}{repeats}{lost}", row.label);
         // A label in the leftmost gap that the arrow crosses is clear of the lifelines.

@@ -61,8 +61,7 @@ pub(super) fn draw(
             EitherOf5::C(range_bars(stage_state, placement, bars, geometry))
         }
         DiagramKind::Buckets { caption } => {
-            let buckets =
-                super::buckets::draw(stage_state.player, cluster, placement, geometry, *caption);
+            let buckets = super::buckets::draw(placement, geometry, *caption);
             EitherOf5::E((drop_target(geometry.frame), buckets))
         }
         // A bar diagram consists only of its nodes.

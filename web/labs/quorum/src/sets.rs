@@ -98,10 +98,20 @@ fn outcome(sets: &QuorumSetsView) -> String {
     }
 }
 
+/// Shortens each generated sibling value, such as `#1391241164 (100 B)`, to its last digits.
+fn abbreviate(values: &str) -> String {
+    let siblings = values.split(" | ").map(|value| {
+        let stamp =
+            value.strip_prefix('#').and_then(|it| it.split_once(" (")?.0.parse::<u64>().ok());
+        stamp.map_or_else(|| value.to_owned(), |stamp| format!("#{}", stamp % 10_000))
+    });
+    siblings.collect::<Vec<_>>().join(" | ")
+}
+
 fn set_label(title: &str, key: &str, set: &QuorumSet) -> String {
     let level = set.level.map(|level| format!(" ({level})")).unwrap_or_default();
     match &set.value {
-        Some(value) => format!("{title}{level}: {key} = {value}"),
+        Some(value) => format!("{title}{level}: {key} = {}", abbreviate(value)),
         None => format!("{title}{level}: no quorum"),
     }
 }
@@ -128,7 +138,7 @@ fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
             height: height - 62.0,
         };
         figure.rect(class, bounds, 20.0);
-        let bold_char_width = CHAR_WIDTH * 1.2;
+        let bold_char_width = CHAR_WIDTH * 1.25;
         let label = unit::truncate(set_label(title, &sets.key, set), width / bold_char_width);
         let margin = label.chars().count() as f64 * bold_char_width / 2.0;
         figure.text(text_class, bounds.center().x.min(width - margin).max(margin), label_y, label);
@@ -156,9 +166,9 @@ fn draw_node(figure: &mut Figure, node: &KeyReplicaView, is_shared: bool, x: f64
         _ if !node.is_up => "now down".to_owned(),
         Some((target, _)) if node.values.is_empty() => format!("hint for {}", short_name(target)),
         _ if node.values.is_empty() => "now empty".to_owned(),
-        _ => format!("now {}", node.values.join(" | ")),
+        _ => format!("now {}", abbreviate(&node.values.join(" | "))),
     };
-    let fit = |text| unit::truncate(text, (width - 12.0) / CHAR_WIDTH);
+    let fit = |text| unit::truncate(text, (width - 20.0) / CHAR_WIDTH);
     figure.text(class, x, y + size / 2.0 + 14.0, fit(role.to_owned()));
     figure.text("small", x, y + size / 2.0 + 32.0, fit(state));
 }

@@ -117,11 +117,16 @@ pub fn NodeMark(
             Point::new(position.label.x - position.center.x, position.label.y - position.center.y)
         })
     };
+    // A second badge would run into the neighboring label.
     let faults_and_badges = move || {
         state.with(|state| {
             state
                 .as_ref()
-                .map(|node| [&*node.fault_labels, &*node.badges].concat().join(", "))
+                .map(|node| {
+                    [&*node.fault_labels, &node.badges[..node.badges.len().min(1)]]
+                        .concat()
+                        .join(", ")
+                })
                 .unwrap_or_default()
         })
     };
