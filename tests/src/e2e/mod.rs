@@ -20,6 +20,7 @@ mod history;
 mod lab;
 mod link;
 mod loading;
+mod mechanisms;
 mod overlap;
 pub mod package;
 mod picture;
@@ -132,6 +133,8 @@ const OTHER_FLOWS: &[Flow] = flows![
     results::hides_verdicts_until_run_ends,
     transactions::explains_reads_and_anomalies,
     transactions::fits_a_narrow_screen,
+    mechanisms::draws_each_mechanism,
+    mechanisms::runs_transactions_with_buttons,
     results::plots_parameter_sweep,
     sql::compares_shard_keys_and_plans,
     sql::pages_large_result_and_imports_schema,

@@ -30,7 +30,6 @@ pub struct CardVerdict {
     class: String,
     /// Symbol of the outcome, such as a check mark.
     sign: String,
-    #[serde(alias = "measured")]
     sentence: String,
     /// A summary of the results of all the run's expectations.
     summary: String,

@@ -7,6 +7,7 @@ mod comparison;
 pub mod lanes;
 pub mod picture;
 pub mod results;
+mod sequence;
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::BankView;
@@ -21,6 +22,7 @@ pub const UI: LabUi = LabUi {
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <BankPanel player cluster is_thumbnail /> }.into_any()
     }),
+    stage_label: Some("Protocol"),
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
     time_series_metrics: &["latency", "throughput", "failed"],
@@ -52,9 +54,9 @@ const LEGEND: [(MessageClass, &str); 5] = [
 fn BankPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let bank = player.watch(move |session| view_model::bank(session, cluster));
     view! {
+        {(!is_thumbnail).then(|| view! { <lanes::Transfers player cluster bank /> })}
         <section class="sheet transfers" data-sheet="transfers">
             <Overview player cluster bank is_thumbnail />
-            {(!is_thumbnail).then(|| view! { <lanes::Transfers bank /> })}
         </section>
     }
 }

@@ -8,8 +8,8 @@ use shardlab_layout::pacing::{Schedule, reading_time_ms};
 use super::session::{MarkerView, MessageClass, Session, Time, TimelineLanes};
 use super::{Player, StageMode, speed};
 
-/// A timeline lane with more markers than this shows routine events, not key moments.
-const MAX_KEY_MOMENTS: usize = 8;
+/// A timeline lane with more bursts of markers than this shows routine events, not key moments.
+const MAX_KEY_MOMENTS: usize = 12;
 
 #[derive(Default)]
 pub(super) struct Pacer {
@@ -69,9 +69,9 @@ impl Player {
 }
 
 fn key_moments(lanes: &TimelineLanes) -> Vec<u64> {
-    let sparse = [&lanes.faults, &lanes.protocol_events]
-        .into_iter()
-        .filter(|lane| lane.len() <= MAX_KEY_MOMENTS);
+    let sparse = [&lanes.faults, &lanes.protocol_events].into_iter().filter(|lane| {
+        lane.chunk_by(|a, b| b.at.since(a.at) < lanes.bucket_width).count() <= MAX_KEY_MOMENTS
+    });
     let mut times: Vec<u64> = sparse.flatten().chain(&lanes.captions).map(|it| it.at.0).collect();
     times.sort_unstable();
     times
