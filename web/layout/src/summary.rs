@@ -128,6 +128,21 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     if slowest.p99 == 0.0 {
         return "Latencies are similar: p99 is zero.".to_owned();
     }
+    let by_median = |a: &&&RequestStats, b: &&&RequestStats| a.p50.total_cmp(&b.p50);
+    if ratio < SIMILAR_RATIO
+        && let (Some(low), Some(high)) =
+            (responsive.iter().min_by(by_median), responsive.iter().max_by(by_median))
+        && high.p50 > low.p50 * SIMILAR_RATIO
+    {
+        return format!(
+            "The median latency is {} on “{}” and {} on “{}”; p99 is at most {}.",
+            unit::time(low.p50),
+            low.name,
+            unit::time(high.p50),
+            high.name,
+            unit::time(slowest.p99)
+        );
+    }
     if ratio < SIMILAR_RATIO {
         return format!("Latencies are similar: p99 is at most {}.", unit::time(slowest.p99));
     }
@@ -330,6 +345,10 @@ mod tests {
             "The fastest without stale reads is “lease”, with a p99 latency of 10 ms. The slowest, \
              “log”, takes 40 ms, 4 times as long. Stale reads came from local. 2 requests failed \
              on local."
+        );
+        let quick = RequestStats { p50: 500.0, ..cluster("b", 10_000.0, 0, 0) };
+        assert!(
+            summarize_requests(&[cluster("a", 10_000.0, 0, 0), quick]).starts_with("The median")
         );
         let similar = [cluster("a", 10_000.0, 0, 0), cluster("b", 10_100.0, 0, 0)];
         assert_eq!(summarize_requests(&similar), "Latencies are similar: p99 is at most 10.1 ms.");

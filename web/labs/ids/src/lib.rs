@@ -24,6 +24,7 @@ pub const UI: LabUi = LabUi {
         view: |player, _| view! { <decoder::IdDecoder player=player /> }.into_any(),
     }],
     starter_declaration: "ids a: snowflake, 3 nodes, 1000/s each, 10000 ids",
+    stage_label: Some("Index pages"),
     ..LabUi::DEFAULT
 };
 

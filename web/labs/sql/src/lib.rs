@@ -102,6 +102,9 @@ fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView
                 {has_workload_form.then(|| view! { <workload::WorkloadForm player /> })}
             </div>
             <topology::Topology cluster is_thumbnail=false />
+            <Show when=move || cluster.view.with(|it| it.shards.len() > it.groups.len())>
+                <p class="muted">"Shards of one color share their machines. Only adding a machine adds capacity."</p>
+            </Show>
             <progress::Operations cluster />
             {open_transactions}
         </div>

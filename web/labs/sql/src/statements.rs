@@ -30,7 +30,7 @@ pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl In
     let Selection { player, statement, .. } = selection;
     let summary = move |it: &StatementView| {
         view! {
-            <div class="sql-toolbar"><h4>{format!("Statement by {}", it.client)}</h4>{actions(player, it, editor)}</div>
+            <div class="sql-toolbar"><h4>{format!("Statement from client “{}”", it.client)}</h4>{actions(player, it, editor)}</div>
             <code class="sql-source">{highlight::code(&unit::truncate(it.text.clone(), MAX_SHOWN_CHARS))}</code>
             {status_message(it)}
         }

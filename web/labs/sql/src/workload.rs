@@ -29,12 +29,13 @@ pub(crate) fn WorkloadForm(player: Player) -> impl IntoView {
             play_command(player, &line);
         }
     };
-    let options = WORKLOAD_EXAMPLES
-        .iter()
-        .map(|(label, text)| view! { <option value=*text>{*label}</option> });
+    let options = WORKLOAD_EXAMPLES.iter().map(|(label, text)| {
+        let rate = text.split([' ', ',']).find(|word| word.ends_with("/s")).unwrap_or_default();
+        view! { <option value=*text>{format!("{label}, {rate}")}</option> }
+    });
     view! {
         <div class="sql-workload-form">
-            <select class="field" aria-label="Workload" data-role="sql-workload-choice" on:change=choose>{options.collect_view()}</select>
+            <select class="field" aria-label="Workload to start" data-role="sql-workload-choice" on:change=choose>{options.collect_view()}</select>
             <button type="button" class="button small" aria-label="Edit workload" aria-expanded=move || is_editing.get().to_string()
                 on:click=move |_| is_editing.update(|it| *it = !*it)>"Edit"</button>
             <Button label="Start workload" class="small" data_role="sql-workload-start" on_press=start />

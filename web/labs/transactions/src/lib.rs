@@ -73,7 +73,7 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
     view! {
         <h3>{labels::title(db)}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
-        {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels.", db.weakest_violated_levels.join(", "))}</small></p> })}
+        {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels, as formally defined.", db.weakest_violated_levels.join(", "))}</small></p> })}
         {db.latest_conflict_description.as_ref().filter(|_| !is_thumbnail).map(|it| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {it}")}</small></p> })}
         {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
     }

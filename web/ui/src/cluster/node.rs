@@ -174,7 +174,7 @@ pub fn NodeMark(
                             if serving && !annotation_text.is_empty() {
                                 annotation_text
                             } else if serving {
-                                state.with(|state| state.as_ref().map(|node| format!("{} of key space", unit::percent(f64::from(node.key_space_ppm) / 1e6))).unwrap_or_default())
+                                state.with(|state| state.as_ref().map(|node| format!("{} share", unit::percent(f64::from(node.key_space_ppm) / 1e6))).unwrap_or_default())
                             } else {
                                 status.to_owned()
                             }

@@ -68,14 +68,22 @@ fn fault_buttons(
     // Each verb is also the keyword of its statement.
     let run = move |verb: &str, node: Memo<Option<String>>| {
         if let Some(node) = node.get_untracked() {
+            // Without a leader, the pressed button is disabled and would lose the focus.
+            if selected_node.read_untracked().is_none() {
+                crate::widgets::focus::focus("stage");
+            }
             player.inject_statement(&format!("{} {node}", verb.to_lowercase()));
         }
     };
+    let crash_label = Memo::new(move |_| match leader.get() {
+        Some(name) => format!("Crash leader {}", short_name(&name)),
+        None => "Crash leader".to_owned(),
+    });
     let label = move |verb: &str| {
         format!("{verb} {}", selected_node.get().as_deref().map_or("leader", short_name))
     };
     view! {
-        <Button label="Crash leader" icon="crash" class="small" data_role="crash-leader"
+        <Button label=crash_label icon="crash" class="small" data_role="crash-leader"
             disabled=Signal::derive(move || leader.read().is_none()) on_press=move |()| run("Crash", leader) />
         <Show when=move || selected_node.read().is_some()>
             <Button label=Signal::derive(move || label(power.get())) class="small" data_role="picture-power"

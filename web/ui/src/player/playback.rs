@@ -56,6 +56,7 @@ pub struct Breakpoint {
     /// Shown to the user if the run ends without a match.
     description: String,
     predicate: Arc<EventPredicate>,
+    selects_event: bool,
 }
 
 /// Bookkeeping of the frame loop. The `_at` fields are wall-clock timestamps in milliseconds.
@@ -266,7 +267,9 @@ impl Player {
             self.breakpoint.set(None);
             self.playing.set(false);
             self.seek(at);
-            self.selection.set(vec![super::SelectedItem::Event(seq)]);
+            if breakpoint.selects_event {
+                self.selection.set(vec![super::SelectedItem::Event(seq)]);
+            }
             return;
         }
         if now >= end {
@@ -402,6 +405,9 @@ impl Player {
             required_kind.as_ref().is_none_or(|kind| event.kind == kind)
                 && terms.iter().all(|term| line.contains(term.as_str()))
         });
+        if let Some(breakpoint) = &mut *self.breakpoint.write() {
+            breakpoint.selects_event = true;
+        }
     }
 
     /// Plays until a trace event satisfies `predicate`.
@@ -411,7 +417,7 @@ impl Player {
         predicate: impl Fn(&Session, &EventView) -> bool + Send + Sync + 'static,
     ) {
         let (description, predicate) = (description.to_owned(), Arc::new(predicate));
-        self.breakpoint.set(Some(Breakpoint { description, predicate }));
+        self.breakpoint.set(Some(Breakpoint { description, predicate, selects_event: false }));
         self.play();
     }
 

@@ -114,9 +114,9 @@ fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> imp
         <div class="builder-section" role="group" aria-label=move || format!("{title} {}", detail()) data-section=title>
             <div class="builder-heading">
                 <h2>{title}" "<span>{detail}</span></h2>
-                {id.kind.is_cluster().then(|| button("Duplicate", Change::Duplicate))}
                 <Show when=move || controls().is_empty()>{button("Add", Change::Add)}</Show>
                 <Show when=move || section.get().is_some_and(|it| it.can_remove)>{button("Remove", Change::Remove)}</Show>
+                {id.kind.is_cluster().then(|| button("Duplicate", Change::Duplicate))}
             </div>
             {form.feedback_view(id, BUTTONS)}
             <For each=controls key=|it| it.label let:initial>
