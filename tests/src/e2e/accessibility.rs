@@ -88,6 +88,7 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.window.run(open, &[ctx.address.clone().into()])?;
     ctx.window.wait_until("['.editor-field', '[data-role=replica]', '[data-role=logs]'].every(it => frames[0].document.querySelector(it))")?;
     ctx.page_started = true;
+    ctx.window.run("frames[0].document.querySelector('#tab-script').click()", &[])?;
     let script = "const page = frames[0].document;
         const roles = ['share', 'play', 'show-results', 'replica'].map(it => `[data-role=${it}]`);
         const covered = [...roles, '#tab-log', '.editor-field'].filter(selector => {
@@ -225,7 +226,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     check_caption_overlap(lab.0)
 }
 
-/// On a phone, the caption (narration shown over the stage) must not cover any node's circle
+/// On a phone, the caption (narration shown above the stage) must not cover any node's circle
 /// (`.node-disk`) or label. The buttons that step through captions (`.steps`) must not overlap
 /// those that switch the stage's view (`.switch`).
 fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -237,9 +238,9 @@ fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
         if (!marks.length) return ['no marks'];
         if (caption.left < 0 || caption.right > innerWidth) return ['the caption is cut off'];
         const [steps, viewSwitch] = ['.steps', '.switch'].map(it => document.querySelector(it).getBoundingClientRect());
-        if (steps.right > viewSwitch.left) return ['the step controls overlap the view switch'];
+        if (steps.bottom > viewSwitch.top) return ['the step controls overlap the view switch'];
         return marks.map(it => [it.closest('[data-node]').dataset.node, it.getBoundingClientRect()])
-            .filter(([, box]) => box.bottom > caption.top && box.right > caption.left && box.left < caption.right)
+            .filter(([, box]) => box.top < caption.bottom)
             .map(([name]) => name);";
     let covered = lab.0.window.run(script, &[])?;
     ensure(covered == serde_json::json!([]), format!("the caption covers {covered}"))
@@ -280,16 +281,15 @@ pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), 
 
 pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::placement::PLACEMENT_SCENARIO)?;
-    // Expand the placement lab's tool panels, including key lookup (`where`), the ID decoder and
-    // the strategy comparison. Use those three, so that their output is audited too.
-    for name in ["where", "keys", "ids", "compare"] {
+    // Expand the placement lab's tool panels, including key lookup (`where`) and
+    // the strategy comparison. Use those two, so that their output is audited too.
+    for name in ["where", "keys", "compare"] {
         lab.expand_section(name)?;
     }
     lab.0.window.click("[data-role='lookup-key']")?;
     lab.0.window.type_text("k")?;
-    // Wait for the key's marker in the diagram, then decode the first example ID.
+    // Wait for the key's marker in the diagram.
     lab.0.window.find("[data-role='key-mark']")?;
-    lab.0.window.click("[data-role='id-decoder'] .button")?;
     lab.0.window.click("[data-role='compare-start']")?;
     // The "Export CSV" button appears with the comparison's results.
     lab.0.window.find("[data-role='compare-csv']")?;

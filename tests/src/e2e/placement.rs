@@ -323,5 +323,6 @@ pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // A Twitter Snowflake ID, whose high bits hold its creation time.
     lab.0.window.type_text("1541815603606036480")?;
     let shows_date = "return document.querySelector('[data-role=id-decoded]')?.textContent.includes('2022-06-28')";
-    lab.wait_for("the decoded timestamp", |lab| Ok(lab.0.window.run(shows_date, &[])? == true))
+    lab.wait_for("the decoded timestamp", |lab| Ok(lab.0.window.run(shows_date, &[])? == true))?;
+    super::accessibility::audit_both_themes(ctx)
 }

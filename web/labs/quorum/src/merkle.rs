@@ -20,7 +20,7 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
         view_model::tree_differences(session)
     });
     view! {
-        <h4>"Merkle trees"</h4>
+        <h3>"Merkle trees"</h3>
         <div class="trees" data-role="trees">
             {move || match diffs.get() {
                 None => EitherOf3::A(view! { <p class="muted">"Too many records to compare the trees here."</p> }),
