@@ -29,6 +29,12 @@ impl Binder<'_> {
                 Value::Timestamp(_) => Some(Type::Timestamp),
                 Value::TimestampTz(_) => Some(Type::TimestampTz),
                 Value::Interval(_) => Some(Type::Interval),
+                Value::Float4(_) => Some(Type::Float4),
+                Value::Time(_) => Some(Type::Time),
+                Value::Jsonb(_) => Some(Type::Jsonb),
+                Value::Enum(value) => Some(Type::Enum(value.type_id)),
+                Value::Record(_) => Some(Type::Record),
+                Value::Array(_) => None,
             },
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
             // A chain is `first op operand op operand ...`; `rest` holds the (op, operand) pairs.

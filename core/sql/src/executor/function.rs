@@ -162,11 +162,8 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             Value::Null => "null",
             Value::Integer(_) | Value::Boolean(_) => "integer",
             Value::Real(_) | Value::Numeric(_) => "real",
-            Value::Text(_) => "text",
             Value::Bytes(_) => "blob",
-            Value::Date(_) | Value::Timestamp(_) | Value::TimestampTz(_) | Value::Interval(_) => {
-                "text"
-            }
+            _ => "text",
         }),
     })
 }

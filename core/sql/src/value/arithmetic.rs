@@ -62,6 +62,10 @@ pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) ->
                 (Value::Integer(left), Value::Numeric(right)) => {
                     decimal_op(op, &Decimal::from(*left), right)
                 }
+                (Value::Float4(_), Value::Float4(_)) => {
+                    let result = float_op(op, as_real(&left), as_real(&right), dialect)?;
+                    super::cast(&result, super::Type::Float4, dialect)
+                }
                 _ => float_op(op, as_real(&left), as_real(&right), dialect),
             }
         }
@@ -73,6 +77,7 @@ pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
         Value::Null => Ok(Value::Null),
         // SQLite falls through to the last arm: it computes `0 - x`, which never gives -0.
         Value::Real(number) if !dialect.is_sqlite() => Ok(Value::Real(-number)),
+        Value::Float4(number) => Ok(Value::Float4(-number)),
         Value::Numeric(number) => Ok(Value::Numeric(number.negated())),
         Value::Interval(interval) => {
             let negated = interval.checked_neg().map(Value::Interval);
@@ -88,6 +93,7 @@ pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
 pub(super) fn as_real(value: &Value) -> f64 {
     match value {
         Value::Integer(number) => *number as f64,
+        Value::Float4(number) => f64::from(*number),
         Value::Real(number) => *number,
         Value::Numeric(number) => number.to_f64(),
         _ => 0.0,
@@ -96,7 +102,9 @@ pub(super) fn as_real(value: &Value) -> f64 {
 
 fn numeric_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
-        Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => Ok(value.clone()),
+        Value::Integer(_) | Value::Float4(_) | Value::Real(_) | Value::Numeric(_) => {
+            Ok(value.clone())
+        }
         value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
         Value::Text(text) => {
             let message =

@@ -1,7 +1,7 @@
 //! Casts and coercions.
 
 use super::calendar::{self, DateTimeError, MICROS_PER_DAY};
-use super::{Decimal, Interval, Type, Value};
+use super::{Decimal, Interval, Json, Type, Value, string};
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
@@ -25,6 +25,18 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             Value::Boolean(truth) => Value::text(if *truth { "true" } else { "false" }),
             value => Value::Text(value.to_text(dialect).into()),
         }),
+        Type::Varchar(_) | Type::Char(_) | Type::Name => {
+            Ok(string::truncate(cast(value, Type::Text, dialect)?, target))
+        }
+        Type::Json => cast(value, Type::Text, dialect),
+        Type::Jsonb => Ok(Value::Jsonb(Json(value.to_text(dialect)).into())),
+        Type::Time => Err(invalid_cast(value, target, dialect)),
+        // Converting a label needs the catalog, so the binder does that.
+        Type::Enum(id) => match value {
+            Value::Enum(it) if it.type_id == id => Ok(value.clone()),
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
+        Type::Array(_) | Type::Record => Err(invalid_cast(value, target, dialect)),
         Type::Uuid => match value {
             Value::Text(text) => {
                 parse_uuid(text).ok_or_else(|| invalid_cast(value, target, dialect))
@@ -34,15 +46,20 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         Type::Boolean => match value {
             Value::Boolean(_) => Ok(value.clone()),
             Value::Integer(number) => Ok(Value::Boolean(*number != 0)),
-            Value::Text(text) => match text.trim().to_ascii_lowercase().as_str() {
-                "t" | "true" | "yes" | "y" | "on" | "1" => Ok(Value::Boolean(true)),
-                "f" | "false" | "no" | "n" | "off" | "0" => Ok(Value::Boolean(false)),
-                _ => Err(invalid_cast(value, target, dialect)),
-            },
+            Value::Text(text) => string::parse_boolean(text)
+                .map(Value::Boolean)
+                .ok_or_else(|| invalid_syntax(text, target)),
             _ => Err(invalid_cast(value, target, dialect)),
         },
         Type::SmallInt | Type::Integer | Type::BigInt => cast_to_integer(value, target, dialect),
+        Type::Oid => match cast_to_integer(value, target, dialect)? {
+            // Negative four-byte integers wrap around.
+            Value::Integer(number) => Ok(Value::Integer(i64::from(number as u32))),
+            other => Ok(other),
+        },
+        Type::Float4 => cast_to_float4(value),
         Type::Real => match value {
+            Value::Float4(number) => Ok(Value::Real(f64::from(*number))),
             Value::Real(_) => Ok(value.clone()),
             Value::Integer(number) => Ok(Value::Real(*number as f64)),
             Value::Numeric(number) => match number.to_f64() {
@@ -59,14 +76,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         },
         Type::Bytes => match value {
             Value::Bytes(_) => Ok(value.clone()),
-            Value::Text(text) => {
-                let bytes = text
-                    .strip_prefix("\\x")
-                    .map_or_else(|| Some(text.as_bytes().into()), decode_hex);
-                bytes
-                    .map(|it| Value::Bytes(it.into()))
-                    .ok_or_else(|| invalid_cast(value, target, dialect))
-            }
+            Value::Text(text) => Ok(Value::Bytes(string::parse_bytea(text)?.into())),
             _ => Err(invalid_cast(value, target, dialect)),
         },
         Type::Date => match value {
@@ -107,6 +117,10 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
                 Value::Numeric(number) => Some(number.clone()),
                 Value::Integer(number) => Some(Decimal::from(*number)),
                 Value::Real(number) => Decimal::from_f64(*number),
+                // PostgreSQL keeps six significant digits.
+                Value::Float4(number) => {
+                    format!("{number:.5e}").parse().ok().and_then(Decimal::from_f64)
+                }
                 Value::Text(text) => Decimal::parse(text)?,
                 _ => None,
             };
@@ -140,7 +154,7 @@ fn parse_uuid(text: &str) -> Option<Value> {
 
 #[must_use]
 pub fn decode_hex(digits: &str) -> Option<Vec<u8>> {
-    if digits.len() % 2 == 1 || !digits.is_ascii() {
+    if digits.len() % 2 == 1 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
         return None;
     }
     let byte = |pos: usize| u8::from_str_radix(&digits[pos..pos + 2], 16).ok();
@@ -184,6 +198,22 @@ fn date_time_error(error: DateTimeError, text: &str, target: Type) -> SqlError {
     }
 }
 
+fn cast_to_float4(value: &Value) -> SqlResult<Value> {
+    let wide = super::arithmetic::as_real(&cast(value, Type::Real, Dialect::Postgres)?);
+    // Converting exact input through a double would round twice.
+    let narrow = match value {
+        Value::Integer(number) => *number as f32,
+        Value::Text(_) | Value::Numeric(_) => {
+            value.to_text(Dialect::Postgres).trim().parse().unwrap_or(wide as f32)
+        }
+        _ => wide as f32,
+    };
+    if narrow.is_infinite() && wide.is_finite() || narrow == 0.0 && wide != 0.0 {
+        return Err(out_of_range(value.to_text(Dialect::Postgres), Type::Float4));
+    }
+    Ok(Value::Float4(narrow))
+}
+
 fn cast_to_integer(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     let number = match value {
         Value::Integer(number) => *number,
@@ -193,6 +223,9 @@ fn cast_to_integer(value: &Value, target: Type, dialect: Dialect) -> SqlResult<V
             Value::Integer(number) => number,
             _ => 0,
         },
+        Value::Float4(number) => {
+            return cast_to_integer(&Value::Real(f64::from(*number)), target, dialect);
+        }
         Value::Real(number) => {
             let rounded = round_even(*number);
             // `i64::MAX` rounds up to 2^63 as a double, so the upper bound is exclusive.
@@ -221,6 +254,7 @@ fn fits(number: i64, data_type: Type) -> bool {
     match data_type {
         Type::SmallInt => i16::try_from(number).is_ok(),
         Type::Integer => i32::try_from(number).is_ok(),
+        Type::Oid => i32::try_from(number).is_ok() || u32::try_from(number).is_ok(),
         _ => true,
     }
 }
@@ -352,14 +386,25 @@ pub fn format_real(number: f64, dialect: Dialect) -> String {
     }
     let scientific =
         if dialect.is_sqlite() { format!("{number:.14e}") } else { format!("{number:e}") };
-    let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    format_digits(&scientific, 15, dialect)
+}
+
+pub(super) fn format_float4(number: f32) -> String {
+    if !number.is_finite() {
+        return format_real(number.into(), Dialect::Postgres);
+    }
+    format_digits(&format!("{number:e}"), 6, Dialect::Postgres)
+}
+
+fn format_digits(scientific: &str, precision: i32, dialect: Dialect) -> String {
+    let (digits, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
     let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |rest| ("-", rest));
     let digits = digits.replace('.', "");
     let digits = digits.trim_end_matches('0');
     let digits = if digits.is_empty() { "0" } else { digits };
-    // Like C's `%.15g`, use scientific notation only outside this range of exponents.
-    let magnitude = if (-4..15).contains(&exponent) {
+    // Like C's `%g`, use scientific notation only outside this range of exponents.
+    let magnitude = if (-4..precision).contains(&exponent) {
         let integer_digits = usize::try_from(exponent + 1).unwrap_or(0);
         if exponent < 0 {
             format!("0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1))

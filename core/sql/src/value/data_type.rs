@@ -2,6 +2,9 @@
 
 use crate::dialect::Dialect;
 
+/// Identifies an enum type in the catalog.
+pub type EnumId = u32;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
     /// SQLite's untyped column.
@@ -11,6 +14,10 @@ pub enum Type {
     /// Four bytes; in SQLite eight.
     Integer,
     BigInt,
+    /// An unsigned four-byte integer.
+    Oid,
+    /// Single precision, which PostgreSQL calls REAL.
+    Float4,
     /// Double precision.
     Real,
     /// SQLite's NUMERIC affinity.
@@ -18,6 +25,13 @@ pub enum Type {
     /// PostgreSQL's NUMERIC, with optional precision and scale.
     Decimal(Option<(u16, i16)>),
     Text,
+    /// Text with an optional maximum length in characters.
+    Varchar(Option<u32>),
+    /// Blank-padded text. Trailing spaces are insignificant, so values are held without them, and the
+    /// binder pads them where the padding is visible.
+    Char(Option<u32>),
+    /// An identifier: text that is truncated to 63 bytes.
+    Name,
     /// A UUID, held as its canonical text, which sorts as its bytes do.
     Uuid,
     Bytes,
@@ -26,6 +40,87 @@ pub enum Type {
     /// TIMESTAMPTZ: parsed with an offset, displayed in UTC.
     TimestampTz,
     Interval,
+    Time,
+    /// JSON, held as its original text.
+    Json,
+    Jsonb,
+    Enum(EnumId),
+    /// An anonymous row.
+    Record,
+    /// See [`Type::array_of`] and [`Type::element`].
+    Array(ElementType),
+}
+
+/// Defines `ElementType`, which mirrors the other variants of `Type` so that `Type` can be `Copy`.
+macro_rules! element_types {
+    ($($variant:ident $(($field:ident: $field_type:ty))? => $name:literal,)*) => {
+        /// Any type but an array.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum ElementType {
+            $($variant $(($field_type))?,)*
+        }
+
+        impl Type {
+            /// The type of arrays of `self`, or `None` if `self` is an array type.
+            #[must_use]
+            pub const fn array_of(self) -> Option<Self> {
+                match self {
+                    $(Self::$variant $(($field))? => {
+                        Some(Self::Array(ElementType::$variant $(($field))?))
+                    })*
+                    Self::Array(_) => None,
+                }
+            }
+
+            /// The element type, or `None` if `self` is not an array type.
+            #[must_use]
+            pub const fn element(self) -> Option<Self> {
+                match self {
+                    $(Self::Array(ElementType::$variant $(($field))?) => {
+                        Some(Self::$variant $(($field))?)
+                    })*
+                    _ => None,
+                }
+            }
+
+            /// The PostgreSQL type name, without modifiers. Only the catalog has the name of an enum.
+            #[must_use]
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant { .. } => $name,)*
+                    $(Self::Array(ElementType::$variant { .. }) => concat!($name, "[]"),)*
+                }
+            }
+        }
+    };
+}
+
+element_types! {
+    Any => "any",
+    Boolean => "boolean",
+    SmallInt => "smallint",
+    Integer => "integer",
+    BigInt => "bigint",
+    Oid => "oid",
+    Float4 => "real",
+    Real => "double precision",
+    Numeric => "numeric",
+    Decimal(precision: Option<(u16, i16)>) => "numeric",
+    Text => "text",
+    Varchar(length: Option<u32>) => "character varying",
+    Char(length: Option<u32>) => "character",
+    Name => "name",
+    Uuid => "uuid",
+    Bytes => "bytea",
+    Date => "date",
+    Timestamp => "timestamp",
+    TimestampTz => "timestamptz",
+    Interval => "interval",
+    Time => "time",
+    Json => "json",
+    Jsonb => "jsonb",
+    Enum(id: EnumId) => "enum",
+    Record => "record",
 }
 
 impl Type {
@@ -48,7 +143,10 @@ impl Type {
             "real" | "float" | "float4" | "float8" | "double" => Self::Real,
             "text" | "varchar" | "char" | "character" | "bpchar" | "clob" | "nvarchar"
             | "string" => Self::Text,
-            "json" | "jsonb" => Self::Text,
+            "json" | "jsonb" if dialect.is_sqlite() => Self::Text,
+            "json" => Self::Json,
+            "jsonb" => Self::Jsonb,
+            "time" if !dialect.is_sqlite() => Self::Time,
             "uuid" if !dialect.is_sqlite() => Self::Uuid,
             "blob" => Self::Any,
             "bytea" => Self::Bytes,
@@ -70,7 +168,23 @@ impl Type {
 
     #[must_use]
     pub fn is_number(self) -> bool {
-        self.is_integer() || self.is_decimal() || matches!(self, Self::Real | Self::Numeric)
+        self.is_integer() || self.is_decimal() || self.is_float() || self == Self::Numeric
+    }
+
+    #[must_use]
+    pub fn is_float(self) -> bool {
+        matches!(self, Self::Float4 | Self::Real)
+    }
+
+    /// Whether the type converts to TEXT implicitly.
+    #[must_use]
+    pub fn is_string(self) -> bool {
+        matches!(self, Self::Text | Self::Varchar(_) | Self::Char(_) | Self::Name)
+    }
+
+    #[must_use]
+    pub fn is_array(self) -> bool {
+        matches!(self, Self::Array(_))
     }
 
     #[must_use]
@@ -80,23 +194,33 @@ impl Type {
 
     #[must_use]
     pub fn without_precision(self) -> Self {
-        if self.is_decimal() { Self::Decimal(None) } else { self }
+        match self {
+            Self::Decimal(_) => Self::Decimal(None),
+            Self::Varchar(_) => Self::Varchar(None),
+            Self::Char(_) => Self::Char(None),
+            _ => self.element().and_then(|it| it.without_precision().array_of()).unwrap_or(self),
+        }
     }
 
-    /// The wider of two numeric or two date/time types; otherwise `self`.
+    /// The wider of two numeric, date/time, string or array types; otherwise `self`.
     #[must_use]
     pub fn common_type(self, other: Self) -> Self {
+        if let (Some(left), Some(right)) = (self.element(), other.element()) {
+            return left.common_type(right).array_of().unwrap_or(self);
+        }
         let promotion_rank = |it| match it {
             Self::SmallInt => 1,
             Self::Integer => 2,
-            Self::BigInt => 3,
+            Self::BigInt | Self::Oid => 3,
             Self::Numeric | Self::Decimal(_) => 4,
-            Self::Real => 5,
+            Self::Float4 => 5,
+            Self::Real => 6,
             _ => 0,
         };
         match (self, other) {
             _ if self == other => self,
             (Self::Date | Self::Timestamp, Self::Timestamp | Self::TimestampTz) => other,
+            _ if self.is_string() && other.is_string() => self.without_precision(),
             _ if !self.is_number() || !other.is_number() => self,
             _ => (if promotion_rank(self) < promotion_rank(other) { other } else { self })
                 .without_precision(),
@@ -108,11 +232,12 @@ impl Type {
         self == other
             || self.is_integer() && other.is_integer()
             || self.is_decimal() && other.is_decimal()
+            || self.is_string() && other.is_string()
     }
 
     #[must_use]
     pub fn is_integer(self) -> bool {
-        matches!(self, Self::SmallInt | Self::Integer | Self::BigInt)
+        matches!(self, Self::SmallInt | Self::Integer | Self::BigInt | Self::Oid)
     }
 
     #[must_use]
@@ -126,26 +251,10 @@ impl Type {
         self == other
             || self.is_number() && other.is_number()
             || is_datetime(self) && is_datetime(other)
-    }
-
-    /// The PostgreSQL type name.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Any => "any",
-            Self::Boolean => "boolean",
-            Self::SmallInt => "smallint",
-            Self::Integer => "integer",
-            Self::BigInt => "bigint",
-            Self::Real => "double precision",
-            Self::Numeric | Self::Decimal(_) => "numeric",
-            Self::Text => "text",
-            Self::Uuid => "uuid",
-            Self::Bytes => "bytea",
-            Self::Date => "date",
-            Self::Timestamp => "timestamp",
-            Self::TimestampTz => "timestamptz",
-            Self::Interval => "interval",
-        }
+            || self.is_string() && other.is_string()
+            || self
+                .element()
+                .zip(other.element())
+                .is_some_and(|(left, right)| left.is_comparable_with(right))
     }
 }

@@ -1,24 +1,33 @@
 //! SQL values, their ordering and hashing.
 
 mod arithmetic;
+pub mod array;
 mod calendar;
 mod cast;
 mod data_type;
 mod decimal;
+mod enumeration;
 mod interval;
+pub mod json;
 mod like;
+pub mod record;
 mod round;
+mod string;
 mod time;
 
 pub use arithmetic::{binary_op, negate};
+pub use array::Array;
 pub(crate) use calendar::MICROS_PER_DAY;
 pub use cast::{
     apply_numeric_affinity, cast, check_integer_range, coerce_to_number, decode_hex, format_real,
 };
-pub use data_type::Type;
+pub use data_type::{ElementType, EnumId, Type};
 pub use decimal::{Decimal, RoundingMode};
+pub use enumeration::EnumValue;
 pub use interval::Interval;
+pub use json::Json;
 pub use like::like;
+pub use record::Record;
 pub use round::rounded;
 pub use time::{date_trunc, extract_field, temporal_result_type};
 
@@ -35,6 +44,7 @@ pub enum Value {
     /// Not used by the SQLite dialect.
     Boolean(bool),
     Integer(i64),
+    Float4(f32),
     Real(f64),
     Numeric(Decimal),
     Text(Rc<str>),
@@ -46,6 +56,12 @@ pub enum Value {
     /// TIMESTAMPTZ: microseconds since 2000-01-01 in UTC, the zone of every session.
     TimestampTz(i64),
     Interval(Interval),
+    /// Microseconds since midnight.
+    Time(i64),
+    Jsonb(Rc<Json>),
+    Enum(Rc<EnumValue>),
+    Array(Rc<Array>),
+    Record(Rc<Record>),
 }
 
 pub type Row = Rc<[Value]>;
@@ -63,7 +79,10 @@ impl Value {
 
     #[must_use]
     pub fn is_number_or_null(&self) -> bool {
-        matches!(self, Self::Null | Self::Integer(_) | Self::Real(_) | Self::Numeric(_))
+        matches!(
+            self,
+            Self::Null | Self::Integer(_) | Self::Float4(_) | Self::Real(_) | Self::Numeric(_)
+        )
     }
 
     #[must_use]
@@ -79,11 +98,16 @@ impl Value {
         match self {
             Self::Null => 0,
             Self::Boolean(_) => 1,
-            Self::Integer(_) | Self::Real(_) | Self::Numeric(_) => 2,
+            Self::Integer(_) | Self::Float4(_) | Self::Real(_) | Self::Numeric(_) => 2,
             Self::Text(_) => 3,
             Self::Bytes(_) => 4,
             Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) => 5,
             Self::Interval(_) => 6,
+            Self::Time(_) => 7,
+            Self::Jsonb(_) => 8,
+            Self::Enum(_) => 9,
+            Self::Array(_) => 10,
+            Self::Record(_) => 11,
         }
     }
 
@@ -95,6 +119,7 @@ impl Value {
             Self::Boolean(true) => "t".into(),
             Self::Boolean(false) => "f".into(),
             Self::Integer(number) => number.to_string(),
+            Self::Float4(number) => cast::format_float4(*number),
             Self::Real(number) => format_real(*number, dialect),
             Self::Numeric(number) => number.to_string(),
             Self::Text(text) => text.to_string(),
@@ -107,6 +132,13 @@ impl Value {
             Self::Timestamp(timestamp) => calendar::format_timestamp(*timestamp),
             Self::TimestampTz(timestamp) => calendar::format_timestamp(*timestamp) + "+00",
             Self::Interval(interval) => interval.to_text(),
+            Self::Time(micros) => {
+                calendar::format_timestamp(*micros).split_off("2000-01-01 ".len())
+            }
+            Self::Jsonb(json) => json.to_text(),
+            Self::Enum(value) => value.label.to_string(),
+            Self::Array(array) => array.to_text(),
+            Self::Record(record) => record.to_text(),
         }
     }
 
@@ -115,12 +147,19 @@ impl Value {
     pub fn size_bytes(&self) -> u64 {
         match self {
             Self::Null | Self::Boolean(_) => 1,
-            Self::Date(_) => 4,
-            Self::Integer(_) | Self::Real(_) | Self::Timestamp(_) | Self::TimestampTz(_) => 8,
+            Self::Date(_) | Self::Float4(_) | Self::Enum(_) => 4,
+            Self::Integer(_)
+            | Self::Real(_)
+            | Self::Timestamp(_)
+            | Self::TimestampTz(_)
+            | Self::Time(_) => 8,
             Self::Interval(_) => 16,
             Self::Numeric(number) => number.size_bytes(),
             Self::Text(text) => text.len() as u64 + 4,
             Self::Bytes(bytes) => bytes.len() as u64 + 4,
+            Self::Jsonb(json) => json.size_bytes(),
+            Self::Array(array) => array.size_bytes(),
+            Self::Record(record) => record.size_bytes(),
         }
     }
 }
@@ -197,6 +236,13 @@ impl Value {
             (Self::Real(left), Self::Numeric(right)) => {
                 compare_decimal_real(right, *left).reverse()
             }
+            (Self::Float4(left), _) => Self::Real(f64::from(*left)).cmp(other),
+            (_, Self::Float4(right)) => self.cmp(&Self::Real(f64::from(*right))),
+            (Self::Time(left), Self::Time(right)) => left.cmp(right),
+            (Self::Jsonb(left), Self::Jsonb(right)) => left.cmp(right),
+            (Self::Enum(left), Self::Enum(right)) => left.cmp(right),
+            (Self::Array(left), Self::Array(right)) => left.cmp(right),
+            (Self::Record(left), Self::Record(right)) => left.cmp(right),
             _ => self.type_rank().cmp(&other.type_rank()),
         }
     }
@@ -245,6 +291,12 @@ impl Hash for Value {
                 state.write_u64(*timestamp as u64);
             }
             Self::Interval(interval) => state.write_u64(interval.total_micros() as u64),
+            Self::Float4(number) => Self::Real(f64::from(*number)).hash(state),
+            Self::Time(micros) => state.write_u64(*micros as u64),
+            Self::Jsonb(json) => json.hash(state),
+            Self::Enum(value) => state.write(value.label.as_bytes()),
+            Self::Array(array) => array.hash(state),
+            Self::Record(record) => record.hash(state),
         }
     }
 }
