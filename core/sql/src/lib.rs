@@ -46,6 +46,7 @@ pub mod dialect;
 pub mod distributed_planner;
 pub mod error;
 pub mod executor;
+pub mod functions;
 pub mod gateway;
 pub mod limits;
 pub mod metadata;

@@ -314,6 +314,19 @@ impl Binder<'_> {
         for (op, operand) in rest {
             chain.push((*op, self.bind_expr(operand, scope, ctes, calls)?));
         }
+        self.bind_overloaded_chain(left, chain, span)
+    }
+
+    /// Type-checks a chain of the operators that `binary_op` evaluates.
+    pub(super) fn bind_native_chain(
+        &self,
+        mut left: PlanExpr,
+        mut chain: Vec<(BinaryOp, PlanExpr)>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        if chain.is_empty() {
+            return Ok(left);
+        }
         if !self.dialect.is_sqlite() && self.is_temporal_chain(&left, &chain) {
             return self.bind_temporal_chain(left, chain, span);
         }
@@ -406,12 +419,8 @@ impl Binder<'_> {
             return self.bind_window_call(call, over, span, scope, ctes, calls);
         }
         let arg_count = call.arguments.len();
-        if let Some((function, min_args, max_args)) =
-            Function::from_name(&name.text, arg_count, self.dialect)
-        {
-            if arg_count < min_args || arg_count > max_args || call.star {
-                return Err(argument_count_error(&name.text, min_args, max_args, arg_count, span));
-            }
+        let native = Function::from_name(&name.text, arg_count, self.dialect);
+        if native.is_some() || self.is_builtin(&name.text) {
             if call.distinct || call.filter.is_some() {
                 let message = format!(
                     "DISTINCT or FILTER specified, but {} is not an aggregate function",
@@ -422,6 +431,13 @@ impl Binder<'_> {
             let mut args = Vec::with_capacity(arg_count);
             for argument in &call.arguments {
                 args.push(self.bind_expr(argument, scope, ctes, calls)?);
+            }
+            let native = native.filter(|_| !self.has_overload(&name.text, &args));
+            let Some((function, min_args, max_args)) = native else {
+                return self.bind_builtin(&name.text, args, span);
+            };
+            if arg_count < min_args || arg_count > max_args || call.star {
+                return Err(argument_count_error(&name.text, min_args, max_args, arg_count, span));
             }
             match (function, &mut args[..]) {
                 (Function::NullIf, [lhs, rhs]) if !self.dialect.is_sqlite() => {

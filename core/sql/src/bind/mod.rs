@@ -1,5 +1,6 @@
 //! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
 
+mod builtin;
 mod clock;
 mod dml;
 mod expression;

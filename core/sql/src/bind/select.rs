@@ -374,7 +374,9 @@ pub(super) fn resolve_output_ref(
 fn default_column_name(expr: &ast::Expr) -> String {
     match &expr.kind {
         ExprKind::Column { name, .. } => name.text.clone(),
-        ExprKind::Call(call) => call.name.text.clone(),
+        ExprKind::Call(call) if !crate::functions::is_operator(&call.name.text) => {
+            call.name.text.clone()
+        }
         ExprKind::Cast(inner, _) => default_column_name(inner),
         ExprKind::Clock(function) => function.name().into(),
         ExprKind::Case { .. } => "case".into(),

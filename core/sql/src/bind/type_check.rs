@@ -71,6 +71,7 @@ impl Binder<'_> {
                 self.common_type(results)
             }
             Expr::Call(function, args) => match function {
+                Function::Builtin(builtin) => self.builtin_type(builtin, builtin.result, args),
                 Function::Lower
                 | Function::Upper
                 | Function::Substr

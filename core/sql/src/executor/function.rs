@@ -20,7 +20,8 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     };
     let accepts_null = matches!(
         function,
-        Function::Least
+        Function::Builtin(_)
+            | Function::Least
             | Function::Greatest
             | Function::Concat
             | Function::TypeOf
@@ -45,6 +46,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         };
     }
     Ok(match function {
+        Function::Builtin(builtin) => builtin.call(args)?,
         Function::Abs => match numeric_arg(function, first, dialect)? {
             Value::Integer(number) if number < 0 => negate(&Value::Integer(number), dialect)?,
             Value::Real(number) => Value::Real(number.abs()),

@@ -4,8 +4,8 @@
 //! which keeps the height of the syntax tree low.
 
 use super::Parser;
-use super::ast::{Expr, ExprKind, LikeOptions};
-use super::lexer::TokenKind;
+use super::ast::{Expr, ExprKind, FunctionCall, Ident, LikeOptions};
+use super::lexer::{POSTGRES_OPERATORS, TokenKind};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
@@ -20,10 +20,14 @@ enum Operator {
     Or,
     And,
     Infix(BinaryOp),
+    /// An operator that the binder looks up by its symbol.
+    Builtin(&'static str),
     Is,
     In,
     Between,
-    Like { case_insensitive: bool },
+    Like {
+        case_insensitive: bool,
+    },
     IsNull,
     NotNull,
     Cast,
@@ -34,9 +38,11 @@ const OR_PRECEDENCE: u8 = 1;
 const AND_PRECEDENCE: u8 = 2;
 const NOT_PRECEDENCE: u8 = 3;
 const IS_PRECEDENCE: u8 = 4;
-const UNARY_PRECEDENCE: u8 = 10;
+const BUILTIN_PRECEDENCE: u8 = 7;
+const POWER_PRECEDENCE: u8 = 10;
+const UNARY_PRECEDENCE: u8 = 12;
 /// `::` and COLLATE.
-const POSTFIX_PRECEDENCE: u8 = 11;
+const POSTFIX_PRECEDENCE: u8 = 13;
 
 /// The precedence levels that differ between dialects.
 struct Precedences {
@@ -109,6 +115,11 @@ impl Parser<'_> {
             let height = operand.height;
             return self.make_expr(ExprKind::Not(operand.into()), start, height);
         }
+        if let TokenKind::Symbol(symbol @ ("@" | "|/" | "||/")) = self.peek().kind {
+            self.pos += 1;
+            let operand = self.parse_subexpr(BUILTIN_PRECEDENCE + 1)?;
+            return self.make_call(symbol, vec![operand], start);
+        }
         let TokenKind::Symbol(symbol @ ("-" | "+" | "~")) = self.peek().kind else {
             return self.parse_primary();
         };
@@ -146,6 +157,26 @@ impl Parser<'_> {
         Ok(Expr { kind, span: start.through(self.prev_span()), height })
     }
 
+    /// Builds a call of the function or operator `name`.
+    pub(super) fn make_call(
+        &mut self,
+        name: &str,
+        arguments: Vec<Expr>,
+        start: Span,
+    ) -> SqlResult<Expr> {
+        let height = arguments.iter().fold(0, |height, it| height.max(it.height));
+        let name = Ident { text: name.into(), span: start };
+        let call = FunctionCall {
+            name,
+            arguments,
+            star: false,
+            distinct: false,
+            filter: None,
+            over: None,
+        };
+        self.make_expr(ExprKind::Call(call.into()), start, height)
+    }
+
     /// Returns the operator, whether NOT precedes it, and its precedence.
     fn peek_operator(&self) -> Option<(Operator, bool, u8)> {
         let is_sqlite = self.dialect.is_sqlite();
@@ -169,6 +200,13 @@ impl Parser<'_> {
                 "%" => (BinaryOp::Modulo, precedences.multiplicative),
                 "||" => (BinaryOp::Concat, precedences.concat),
                 "::" => return Some((Operator::Cast, false, POSTFIX_PRECEDENCE)),
+                "," | ")" | "=>" => return None,
+                "^" if !is_sqlite => {
+                    return Some((Operator::Builtin(symbol), false, POWER_PRECEDENCE));
+                }
+                _ if !is_sqlite && POSTGRES_OPERATORS.contains(&symbol) => {
+                    return Some((Operator::Builtin(symbol), false, BUILTIN_PRECEDENCE));
+                }
                 _ => return None,
             };
             return Some((Operator::Infix(op), false, precedence));
@@ -222,6 +260,10 @@ impl Parser<'_> {
                 let right = self.parse_subexpr(precedence + 1)?;
                 *chain_precedence = precedence;
                 self.extend_chain(left, operator, right, continues_chain)
+            }
+            Operator::Builtin(symbol) => {
+                let right = self.parse_subexpr(precedence + 1)?;
+                self.make_call(symbol, vec![left, right], start)
             }
             Operator::Is => self.parse_is(left),
             Operator::IsNull => self.make_expr(

@@ -31,6 +31,13 @@ const SYMBOLS: [&str; 32] = [
     "+", "-", "*", "/", "%", "=", "<", ">", "&", "|", "~", "[", "]", ":", "^", "!",
 ];
 
+/// PostgreSQL's further operators, which take priority over `SYMBOLS` and are ordered likewise.
+pub(super) const POSTGRES_OPERATORS: &[&str] = &[
+    "!~~*", "~<=~", "~>=~", "!~~", "!~*", "~~*", "~<~", "~>~", "->>", "#>>", "||/", "<->", "-|-",
+    "<<=", ">>=", "@@@", "!~", "~~", "~*", "~=", "->", "#>", "#-", "@>", "<@", "@?", "@@", "&&",
+    "&<", "&>", "?|", "?&", "^@", "|/", "=>", "#", "@", "?", "~",
+];
+
 /// The last token is always `Eof`.
 pub(super) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
     if text.len() > limits::MAX_SQL_BYTES {
@@ -146,7 +153,7 @@ impl Lexer<'_> {
                 self.pos += rest.find(|ch| !is_word_char(ch)).unwrap_or(rest.len());
                 if self.pos == start { self.unexpected_char() } else { Ok(TokenKind::Word) }
             }
-            _ => match SYMBOLS.iter().find(|symbol| self.text[start..].starts_with(**symbol)) {
+            _ => match self.peek_symbol() {
                 Some(symbol) => {
                     self.pos += symbol.len();
                     Ok(TokenKind::Symbol(symbol))
@@ -154,6 +161,18 @@ impl Lexer<'_> {
                 None => self.unexpected_char(),
             },
         }
+    }
+
+    fn peek_symbol(&self) -> Option<&'static str> {
+        let (rest, first) = (&self.text[self.pos..], self.peek(0));
+        let is_punctuation = matches!(first, b'(' | b')' | b',');
+        let operators =
+            if is_punctuation || self.dialect.is_sqlite() { &[] } else { POSTGRES_OPERATORS };
+        operators.iter().chain(&SYMBOLS).copied().find(|symbol| {
+            // `||/*` ends in a comment, and `?||` starts with a parameter.
+            let splits = |token| rest[symbol.len() - 1..].starts_with(token);
+            rest.starts_with(symbol) && !splits("/*") && !splits("||")
+        })
     }
 
     fn unexpected_char(&mut self) -> SqlResult<TokenKind> {

@@ -1,6 +1,7 @@
 //! Expression formatting for EXPLAIN.
 
 use super::{ColumnInfo, Expr, PlanExpr};
+use crate::functions::is_operator;
 use crate::value::Value;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -103,6 +104,9 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         Expr::Case { .. } => "CASE".to_string(),
         Expr::Cast(inner, data_type) => format!("{}::{}", format_operand(inner), data_type.name()),
         Expr::Coerce(inner, _) => format_operand(inner),
+        Expr::Call(function, args) if args.len() == 2 && is_operator(function.name()) => {
+            format!("({})", join(args, &format!(" {} ", function.name())))
+        }
         Expr::Call(function, args) => format!("{}({})", function.name(), join(args, ", ")),
         Expr::ScalarSubquery(_) => "(SubPlan)".to_string(),
         Expr::Exists(_) => "EXISTS (SubPlan)".to_string(),

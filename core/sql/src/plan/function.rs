@@ -1,6 +1,7 @@
 //! Built-in scalar, aggregate and window functions.
 
 use crate::dialect::Dialect;
+use crate::functions::{Builtin, builtins};
 
 /// The dialects that provide a function.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -23,6 +24,7 @@ impl Dialects {
 /// A scalar function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
+    Builtin(&'static Builtin),
     Abs,
     Coalesce,
     NullIf,
@@ -123,10 +125,14 @@ impl Function {
             .map(|(name, ..)| *name)
             .chain(AGGREGATES.iter().map(|(name, ..)| *name))
             .chain(windows)
+            .chain(builtins().map(|it| it.name))
     }
 
     #[must_use]
     pub fn name(self) -> &'static str {
+        if let Self::Builtin(builtin) = self {
+            return builtin.name;
+        }
         FUNCTIONS.iter().find(|(_, function, ..)| *function == self).map_or("", |(name, ..)| name)
     }
 }

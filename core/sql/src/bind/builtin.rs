@@ -1,0 +1,130 @@
+//! Binds calls of the functions and operators in the `functions` registry.
+
+use super::Binder;
+use crate::error::{Span, SqlError, SqlResult};
+use crate::functions::{self, Builtin, Param};
+use crate::operator::BinaryOp;
+use crate::optimizer::fold_constants;
+use crate::plan::{Expr, Function, PlanExpr};
+use crate::value::{Type, Value};
+use crate::{SqlState, limits};
+use alloc::vec::Vec;
+use alloc::{format, vec};
+
+impl Binder<'_> {
+    fn argument_types(&self, args: &[PlanExpr]) -> Vec<Option<Type>> {
+        args.iter().map(|it| self.infer_type(it)).collect()
+    }
+
+    pub(super) fn is_builtin(&self, name: &str) -> bool {
+        !self.dialect.is_sqlite()
+            && (functions::is_operator(name) || functions::overloads(name).next().is_some())
+    }
+
+    pub(super) fn has_overload(&self, name: &str, args: &[PlanExpr]) -> bool {
+        self.is_builtin(name) && functions::resolve(name, &self.argument_types(args)).is_some()
+    }
+
+    /// Selects an overload and casts `args` to its parameter types.
+    pub(super) fn resolve_builtin(
+        &self,
+        name: &str,
+        args: &mut [PlanExpr],
+        span: Span,
+    ) -> SqlResult<&'static Builtin> {
+        let types = self.argument_types(args);
+        let builtin = functions::resolve(name, &types)
+            .ok_or_else(|| no_overload_error(name, &types).with_span(span))?;
+        let element = Some(builtin.element_type(&types));
+        for (pos, (arg, actual)) in args.iter_mut().zip(types).enumerate() {
+            let Some(expected) = builtin.param(pos).instantiate(element) else { continue };
+            if !actual.unwrap_or(Type::Text).has_same_representation(expected) {
+                self.coerce_literal(arg, expected, span)?;
+                let operand = core::mem::replace(arg, Expr::Literal(Value::Null));
+                *arg = fold_constants(Expr::Cast(operand.into(), expected), self.dialect);
+            }
+        }
+        Ok(builtin)
+    }
+
+    pub(super) fn bind_builtin(
+        &self,
+        name: &str,
+        mut args: Vec<PlanExpr>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let builtin = self.resolve_builtin(name, &mut args, span)?;
+        Ok(Expr::Call(Function::Builtin(builtin), args))
+    }
+
+    /// The concrete type of a result or output column that `builtin` declares.
+    pub(super) fn builtin_type(
+        &self,
+        builtin: &Builtin,
+        declared: Param,
+        args: &[PlanExpr],
+    ) -> Option<Type> {
+        let is_polymorphic = matches!(declared, Param::AnyElement | Param::AnyArray);
+        declared
+            .instantiate(is_polymorphic.then(|| builtin.element_type(&self.argument_types(args))))
+    }
+
+    /// Whether `operand` has a type, such as an array, whose operators are in the registry.
+    fn has_builtin_operators(&self, operand: &PlanExpr) -> bool {
+        self.infer_type(operand)
+            .is_some_and(|it| matches!(it, Type::Jsonb | Type::Time) || it.element().is_some())
+    }
+
+    /// Binds a chain such as `a || b || c`, in which any step may be an overload from the registry.
+    pub(super) fn bind_overloaded_chain(
+        &self,
+        mut left: PlanExpr,
+        steps: Vec<(BinaryOp, PlanExpr)>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let mut pending = Vec::new();
+        for (op, right) in steps {
+            let is_overloaded = pending.is_empty() && self.has_builtin_operators(&left)
+                || self.has_builtin_operators(&right);
+            if !is_overloaded {
+                pending.push((op, right));
+                continue;
+            }
+            left = self.bind_native_chain(left, core::mem::take(&mut pending), span)?;
+            let types = [self.infer_type(&left), self.infer_type(&right)];
+            left = match functions::resolve(op.symbol(), &types) {
+                Some(_) => self.bind_builtin(op.symbol(), vec![left, right], span)?,
+                None => self.bind_native_chain(left, vec![(op, right)], span)?,
+            };
+            // The parser counted the whole chain as one level.
+            if height(&left) > limits::MAX_EXPR_DEPTH {
+                let message = format!(
+                    "expression is nested more than {} levels deep",
+                    limits::MAX_EXPR_DEPTH
+                );
+                return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
+            }
+        }
+        self.bind_native_chain(left, pending, span)
+    }
+}
+
+fn height(expr: &PlanExpr) -> u16 {
+    let mut tallest_child = 0;
+    expr.for_each_child(&mut |child| tallest_child = tallest_child.max(height(child)));
+    tallest_child + 1
+}
+
+fn no_overload_error(name: &str, types: &[Option<Type>]) -> SqlError {
+    if functions::overloads(name).next().is_none() {
+        return functions::unsupported(format_args!("operator {name}"));
+    }
+    let types: Vec<_> = types.iter().map(|it| it.map_or("unknown", Type::name)).collect();
+    let message = match (functions::is_operator(name), &types[..]) {
+        (true, [left, right]) => format!("operator does not exist: {left} {name} {right}"),
+        (true, [operand]) => format!("operator does not exist: {name} {operand}"),
+        _ => format!("function {name}({}) does not exist", types.join(", ")),
+    };
+    SqlError::new(SqlState::UndefinedFunction, message)
+        .hint("you might need to add explicit type casts")
+}

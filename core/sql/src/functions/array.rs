@@ -1,0 +1,5 @@
+//! Array functions and operators.
+
+use super::Builtin;
+
+pub(super) static BUILTINS: &[Builtin] = &[];

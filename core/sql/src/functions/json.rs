@@ -1,0 +1,5 @@
+//! JSON functions and operators.
+
+use super::Builtin;
+
+pub(super) static BUILTINS: &[Builtin] = &[];
