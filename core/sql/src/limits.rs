@@ -20,6 +20,11 @@ pub const MAX_SET_OPERANDS: usize = 500;
 /// Per table or result.
 pub const MAX_COLUMNS: usize = 2_000;
 
+pub const MAX_ARRAY_ELEMENTS: usize = 2_000_000;
+
+/// Size of one array or record.
+pub const MAX_COMPOSITE_BYTES: u64 = 64 << 20;
+
 /// On each side of the decimal point.
 pub const MAX_NUMERIC_DIGITS: usize = 1_000;
 

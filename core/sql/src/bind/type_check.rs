@@ -34,7 +34,7 @@ impl Binder<'_> {
                 Value::Jsonb(_) => Some(Type::Jsonb),
                 Value::Enum(value) => Some(Type::Enum(value.type_id)),
                 Value::Record(_) => Some(Type::Record),
-                Value::Array(_) => None,
+                Value::Array(array) => array.element_type.array_of(),
             },
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
             // A chain is `first op operand op operand ...`; `rest` holds the (op, operand) pairs.

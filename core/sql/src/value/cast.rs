@@ -36,7 +36,18 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             Value::Enum(it) if it.type_id == id => Ok(value.clone()),
             _ => Err(invalid_cast(value, target, dialect)),
         },
-        Type::Array(_) | Type::Record => Err(invalid_cast(value, target, dialect)),
+        Type::Array(_) | Type::Record => match (value, target.element()) {
+            (Value::Array(array), Some(element)) => array.cast(element).map(Value::from),
+            (Value::Text(text), Some(element)) => {
+                super::Array::parse(text, element).map(Value::from)
+            }
+            (Value::Record(_), None) => Ok(value.clone()),
+            (Value::Text(_), None) => Err(SqlError::new(
+                SqlState::FeatureNotSupported,
+                "input of anonymous composite types is not implemented",
+            )),
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
         Type::Uuid => match value {
             Value::Text(text) => {
                 parse_uuid(text).ok_or_else(|| invalid_cast(value, target, dialect))

@@ -1,21 +1,78 @@
 //! Anonymous rows.
 
-use super::Value;
-use crate::Dialect;
+use super::{Type, Value};
+use crate::{Dialect, SqlError, SqlResult, SqlState, limits};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 use core::hash::{Hash, Hasher};
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug)]
 pub struct Record {
+    /// The name and type of each field. Comparisons ignore both.
+    pub columns: Rc<[(String, Type)]>,
     pub fields: Vec<Value>,
+}
+
+/// Orders the members of two records or arrays. NULL sorts last and equals NULL.
+pub(super) fn compare_members(left: &[Value], right: &[Value]) -> Ordering {
+    left.iter().map(|it| (it.is_null(), it)).cmp(right.iter().map(|it| (it.is_null(), it)))
+}
+
+/// The unquoted text of a member of a record or array.
+pub(crate) fn member_text(member: &Value, data_type: Type) -> String {
+    let text = member.to_text(Dialect::Postgres);
+    let Type::Char(Some(length)) = data_type else { return text };
+    let padding = " ".repeat((length as usize).saturating_sub(text.chars().count()));
+    text + &padding
+}
+
+/// Nested members count double, because each level of quoting can double the length of their text.
+/// The limit on this size therefore also bounds the nesting depth.
+fn weighted_size(members: &[Value]) -> u64 {
+    let size = |member: &Value| match member {
+        Value::Array(array) => 2 * weighted_size(&array.elements),
+        Value::Record(record) => 2 * weighted_size(&record.fields),
+        scalar => scalar.size_bytes(),
+    };
+    let mut total = 1;
+    for member in members {
+        total += size(member);
+        if total > limits::MAX_COMPOSITE_BYTES {
+            break;
+        }
+    }
+    total
+}
+
+pub(crate) fn require_bounded_size(members: &[Value]) -> SqlResult<()> {
+    if weighted_size(members) <= limits::MAX_COMPOSITE_BYTES {
+        return Ok(());
+    }
+    let message = format!("array or record exceeds {} bytes", limits::MAX_COMPOSITE_BYTES);
+    Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+}
+
+fn field_text(field: &Value, data_type: Type) -> String {
+    let text = member_text(field, data_type);
+    let is_special = |ch: char| ch.is_ascii_whitespace() || "(),\"\\\x0b".contains(ch);
+    if field.is_null() {
+        String::new()
+    } else if text.is_empty() || text.contains(is_special) {
+        format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\"\""))
+    } else {
+        text
+    }
 }
 
 impl Record {
     #[must_use]
     pub fn to_text(&self) -> String {
-        let texts: Vec<_> = self.fields.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+        let fields = self.fields.iter().zip(&*self.columns);
+        let texts: Vec<_> =
+            fields.map(|(field, (_, data_type))| field_text(field, *data_type)).collect();
         format!("({})", texts.join(","))
     }
 
@@ -24,6 +81,26 @@ impl Record {
         4 + self.fields.iter().map(Value::size_bytes).sum::<u64>()
     }
 }
+
+impl Ord for Record {
+    fn cmp(&self, other: &Self) -> Ordering {
+        compare_members(&self.fields, &other.fields)
+    }
+}
+
+impl PartialOrd for Record {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Record {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Record {}
 
 impl Hash for Record {
     fn hash<H: Hasher>(&self, state: &mut H) {
