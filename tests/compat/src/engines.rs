@@ -1,0 +1,119 @@
+//! The two databases under comparison.
+
+use crate::Result;
+use postgres::{Client, NoTls, SimpleQueryMessage};
+use shardlab_base::{Duration, Time};
+use shardlab_sql::{Cluster, Dialect, Settings, Value};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// Stands in for the SQLSTATE of a statement that panicked.
+pub(crate) const PANIC: &str = "panic";
+const SHARDS: usize = 4;
+const WORK_LIMIT: u64 = 5_000_000;
+
+pub(crate) type Row = Vec<Option<String>>;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rows {
+    pub rows: Vec<Row>,
+    /// The count in the command tag.
+    pub affected: u64,
+    pub has_floats: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub code: String,
+    pub message: String,
+}
+
+pub(crate) type Answer = std::result::Result<Rows, Failure>;
+
+pub(crate) fn new_cluster() -> Cluster {
+    Cluster::new(Settings { shards: SHARDS, work_limit: WORK_LIMIT, ..Settings::default() })
+}
+
+pub(crate) fn run(cluster: &mut Cluster, sql: &str) -> Answer {
+    let reply = catch_unwind(AssertUnwindSafe(|| cluster.run(sql)))
+        .map_err(|_| Failure { code: PANIC.into(), message: String::new() })?
+        .map_err(|it| Failure { code: it.state.code().into(), message: it.message.clone() })?
+        .pop()
+        .unwrap_or_default();
+    let text = |value: &Value| (!value.is_null()).then(|| value.to_text(Dialect::Postgres));
+    Ok(Rows {
+        rows: reply.rows.iter().map(|row| row.iter().map(text).collect()).collect(),
+        affected: reply.command_tag.rsplit(' ').next().and_then(|it| it.parse().ok()).unwrap_or(0),
+        has_floats: reply.rows.iter().any(|row| row.iter().any(|it| matches!(it, Value::Real(_)))),
+    })
+}
+
+/// A scratch database on a PostgreSQL server, removed on drop.
+pub(crate) struct Database {
+    server: String,
+    name: String,
+    pub client: Client,
+}
+
+impl Database {
+    /// `server` is a connection string in keyword/value form.
+    pub(crate) fn create(server: &str) -> Result<Self> {
+        static NEXT_ID: AtomicU32 = AtomicU32::new(0);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        let name = format!("compat_{}_{id}", std::process::id());
+        Client::connect(server, NoTls)?.batch_execute(&format!(
+            "create database {name} template template0 encoding 'UTF8' \
+             lc_collate 'C' lc_ctype 'C.UTF-8'"
+        ))?;
+        let options = "-c timezone=UTC -c statement_timeout=20s";
+        let client =
+            Client::connect(&format!("{server} dbname={name} options='{options}'"), NoTls)?;
+        Ok(Self { server: server.into(), name, client })
+    }
+
+    pub(crate) fn run(&mut self, sql: &str) -> Answer {
+        let messages = self.client.simple_query(sql).map_err(|error| Failure {
+            code: error.code().map_or("", |it| it.code()).into(),
+            message: error
+                .as_db_error()
+                .map_or_else(|| error.to_string(), |it| it.message().into()),
+        })?;
+        let mut result = Rows::default();
+        for message in messages {
+            match message {
+                SimpleQueryMessage::Row(row) => {
+                    result.rows.push((0..row.len()).map(|i| row.get(i).map(Into::into)).collect());
+                }
+                SimpleQueryMessage::CommandComplete(count) => result.affected = count,
+                _ => {}
+            }
+        }
+        Ok(result)
+    }
+
+    /// Runs a statement without letting its failure abort the open transaction.
+    pub(crate) fn attempt(&mut self, sql: &str) -> Result<Answer> {
+        self.client.batch_execute("savepoint attempt")?;
+        let answer = self.run(sql);
+        if answer.is_err() {
+            self.client.batch_execute("rollback to attempt")?;
+        }
+        Ok(answer)
+    }
+
+    /// Gives `cluster` the `now()` of this connection.
+    pub(crate) fn share_clock(&mut self, cluster: &mut Cluster) -> Result<()> {
+        let query = "select (extract(epoch from now() - '2026-01-01') * 1e6)::bigint";
+        let micros: i64 = self.client.query_one(query, &[])?.get(0);
+        cluster.set_wall_clock(Time::ZERO + Duration::micros(micros.try_into()?));
+        Ok(())
+    }
+}
+
+impl Drop for Database {
+    fn drop(&mut self) {
+        if let Ok(mut client) = Client::connect(&self.server, NoTls) {
+            let _ = client.batch_execute(&format!("drop database {} with (force)", self.name));
+        }
+    }
+}
