@@ -31,6 +31,8 @@ pub struct Catalog {
     pub views: BTreeMap<String, Rc<View>>,
     /// CTEs of the INSERT, UPDATE or DELETE whose names the binder is currently resolving.
     pub statement_ctes: Vec<Cte>,
+    /// Set only while the gateway plans a statement.
+    pub(crate) substatements: crate::bind::Substatements,
 }
 
 #[derive(Clone, Debug, PartialEq)]

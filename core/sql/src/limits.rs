@@ -49,3 +49,6 @@ pub const MAX_ROW_COMPARISONS: usize = 2_000;
 
 /// Logical shards per cluster.
 pub const MAX_SHARDS: usize = 512;
+
+/// Writing CTEs and locking subqueries per statement. Each costs a further planning pass.
+pub const MAX_SUBSTATEMENTS: usize = 128;

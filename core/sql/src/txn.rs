@@ -130,6 +130,9 @@ pub struct TxnContext {
     /// The writes and locks that were rolled back, like CockroachDB's ignored sequence numbers.
     pub rolled_back: SeqSet,
     pub recheck_rows: RecheckRows,
+    /// Queries ignore the transaction's writes after this sequence number, which come from other
+    /// parts of the same statement.
+    pub read_seq: Option<u32>,
     /// The columns that the statement names, which the shard must have.
     pub named_columns: Vec<TableColumn>,
     pub settings: Settings,

@@ -10,7 +10,9 @@ use crate::error::{Span, SqlResult};
 use crate::executor::PhysicalExpr;
 use crate::optimizer::compile_scalar;
 use crate::parse::ast::{Expr, Ident, SelectItem, TableWithJoins};
-use crate::plan::{ColumnId, ColumnInfo, Expr as BoundExpr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{
+    ColumnId, ColumnInfo, ColumnSet, Expr as BoundExpr, LogicalOp, LogicalPlan, PlanExpr,
+};
 use crate::value::Row;
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
@@ -34,6 +36,12 @@ impl RowProjection {
     /// Compiles the projection for evaluation on one row. Fails if it has a subquery.
     pub(crate) fn compile(&self) -> SqlResult<Vec<PhysicalExpr>> {
         self.exprs.iter().map(|expr| compile_scalar(expr, &self.input_columns)).collect()
+    }
+
+    /// Whether an assignment reads the target of an earlier one. MySQL would use the new value.
+    pub(crate) fn reads_assigned_column(&self, targets: &[usize]) -> bool {
+        let targets: Vec<ColumnId> = targets.iter().map(|it| self.input_columns[*it]).collect();
+        (0..targets.len()).any(|i| ColumnSet::from_expr(&self.exprs[i]).contains_any(&targets[..i]))
     }
 
     /// Plans the projection over `rows`.
@@ -122,6 +130,7 @@ impl Binder<'_> {
         alias: Option<&Ident>,
         assignments: &[Cow<'_, Expr>],
         filter: Option<&Expr>,
+        new_row_name: Option<&Ident>,
     ) -> SqlResult<RowProjection> {
         let mut input_columns = self.bind_scan(table)?.columns;
         let mut scope = Scope::for_table(table, alias, &input_columns);
@@ -129,8 +138,12 @@ impl Binder<'_> {
         // A scan's last column is the row ID, which the `excluded` row lacks.
         excluded_columns.pop();
         let names = table.columns.iter().map(|it| it.name.as_str());
-        let mut excluded = ScopeRelation::new(Some("excluded".into()), names, &excluded_columns);
-        if self.dialect == Dialect::Sqlite {
+        let mut excluded = ScopeRelation::new(
+            Some(new_row_name.map_or("excluded", |it| &it.text).into()),
+            names,
+            &excluded_columns,
+        );
+        if self.dialect == Dialect::Sqlite || new_row_name.is_some() {
             // Unqualified names refer to the existing row.
             excluded
                 .columns

@@ -230,6 +230,11 @@ impl Binder<'_> {
             ExprKind::Subquery(query) => {
                 self.bind_single_column_query(query, span, scope, ctes).map(Expr::ScalarSubquery)
             }
+            ExprKind::SubqueryColumn { query, position, width } => {
+                let plan = self.bind_row_subquery(query, *width, span, scope, ctes)?;
+                let columns = alloc::vec![plan.columns[*position]];
+                Ok(Expr::ScalarSubquery(super::subquery::select_columns(plan, columns).into()))
+            }
             ExprKind::Exists(query) => {
                 let plan = self.bind_query(query, scope, ctes)?.plan;
                 Ok(Expr::Exists(push_down_filters(plan, /* extra conditions */ Vec::new()).into()))
@@ -555,41 +560,6 @@ impl Binder<'_> {
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
         calls.aggregates.push((bound_call, id));
         Ok(Expr::Column(id))
-    }
-
-    /// Evaluates LIMIT; `None` if absent or NULL.
-    pub fn eval_limit(&mut self, expr: Option<&ast::Expr>) -> SqlResult<Option<u64>> {
-        self.eval_row_count(expr, "LIMIT", SqlState::InvalidRowCountInLimitClause)
-    }
-
-    /// Evaluates OFFSET; `None` if absent or NULL.
-    pub fn eval_offset(&mut self, expr: Option<&ast::Expr>) -> SqlResult<Option<u64>> {
-        self.eval_row_count(expr, "OFFSET", SqlState::InvalidRowCountInResultOffsetClause)
-    }
-
-    fn eval_row_count(
-        &mut self,
-        expr: Option<&ast::Expr>,
-        clause: &str,
-        state_if_negative: SqlState,
-    ) -> SqlResult<Option<u64>> {
-        let Some(expr) = expr else { return Ok(None) };
-        match self.eval_constant(expr)? {
-            Value::Null => Ok(None),
-            Value::Integer(count) if count >= 0 => Ok(Some(count as u64)),
-            // In SQLite a negative value means no limit.
-            Value::Integer(_) if self.dialect.is_sqlite() => Ok(None),
-            Value::Integer(_) => Err(SqlError::at(
-                state_if_negative,
-                expr.span,
-                format!("{clause} must not be negative"),
-            )),
-            _ => Err(SqlError::at(
-                SqlState::DatatypeMismatch,
-                expr.span,
-                format!("argument of {clause} must be type bigint"),
-            )),
-        }
     }
 }
 

@@ -5,7 +5,7 @@ use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
-use crate::limits;
+
 use crate::operator::Comparison;
 use crate::parse::ast::{
     self, Ident, Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins,
@@ -202,6 +202,21 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
+        let first_column = self.next_column_id();
+        let bound = self.bind_relation(source, lateral_scope, outer_scope, ctes)?;
+        if !matches!(source.kind, TableRefKind::NestedJoin(_)) {
+            self.from_items.push((source.span, first_column..self.next_column_id()));
+        }
+        Ok(bound)
+    }
+
+    fn bind_relation(
+        &mut self,
+        source: &TableRef,
+        lateral_scope: &Scope<'_>,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
         let alias = source.alias.as_ref().map(|it| it.text.clone());
         let (bound, name) = match &source.kind {
             TableRefKind::NestedJoin(from) => {
@@ -329,89 +344,6 @@ impl Binder<'_> {
         let plan =
             LogicalPlan { operation: LogicalOp::Series(series_args.into()), columns: vec![id] };
         Ok(BoundQuery { plan, output_names: vec![name.text.clone()] })
-    }
-
-    /// Inlines the CTE or view called `name`, if there is one.
-    fn bind_cte_or_view(
-        &mut self,
-        name: &Ident,
-        ctes: Option<&CteScope<'_>>,
-    ) -> SqlResult<Option<BoundQuery>> {
-        let mut level = ctes;
-        while let Some(current) = level {
-            if let Some(recursive) = current.recursive.filter(|it| it.name == name.text) {
-                return self.bind_self_reference(recursive, name.span).map(Some);
-            }
-            if let Some(i) = current.ctes.iter().rposition(|it| it.name.text == name.text) {
-                let cte = &current.ctes[i];
-                // A CTE sees only earlier CTEs.
-                let preceding =
-                    CteScope { ctes: &current.ctes[..i], recursive: None, parent: current.parent };
-                let mut bound = self.bind_nested(name.span, |binder| {
-                    if cte.recursive {
-                        return binder.bind_recursive_cte(cte, &preceding);
-                    }
-                    binder.bind_query(&cte.query, &Scope::default(), Some(&preceding))
-                })?;
-                apply_column_aliases(&mut bound, &cte.column_aliases)?;
-                return Ok(Some(bound));
-            }
-            level = current.parent;
-        }
-        let catalog = self.catalog;
-        // These CTEs belong to an enclosing INSERT, UPDATE or DELETE.
-        let statement_ctes = &catalog.statement_ctes[..self.visible_statement_ctes];
-        if let Some(i) = statement_ctes.iter().rposition(|it| it.name.text == name.text) {
-            let cte = &statement_ctes[i];
-            let saved_cte_count = core::mem::replace(&mut self.visible_statement_ctes, i);
-            let bound = self.bind_nested(name.span, |binder| {
-                if cte.recursive {
-                    return binder.bind_recursive_cte(
-                        cte,
-                        &CteScope { ctes: &[], recursive: None, parent: None },
-                    );
-                }
-                binder.bind_query(&cte.query, &Scope::default(), None)
-            });
-            self.visible_statement_ctes = saved_cte_count;
-            let mut bound = bound?;
-            apply_column_aliases(&mut bound, &cte.column_aliases)?;
-            return Ok(Some(bound));
-        }
-        let Some(view) = catalog.views.get(&name.text).map(Rc::clone) else {
-            return Ok(None);
-        };
-        // The statement's CTEs are not visible inside a view.
-        let saved_cte_count = core::mem::take(&mut self.visible_statement_ctes);
-        let bound = self.bind_nested(name.span, |binder| {
-            // Error spans refer to the view's definition; they are replaced below.
-            let bound = binder.bind_query(&view.query, &Scope::default(), None);
-            bound.map_err(|it| it.with_context(&format!("view {}", name.text)))
-        });
-        self.visible_statement_ctes = saved_cte_count;
-        let mut bound = bound.map_err(|it| it.with_span(name.span))?;
-        apply_column_aliases(&mut bound, &view.column_aliases)?;
-        Ok(Some(bound))
-    }
-
-    /// Runs `bind` on the body of a view or CTE, enforcing the limits on references and nesting.
-    fn bind_nested(
-        &mut self,
-        span: Span,
-        bind: impl FnOnce(&mut Self) -> SqlResult<BoundQuery>,
-    ) -> SqlResult<BoundQuery> {
-        self.count_table_ref()?;
-        self.depth += 1;
-        if self.depth > limits::MAX_QUERY_DEPTH {
-            let message = format!(
-                "views and CTEs are nested more than {} levels deep",
-                limits::MAX_QUERY_DEPTH
-            );
-            return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
-        }
-        let bound = bind(self);
-        self.depth -= 1;
-        bound
     }
 }
 

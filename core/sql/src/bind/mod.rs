@@ -2,26 +2,33 @@
 
 mod builtin;
 mod clock;
+mod cte;
 mod dml;
 mod expression;
 mod from_clause;
 mod group;
+mod limit;
+mod locking;
 mod numeric;
 mod query;
 mod recursive;
 mod row_comparison;
 mod scope;
 mod select;
+mod subquery;
+mod substatement;
 mod temporal;
 mod type_check;
 mod window;
 
 pub use dml::RowProjection;
+pub(crate) use locking::{LockingSelect, RowLockTarget};
 pub use scope::Scope;
+pub(crate) use substatement::{Substatement, SubstatementMode, Substatements, writing_cte};
 
 use super::catalog::{Catalog, Table};
 use super::dialect::Dialect;
-use super::error::{SqlError, SqlResult};
+use super::error::{Span, SqlError, SqlResult};
 use super::executor::evaluate_constant;
 use super::limits;
 use super::optimizer::compile_scalar;
@@ -35,6 +42,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use expression::{CallCollector, ScalarContext};
 use recursive::RecursiveReference;
 use shardlab_base::text::nearest;
@@ -53,6 +61,14 @@ pub struct Binder<'c> {
     /// The table columns that expressions refer to by name, as opposed to through `*`.
     pub(crate) named_columns: Vec<TableColumn>,
     table_ref_count: usize,
+    /// The columns that each FROM item has defined. Nested items precede their parents.
+    from_items: Vec<(Span, Range<ColumnId>)>,
+    /// The columns of inlined CTEs, to which locking clauses do not apply.
+    cte_columns: Vec<Range<ColumnId>>,
+    /// The output columns of the substatements bound so far.
+    substatement_outputs: Vec<(Span, Vec<ColumnInfo>)>,
+    /// Accepts substatements without their rows. The plan then gives only names and types.
+    pub(crate) is_describing: bool,
     /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
     row_comparison_count: usize,
     /// Nesting depth of view and CTE expansion.
@@ -73,9 +89,11 @@ pub struct BoundQuery {
 }
 
 /// The visible CTEs of one WITH clause, linked to the enclosing clauses.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct CteScope<'w> {
     ctes: &'w [Cte],
+    /// The enclosing queries' columns, which the CTEs may refer to.
+    outer_scope: Option<&'w Scope<'w>>,
     /// The recursive CTE being bound.
     recursive: Option<&'w RecursiveReference>,
     parent: Option<&'w Self>,
@@ -93,6 +111,10 @@ impl<'c> Binder<'c> {
             columns: Vec::new(),
             named_columns: Vec::new(),
             table_ref_count: 0,
+            from_items: Vec::new(),
+            cte_columns: Vec::new(),
+            substatement_outputs: Vec::new(),
+            is_describing: false,
             row_comparison_count: 0,
             depth: 0,
             next_recursive_cte_id: 0,
@@ -171,6 +193,10 @@ impl<'c> Binder<'c> {
             self.named_columns.push((Rc::clone(table), *position));
         }
         PlanExpr::Column(id)
+    }
+
+    fn next_column_id(&self) -> ColumnId {
+        self.columns.len() as ColumnId
     }
 
     fn add_column(&mut self, info: ColumnInfo) -> ColumnId {

@@ -4,7 +4,7 @@ use super::expression::{CallCollector, ScalarContext};
 use super::numeric::wider_type;
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
-use super::{Binder, BoundQuery, CteScope, Scope};
+use super::{Binder, BoundQuery, CteScope, Scope, SubstatementMode};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::parse::ast::{self, OrderByExpr, Query, QueryTerm, SetKind, SetOperator};
@@ -25,12 +25,26 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundQuery> {
-        if let Some(lock) = query.locks.first() {
-            let message = "FOR UPDATE and FOR SHARE are only supported in a top-level query";
-            return Err(SqlError::at(SqlState::FeatureNotSupported, lock.span, message));
-        }
-        let local_ctes = CteScope { ctes: &query.with, recursive: None, parent: ctes };
+        let local_ctes = CteScope {
+            ctes: &query.with,
+            recursive: None,
+            parent: ctes,
+            outer_scope: Some(outer_scope),
+        };
         let ctes = if query.with.is_empty() { ctes } else { Some(&local_ctes) };
+        if let Some(lock) = query.locks.first()
+            && self.catalog.substatements.mode != SubstatementMode::Explain
+        {
+            return self.bind_read_substatement(
+                lock.span,
+                "FOR UPDATE in a subquery",
+                self.bind_position(),
+                |binder| {
+                    let (bound, locking) = binder.bind_locking_select(query, outer_scope, ctes)?;
+                    Ok((bound, Some(locking)))
+                },
+            );
+        }
         let mut bound = match (&query.first, query.set_operations.is_empty()) {
             (QueryTerm::Select(select), true) => {
                 self.bind_select(select, &query.order_by, outer_scope, ctes)?
@@ -45,8 +59,7 @@ impl Binder<'_> {
                 self.bind_output_order(bound, &query.order_by, outer_scope, ctes)?
             }
         };
-        let limit = self.eval_limit(query.limit.as_ref())?;
-        let offset = self.eval_offset(query.offset.as_ref())?.unwrap_or(0);
+        let (limit, offset) = self.eval_limit_and_offset(query, outer_scope, ctes)?;
         if limit.is_some() || offset > 0 {
             let columns = bound.plan.columns.clone();
             let operation = LogicalOp::Limit { input: bound.plan.into(), offset, count: limit };

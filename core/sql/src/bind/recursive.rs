@@ -3,10 +3,11 @@
 
 use super::from_clause::apply_column_aliases;
 use super::query::span_of;
-use super::{Binder, BoundQuery, CteScope, Scope};
+use super::subquery::is_correlated;
+use super::{Binder, BoundQuery, CteScope};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
-use crate::parse::ast::{Cte, SetKind};
+use crate::parse::ast::{Cte, Query, SetKind};
 use crate::plan::{ColumnInfo, LogicalOp, LogicalPlan, PlanExpr, RecursiveCte};
 use crate::value::Type;
 use alloc::format;
@@ -70,17 +71,23 @@ impl Binder<'_> {
     pub(super) fn bind_recursive_cte(
         &mut self,
         cte: &Cte,
+        query: &Query,
         preceding: &CteScope<'_>,
     ) -> SqlResult<BoundQuery> {
-        let (query, outer_scope) = (&cte.query, Scope::default());
+        let outer_scope = preceding.outer_scope.cloned().unwrap_or_default();
+        let first_column = self.next_column_id();
         let make_reference = |working_table| RecursiveReference {
             name: cte.name.text.clone(),
             working_table,
             reference_count: Cell::new(0),
         };
         let forbidden_reference = make_reference(None);
-        let base_scope =
-            CteScope { ctes: &[], recursive: Some(&forbidden_reference), parent: Some(preceding) };
+        let base_scope = CteScope {
+            ctes: &[],
+            recursive: Some(&forbidden_reference),
+            parent: Some(preceding),
+            ..*preceding
+        };
         // `query.set_operations` holds each set operator with the term that follows it.
         let Some(((operator, last_term), earlier_operations)) = query.set_operations.split_last()
         else {
@@ -89,7 +96,12 @@ impl Binder<'_> {
         if operator.kind != SetKind::Union {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         }
-        let body_scope = CteScope { ctes: &query.with, recursive: None, parent: Some(&base_scope) };
+        let body_scope = CteScope {
+            ctes: &query.with,
+            recursive: None,
+            parent: Some(&base_scope),
+            ..*preceding
+        };
         let mut base = self.bind_set_operations(
             &query.first,
             earlier_operations,
@@ -118,6 +130,12 @@ impl Binder<'_> {
                     cte.name.text
                 ),
             ));
+        }
+        if [&base.plan, &recursive_term.plan].iter().any(|it| is_correlated(it, first_column))
+            || !query.locks.is_empty()
+        {
+            let message = "outer references and FOR UPDATE in a recursive query are not supported";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
         }
         let is_sqlite = self.dialect.is_sqlite();
         // SQLite allows LIMIT and OFFSET here; they are applied below.
@@ -173,8 +191,7 @@ impl Binder<'_> {
         };
         let mut plan =
             LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: ids };
-        let limit = self.eval_limit(query.limit.as_ref())?;
-        let offset = self.eval_offset(query.offset.as_ref())?.unwrap_or(0);
+        let (limit, offset) = self.eval_limit_and_offset(query, &outer_scope, Some(preceding))?;
         if limit.is_some() || offset > 0 {
             let columns = plan.columns.clone();
             plan = LogicalPlan {
@@ -223,7 +240,7 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
     violation
 }
 
-fn scans_working_table(plan: &LogicalPlan, cte_id: u32) -> bool {
+pub(super) fn scans_working_table(plan: &LogicalPlan, cte_id: u32) -> bool {
     let mut found = plan.operation == LogicalOp::WorkTable(cte_id);
     plan.for_each_input(&mut |input| found = found || scans_working_table(input, cte_id));
     found

@@ -19,7 +19,9 @@ use alloc::vec;
 /// Whether `plan` yields nothing on a shard that receives no rows of stage `key_stage`.
 fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
     match plan {
-        PhysicalPlan::Scan(_, AccessPath::BatchedIndexLookup { stage, .. }) => *stage == key_stage,
+        PhysicalPlan::Scan(_, AccessPath::BatchedIndexLookup { stage, .. }, _) => {
+            *stage == key_stage
+        }
         PhysicalPlan::Filter(input, _)
         | PhysicalPlan::Project(input, _)
         | PhysicalPlan::Sort { input, .. }
@@ -132,6 +134,7 @@ impl Planner<'_> {
                     stage: source_stage,
                     key_positions: vec![0],
                 },
+                self.scan_role(&scan.columns),
             );
             let label =
                 || format!("Index Lookup on {} (shards located by {})", table.name, index.name);
@@ -156,8 +159,7 @@ impl Planner<'_> {
         } else {
             &side.physical_plan
         };
-        let is_scan =
-            matches!(plan, PhysicalPlan::Scan(name, AccessPath::FullScan) if *name == table.name);
+        let is_scan = matches!(plan, PhysicalPlan::Scan(name, AccessPath::FullScan, _) if *name == table.name);
         let index = table
             .indexes
             .iter()
@@ -178,7 +180,7 @@ impl Planner<'_> {
         };
         let position = key_source.columns.iter().position(|it| *it == key);
         if let (
-            PhysicalPlan::Scan(table, access),
+            PhysicalPlan::Scan(table, access, _),
             PhysicalPlan::StageOutput(stage),
             Some(position),
         ) = (plan, &key_source.physical_plan, position)

@@ -145,6 +145,8 @@ pub struct Planner<'p> {
     pub rewrites: Rewrites,
     /// Whether the plan may use asynchronous indexes, which can miss recent rows.
     pub allows_stale_indexes: bool,
+    /// The first column of each scan whose rows the statement locks.
+    pub locked_scans: &'p [ColumnId],
     /// Restricts the scans of sharded tables to one shard.
     pub target_shard: Option<usize>,
     stages: Vec<Stage>,
@@ -179,6 +181,7 @@ impl<'p> Planner<'p> {
             explain_enabled,
             forced_join: None,
             allows_stale_indexes: false,
+            locked_scans: &[],
             target_shard: None,
             rewrites: Rewrites::default(),
             stages: Vec::new(),

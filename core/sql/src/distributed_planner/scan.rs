@@ -13,7 +13,7 @@ use crate::executor::{PhysicalExpr, PhysicalPlan};
 use crate::operator::Comparison;
 use crate::optimizer::compile_scalar;
 use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
-use crate::shard::{AccessPath, IndexRange, ShardingRule};
+use crate::shard::{AccessPath, IndexRange, ScanRole, ShardingRule};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec;
@@ -137,7 +137,7 @@ impl Planner<'_> {
             format!("{method} on {} (rows={estimated_rows}), sharded by {sharding}", table.name)
         };
         let explain = self.explain_node(label, Vec::new());
-        let physical_plan = PhysicalPlan::Scan(table.name.clone(), access);
+        let physical_plan = PhysicalPlan::Scan(table.name.clone(), access, self.scan_role(columns));
         let mut scan = Fragment {
             physical_plan,
             columns: columns.to_vec(),
@@ -148,6 +148,10 @@ impl Planner<'_> {
         };
         self.use_global_index(table, conditions, needed, &mut scan)?;
         Ok(scan)
+    }
+
+    pub(super) fn scan_role(&self, columns: &[ColumnId]) -> ScanRole {
+        if self.locked_scans.contains(&columns[0]) { ScanRole::Locked } else { ScanRole::Unlocked }
     }
 
     pub(super) fn has_equality_bounds(&self, column: ColumnId, conditions: &[PlanExpr]) -> bool {

@@ -212,12 +212,12 @@ pub fn visit_scanned_columns(
     visit: &mut ScanVisitor<'_>,
 ) {
     match plan {
-        PhysicalPlan::Scan(table, AccessPath::FullScan) => {
+        PhysicalPlan::Scan(table, AccessPath::FullScan, _) => {
             required.iter().for_each(|required| visit(table, required));
         }
         PhysicalPlan::Filter(input, exprs) => {
             // A filter reads batches even if its parent does not, except from an index scan.
-            if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index { .. })) {
+            if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index { .. }, _)) {
                 visit_scanned_columns(
                     input,
                     Some(&with_referenced_columns(required.unwrap_or_default(), exprs)),
@@ -301,7 +301,7 @@ impl Executor<'_> {
 
     /// The chunks of a full table scan.
     pub(super) fn full_scan_chunks(&self, plan: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
-        let PhysicalPlan::Scan(table, AccessPath::FullScan) = plan else { return None };
+        let PhysicalPlan::Scan(table, AccessPath::FullScan, _) = plan else { return None };
         self.store.and_then(|store| store.table_partition(table))?.chunks()
     }
 

@@ -40,7 +40,7 @@ impl Executor<'_> {
             PhysicalPlan::StageOutput(stage) => {
                 self.stage_output(*stage).ok().map(|it| it.rows().len())
             }
-            PhysicalPlan::Scan(table, AccessPath::FullScan) => {
+            PhysicalPlan::Scan(table, AccessPath::FullScan, _) => {
                 self.store.and_then(|it| it.table_partition(table)).map(|it| it.min_row_count())
             }
             _ => None,

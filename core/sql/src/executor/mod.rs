@@ -47,7 +47,7 @@ use super::error::{SqlError, SqlResult};
 use super::limits;
 use super::parse::ast::SetOperator;
 use super::plan::Expr;
-use super::shard::{AccessPath, ReadView};
+use super::shard::{AccessPath, ReadView, ScanRole};
 use super::value::{Row, Value};
 use crate::SqlState;
 use alloc::boxed::Box;
@@ -80,7 +80,7 @@ pub type PhysicalExpr = Expr<ColumnSlot, SubPlan>;
 pub enum PhysicalPlan {
     Values(Vec<Vec<PhysicalExpr>>),
     /// Reads the named table.
-    Scan(String, AccessPath),
+    Scan(String, AccessPath, ScanRole),
     /// Reads the output of the stage with this index.
     StageOutput(usize),
     /// Yields the rows that match the outer row of a correlated subquery.
@@ -341,7 +341,7 @@ impl<'r> Executor<'r> {
                 }
                 Ok(RowFlow::Continue)
             }
-            PhysicalPlan::Scan(table, access) => self.scan(table, access, &[], sink),
+            PhysicalPlan::Scan(table, access, role) => self.scan(table, access, *role, &[], sink),
             PhysicalPlan::StageOutput(stage) => {
                 let stage_output = self.stage_output(*stage)?;
                 for row in stage_output.rows() {
@@ -462,7 +462,9 @@ impl<'r> Executor<'r> {
             if self.satisfies(conditions, row.values)? { sink(row) } else { Ok(RowFlow::Continue) }
         };
         match input {
-            PhysicalPlan::Scan(table, access) => self.scan(table, access, conditions, &mut filter),
+            PhysicalPlan::Scan(table, access, role) => {
+                self.scan(table, access, *role, conditions, &mut filter)
+            }
             _ => self.execute(input, &mut filter),
         }
     }
@@ -491,10 +493,11 @@ impl<'r> Executor<'r> {
         &self,
         table: &str,
         access: &AccessPath,
+        role: ScanRole,
         conditions: &[PhysicalExpr],
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        let partition = self.store.and_then(|store| store.table_partition(table));
+        let partition = self.store.and_then(|store| store.for_role(role).table_partition(table));
         let Some(partition) = partition else {
             return Err(SqlError::new(
                 SqlState::UndefinedTable,

@@ -56,7 +56,7 @@ impl SubqueryProbe {
         let keys: Vec<_> = conditions.iter().filter_map(key).collect();
         let is_uncorrelated = matches!(
             input,
-            PhysicalPlan::Scan(_, AccessPath::FullScan) | PhysicalPlan::StageOutput(_)
+            PhysicalPlan::Scan(_, AccessPath::FullScan, _) | PhysicalPlan::StageOutput(_)
         );
         (is_uncorrelated && !keys.is_empty()).then(|| Self { input: input.clone(), keys })
     }

@@ -15,7 +15,7 @@ impl PhysicalPlan {
 
     fn visit_scans(&self, filter: &[PhysicalExpr], visit: ScanVisitor<'_>) {
         match self {
-            Self::Scan(table, access) => {
+            Self::Scan(table, access, _) => {
                 visit(table, filter);
                 if let AccessPath::Index { ranges, .. } = access {
                     visit_exprs(

@@ -6,7 +6,7 @@
 //! `JobState` is the statement's next phase. A stored row ends with a hidden row ID.
 
 use super::alter_table::PendingAlter;
-use super::control::LockingSelect;
+
 use super::read::QueryExecution;
 use super::row_locks::{RowLocker, changes_unique_key};
 use super::sequences::{InsertSource, PendingInsert};
@@ -14,7 +14,7 @@ use super::state::JobState;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Reply, column_defaults};
 use crate::SqlState;
-use crate::bind::Binder;
+use crate::bind::{Binder, LockingSelect};
 use crate::catalog::Table;
 use crate::distributed_planner::Planner;
 use crate::error::{SqlError, SqlResult};
@@ -22,7 +22,7 @@ use crate::metadata::predicate_locks;
 use crate::optimizer::push_down_filters;
 use crate::parse::ast::{Ident, Query, QueryTerm};
 use crate::parse::statement::{ExplainOptions, Insert};
-use crate::plan::{ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::format;
@@ -68,6 +68,14 @@ pub(super) enum Continuation {
     },
 }
 
+#[derive(Clone, Copy)]
+pub(super) enum ReadMode<'s> {
+    Snapshot,
+    AllowStaleIndexes,
+    /// The rows of the scans that start with these columns will be locked.
+    Locking(&'s [ColumnId]),
+}
+
 impl Gateway {
     /// Optimizes and distributes a logical plan, and collects its predicate locks under
     /// SERIALIZABLE.
@@ -77,15 +85,26 @@ impl Gateway {
         column_info: &[ColumnInfo],
         is_explain: bool,
     ) -> SqlResult<QueryExecution> {
-        self.plan_read_with(plan, column_info, is_explain, /* allows_stale_indexes */ false)
+        self.plan_read_with(plan, column_info, is_explain, ReadMode::Snapshot)
     }
 
-    fn plan_read_with(
+    pub(super) fn plan_locking_select(
+        &self,
+        plan: LogicalPlan,
+        column_info: &[ColumnInfo],
+        locking: LockingSelect,
+    ) -> SqlResult<JobState> {
+        let mode = ReadMode::Locking(&locking.locked_scans);
+        let read = self.plan_read_with(plan, column_info, /* is_explain */ false, mode)?;
+        Ok(JobState::Read(read.into(), Continuation::LockingSelect(locking.into())))
+    }
+
+    pub(super) fn plan_read_with(
         &self,
         plan: LogicalPlan,
         column_info: &[ColumnInfo],
         is_explain: bool,
-        allows_stale_indexes: bool,
+        mode: ReadMode<'_>,
     ) -> SqlResult<QueryExecution> {
         let plan = push_down_filters(plan, /* extra conditions */ Vec::new());
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
@@ -99,7 +118,10 @@ impl Gateway {
         );
         (planner.forced_join, planner.rewrites) =
             (self.session.options.forced_join, self.session.options.rewrites);
-        planner.allows_stale_indexes = allows_stale_indexes;
+        planner.allows_stale_indexes = matches!(mode, ReadMode::AllowStaleIndexes);
+        if let ReadMode::Locking(scans) = mode {
+            planner.locked_scans = scans;
+        }
         planner.target_shard = self.target_shard;
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings);
@@ -115,12 +137,11 @@ impl Gateway {
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
         // `locks` holds clauses such as FOR UPDATE. EXPLAIN ignores them.
-        if !query.locks.is_empty() {
-            if explain.is_none() {
-                return self.plan_locking_select(query);
-            }
-            let query = Query { locks: Vec::new(), ..query.clone() };
-            return self.plan_query(&query, explain);
+        if !query.locks.is_empty() && explain.is_none() {
+            let mut binder = Binder::new(&self.catalog, &self.settings);
+            let (bound, locking) = binder.bind_locking(query)?;
+            self.session.txn.named_columns.append(&mut binder.named_columns);
+            return self.plan_locking_select(bound.plan, &binder.columns, locking);
         }
         if explain.is_none()
             && let Some(state) = self.start_from_cached_plan(query)
@@ -130,9 +151,11 @@ impl Gateway {
         let mut binder = Binder::new(&self.catalog, &self.settings);
         let bound = binder.bind(query)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);
-        let may_be_stale = !self.is_serializable() && !self.session.txn.has_foreign_key_actions;
-        let read =
-            self.plan_read_with(bound.plan, &binder.columns, explain.is_some(), may_be_stale)?;
+        let may_be_stale = !self.is_serializable()
+            && !self.session.txn.has_foreign_key_actions
+            && query.is_read_only();
+        let mode = if may_be_stale { ReadMode::AllowStaleIndexes } else { ReadMode::Snapshot };
+        let read = self.plan_read_with(bound.plan, &binder.columns, explain.is_some(), mode)?;
         if explain.is_none() {
             self.cache_plan(query, &read, &bound.output_names);
         }
@@ -279,7 +302,7 @@ impl Gateway {
                 );
             }
             Continuation::LockRows(mut locker) => {
-                locker.accept_rows(rows);
+                locker.accept_rows(self, rows);
                 return Ok(JobState::LockRows(locker));
             }
             Continuation::CreateIndex { table, index_name: name } => {

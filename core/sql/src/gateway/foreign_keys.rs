@@ -116,6 +116,7 @@ fn select_for_key_share(
         order_by: Vec::new(),
         limit: limit.map(|limit| expr(ExprKind::Literal(Value::Integer(limit)))),
         offset: None,
+        takes_locks: true,
         locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy }],
     })
 }

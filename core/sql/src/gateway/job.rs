@@ -292,6 +292,9 @@ impl Job {
                 JobState::Commit(phase, next) => gateway.advance_commit(phase, *next, &input)?,
                 JobState::Cleanup(cleanup) => gateway.advance_cleanup(cleanup, &input)?,
                 done @ JobState::Done(_) if has_notifications => JobState::send(Vec::new(), done),
+                JobState::Done(reply) if gateway.session.txn.compound.is_some() => {
+                    gateway.session.txn.finish_substatement(reply)?
+                }
                 JobState::Done(reply) => match self.after_result(gateway, reply)? {
                     JobState::Done(reply) => {
                         return Ok(JobStep::Done(Reply { traffic: self.traffic, ..reply }));
@@ -328,10 +331,10 @@ impl Job {
     fn plan_statement(
         &mut self,
         gateway: &mut Gateway,
-        statement: &Statement,
+        statement: &Rc<Statement>,
     ) -> SqlResult<JobState> {
         let is_foreign_key_action = self.pending_reply.is_some();
-        if !is_foreign_key_action {
+        if !is_foreign_key_action && gateway.session.txn.compound.is_none() {
             let Session { txn, trace, .. } = &mut *gateway.session;
             *trace = TxnTrace {
                 txn: txn.id,
@@ -340,12 +343,12 @@ impl Job {
                 ..TxnTrace::default()
             };
         }
-        let (mut read, next) = match gateway.plan_statement(statement)? {
+        let (mut read, next) = match gateway.plan_next_part(statement)? {
             JobState::Read(read, next) => (read, next),
             state => return Ok(state),
         };
         if !is_foreign_key_action {
-            self.traffic.scatters = gateway.check_scatter(&read)?;
+            self.traffic.scatters |= gateway.check_scatter(&read)?;
             self.plan =
                 gateway.settings.keep_explain_trees.then(|| Rc::new(read.explain_tree().clone()));
             gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));

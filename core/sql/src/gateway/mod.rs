@@ -38,6 +38,7 @@ mod sharding;
 mod show;
 mod snapshot;
 mod state;
+mod substatements;
 mod time_partitions;
 mod transaction;
 mod update_delete;

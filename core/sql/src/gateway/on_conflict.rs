@@ -84,7 +84,16 @@ impl Gateway {
             values.push(column_defaults::expand_expr(expr, table, position, &self.settings)?);
         }
         let binder = Binder::new(&self.catalog, &self.settings);
-        let projection = binder.bind_do_update(table, alias, &values, filter.as_ref())?;
+        let new_row_name = match &on_conflict.target {
+            ConflictTarget::AnyUniqueKey(name) => Some(name),
+            _ => None,
+        };
+        let projection =
+            binder.bind_do_update(table, alias, &values, filter.as_ref(), new_row_name)?;
+        if new_row_name.is_some() && projection.reads_assigned_column(&positions) {
+            let message = "ON DUPLICATE KEY UPDATE cannot read a column that it has just assigned";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, on_conflict.span, message));
+        }
         Ok(Rc::new(BoundOnConflict { arbiters, update: Some((positions, projection)) }))
     }
 
@@ -112,6 +121,12 @@ fn arbiters(
     let unique =
         || indexes().filter(|(_, it)| it.unique && it.predicate.as_ref().is_none_or(is_implied));
     let found: Vec<usize> = match &on_conflict.target {
+        ConflictTarget::AnyUniqueKey(_) => {
+            return Ok(indexes()
+                .filter(|(_, it)| it.unique)
+                .map(|(position, _)| position)
+                .collect());
+        }
         ConflictTarget::Constraint(name) => {
             unique().filter(|(_, it)| it.name == name.text).map(|(position, _)| position).collect()
         }
@@ -236,7 +251,10 @@ impl WriteExecution {
             let duplicate = arbiter_keys(&row)
                 .into_iter()
                 .find(|(index, key)| written_keys[*index].find(key).is_some());
-            if duplicate.is_some() {
+            let is_own_row = conflict.is_some_and(|(it, _)| {
+                gateway.session.txn.statement_wrote(&table, it.existing.last().map_or(0, as_row_id))
+            });
+            if duplicate.is_some() || is_own_row {
                 if on_conflict.update.is_none() {
                     continue;
                 }

@@ -145,7 +145,7 @@ impl CachedPlan {
             fragment = input;
         }
         let PhysicalPlan::Filter(input, exprs) = fragment else { return None };
-        let PhysicalPlan::Scan(_, AccessPath::Index { index: index_position, ranges }) =
+        let PhysicalPlan::Scan(_, AccessPath::Index { index: index_position, ranges }, _) =
             &mut **input
         else {
             return None;

@@ -98,7 +98,11 @@ impl Gateway {
             }
             _ => return None,
         };
-        if table.is_reference() || options.default_resolution != ConflictResolution::Fail {
+        // Only the gateway knows which rows the other parts of a compound statement have written.
+        if table.is_reference()
+            || self.session.txn.compound.is_some()
+            || options.default_resolution != ConflictResolution::Fail
+        {
             return None;
         }
         let (fragment, shards) = as_fragment(read.distributed_plan())?;

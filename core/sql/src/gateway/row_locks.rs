@@ -10,6 +10,7 @@ use super::lock_wait::{BatchedLock, LockBatch};
 use super::read::QueryExecution;
 use super::state::JobState;
 use crate::SqlState;
+use crate::bind::RowLockTarget;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::{LockMode, LockWaitPolicy};
@@ -24,17 +25,6 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 type RowLock = BatchedLock<(usize, usize)>;
-
-/// A table whose rows are locked.
-#[derive(Clone, Debug)]
-pub(super) struct RowLockTarget {
-    pub(super) table: Rc<Table>,
-    /// Indexes of the shard key columns within each row that the statement read.
-    pub(super) key_positions: Vec<usize>,
-    /// Index of this table's row ID within each row that the statement read.
-    pub(super) row_id_position: usize,
-    pub(super) strength: LockMode,
-}
 
 /// Resumable state of locking the rows that a statement has read.
 #[derive(Clone, Debug)]
@@ -119,11 +109,23 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
 
 impl RowLocker {
     fn row_ids(&self, row: &Row) -> Vec<i64> {
-        self.targets.iter().map(|it| as_row_id(&row[it.row_id_position])).collect()
+        let partners = match &self.continuation {
+            Continuation::LockingSelect(select) => &select.partner_positions[..],
+            _ => &[],
+        };
+        let positions = self.targets.iter().map(|it| &it.row_id_position).chain(partners);
+        positions.map(|position| as_row_id(&row[*position])).collect()
     }
 
     /// Accepts the result of the initial read or of a recheck.
-    pub(super) fn accept_rows(&mut self, rows: Vec<Row>) {
+    pub(super) fn accept_rows(&mut self, gateway: &Gateway, mut rows: Vec<Row>) {
+        let txn = &gateway.session.txn;
+        rows.retain(|row| {
+            !self
+                .targets
+                .iter()
+                .any(|it| txn.statement_wrote(&it.table, as_row_id(&row[it.row_id_position])))
+        });
         if self.pending_rechecks.is_empty() {
             self.rows = rows;
             if self.sort_by_row_id {

@@ -14,6 +14,7 @@ use super::snapshot::SnapshotPhase;
 use super::write::WriteExecution;
 use super::{Gateway, Reply};
 use crate::metadata::MetadataRequest;
+use crate::parse::ast::CteBody;
 use crate::parse::statement::Statement;
 use crate::shard::ShardRequest;
 use crate::{SqlError, SqlResult, SqlState};
@@ -86,7 +87,7 @@ impl Gateway {
                 return self.plan_statement(&statement);
             }
             Statement::Query(query)
-                if may_skip_oracle && query.locks.is_empty() && self.begin_stale_read() =>
+                if may_skip_oracle && query.is_read_only() && self.begin_stale_read() =>
             {
                 return Ok(JobState::Plan(statement));
             }
@@ -107,6 +108,11 @@ impl Gateway {
         self.session.txn.named_columns.clear();
         let unsupported = |message| Err(SqlError::new(SqlState::FeatureNotSupported, message));
         match statement {
+            _ if self.session.txn.compound.is_none()
+                && statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) =>
+            {
+                unsupported("EXPLAIN and ON SHARD do not support data-modifying WITH queries")
+            }
             Statement::Query(query) => self.plan_query(query, explain),
             _ if explain.is_some_and(|it| it.analyze) => {
                 unsupported("EXPLAIN ANALYZE supports only queries")

@@ -6,12 +6,14 @@
 use super::Gateway;
 use super::options::SessionOptions;
 use super::state::JobState;
+use super::substatements::CompoundStatement;
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
 use crate::parse::statement::{IsolationLevel, TransactionModes};
 use crate::shard::{ShardRequest, TableColumn};
 use crate::txn::{RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
 use crate::value::Row;
 use crate::{SqlError, SqlResult, SqlState};
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -94,6 +96,8 @@ pub(super) struct Transaction {
     pub(super) conflict_snapshot: Timestamp,
     pub(super) schema_version: Timestamp,
     pub(super) recheck_rows: RecheckRows,
+    /// Set while a statement with substatements is running.
+    pub(super) compound: Option<Box<CompoundStatement>>,
     pub(super) named_columns: Vec<TableColumn>,
     pub(super) primary: Option<usize>,
     pub(super) participants: Participants,
@@ -150,6 +154,7 @@ impl Transaction {
         !self.in_block
             && !self.is_certified
             && !self.has_foreign_key_actions
+            && self.compound.is_none()
             && self.participants.all.iter().all(|it| *it == shard)
     }
 
@@ -258,6 +263,7 @@ impl Gateway {
             seq: txn.last_seq,
             rolled_back: txn.rolled_back.clone(),
             recheck_rows: txn.recheck_rows.clone(),
+            read_seq: txn.compound.as_ref().map(|it| it.start_seq),
             named_columns: txn.named_columns.clone(),
             settings: self.settings,
         }
@@ -308,6 +314,7 @@ impl Gateway {
             Some(&(_, seq)) => {
                 txn.stop_waiting();
                 txn.recheck_rows.clear();
+                txn.compound = None;
                 txn.begins_after = None;
                 self.roll_back_after(seq);
             }

@@ -1,6 +1,6 @@
 //! Planning of UPDATE and DELETE: builds the query that finds the target rows and their new values.
 
-use super::dml::{Continuation, column_position, with_filter};
+use super::dml::{Continuation, ReadMode, column_position, with_filter};
 use super::state::JobState;
 use super::write::WriteOptions;
 use super::{Gateway, column_defaults};
@@ -90,7 +90,12 @@ impl Gateway {
         }
         let plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         self.session.txn.named_columns.append(&mut binder.named_columns);
-        let read = self.plan_read(plan, &binder.columns, explain.is_some())?;
+        let read = self.plan_read_with(
+            plan,
+            &binder.columns,
+            explain.is_some(),
+            ReadMode::Locking(&input_columns[..1]),
+        )?;
         if let Some(explain) = explain {
             return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
         }
@@ -126,7 +131,12 @@ impl Gateway {
             plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         }
         self.session.txn.named_columns.append(&mut binder.named_columns);
-        let read = self.plan_read(plan, &binder.columns, explain.is_some())?;
+        let read = self.plan_read_with(
+            plan,
+            &binder.columns,
+            explain.is_some(),
+            ReadMode::Locking(&input_columns[..1]),
+        )?;
         if let Some(explain) = explain {
             return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
         }

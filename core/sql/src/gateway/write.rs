@@ -184,6 +184,7 @@ impl WriteExecution {
             }
             WritePhase::Apply { actions: mut new_actions, .. } => {
                 actions.append(&mut new_actions);
+                gateway.session.txn.record_statement_writes(&self.table, &self.changes);
                 let sketches = &mut Rc::make_mut(&mut gateway.estimates).sketches;
                 sketches
                     .entry(self.table.name.clone())

@@ -4,10 +4,12 @@
 //! rather than deep. The parser bounds each expression's height, which lets later passes recurse
 //! safely.
 
+use super::statement::Statement;
 use crate::error::Span;
 use crate::operator::BinaryOp;
 use crate::value::{Type, Value};
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -85,6 +87,12 @@ pub enum ExprKind {
     /// A scalar subquery.
     Subquery(Box<Query>),
     Exists(Box<Query>),
+    /// One value of `SET (a, b) = (query)`, where the query must have `width` columns.
+    SubqueryColumn {
+        query: Rc<Query>,
+        position: usize,
+        width: usize,
+    },
     /// A row constructor, valid only in comparisons.
     Row(Vec<Expr>),
     /// The DEFAULT keyword in VALUES or SET.
@@ -188,6 +196,51 @@ pub struct Query {
     pub limit: Option<Expr>,
     pub offset: Option<Expr>,
     pub locks: Vec<LockingClause>,
+    /// Whether this query, or a CTE or subquery in it, has a locking clause.
+    pub takes_locks: bool,
+}
+
+impl Query {
+    #[must_use]
+    pub fn has_writing_cte(&self) -> bool {
+        self.with.iter().any(|cte| matches!(cte.body, CteBody::Write(_)))
+    }
+
+    /// Whether the query neither writes nor locks rows.
+    #[must_use]
+    pub fn is_read_only(&self) -> bool {
+        !self.takes_locks && !self.has_writing_cte()
+    }
+}
+
+impl From<Select> for Query {
+    fn from(select: Select) -> Self {
+        Self {
+            with: Vec::new(),
+            first: QueryTerm::Select(select.into()),
+            set_operations: Vec::new(),
+            order_by: Vec::new(),
+            limit: None,
+            offset: None,
+            locks: Vec::new(),
+            takes_locks: false,
+        }
+    }
+}
+
+impl Select {
+    /// `SELECT items FROM table AS alias`
+    #[must_use]
+    pub fn from_table(items: Vec<SelectItem>, table: Ident, alias: Option<Ident>) -> Self {
+        let (span, kind) = (table.span, TableRefKind::Named(table));
+        let first = TableRef { kind, alias, column_aliases: Vec::new(), lateral: false, span };
+        Self {
+            items,
+            from: alloc::vec![TableWithJoins { first, joins: Vec::new() }],
+            span,
+            ..Self::default()
+        }
+    }
 }
 
 /// FOR UPDATE, FOR SHARE and their variants. Locks last until the transaction ends.
@@ -217,9 +270,16 @@ pub struct Cte {
     pub name: Ident,
     /// The `(a, b)` of `WITH name (a, b) AS …`; may be empty.
     pub column_aliases: Vec<Ident>,
-    pub query: Query,
+    pub body: CteBody,
     /// Declared under WITH RECURSIVE.
     pub recursive: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum CteBody {
+    Query(Rc<Query>),
+    /// INSERT, UPDATE or DELETE. Occurs only in the WITH clause of a top-level statement.
+    Write(Rc<Statement>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -246,7 +306,7 @@ pub enum QueryTerm {
 }
 
 /// A SELECT without ORDER BY and LIMIT, which belong to `Query`.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Select {
     pub distinct: bool,
     pub distinct_on: Vec<Expr>,

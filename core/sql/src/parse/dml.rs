@@ -5,7 +5,7 @@
 //! expected.
 
 use super::Parser;
-use super::ast::{Ident, SelectItem};
+use super::ast::{ExprKind, Ident, SelectItem};
 use super::statement::{
     Assignment, ConflictResolution, ConflictTarget, Delete, Insert, OnConflictClause, Statement,
     Update,
@@ -13,6 +13,7 @@ use super::statement::{
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
@@ -25,6 +26,8 @@ impl Parser<'_> {
             self.expect_keyword("insert")?;
             if self.dialect.is_sqlite() && self.eat_keyword("or") {
                 default_resolution = self.parse_conflict_resolution()?;
+            } else if self.eat_keyword("ignore") {
+                default_resolution = ConflictResolution::Ignore;
             }
         }
         self.expect_keyword("into")?;
@@ -41,8 +44,8 @@ impl Parser<'_> {
         } else {
             Some(self.parse_query()?)
         };
-        let mut on_conflict = None;
-        if self.at_keyword("on") && self.is_keyword_at(1, "conflict") {
+        let mut on_conflict = self.parse_on_duplicate_key()?;
+        if on_conflict.is_none() && self.at_keyword("on") && self.is_keyword_at(1, "conflict") {
             on_conflict = self.parse_on_conflict()?;
             // A bare ON CONFLICT DO NOTHING is represented like SQLite's INSERT OR IGNORE.
             if on_conflict.is_none() {
@@ -129,7 +132,7 @@ impl Parser<'_> {
     }
 
     /// Parses a list of `a = 1` or `(a, b) = (1, 2)`.
-    fn parse_assignments(&mut self) -> SqlResult<Vec<Assignment>> {
+    pub(super) fn parse_assignments(&mut self) -> SqlResult<Vec<Assignment>> {
         let parts = self.parse_comma_separated(|parser| {
             if !parser.at_symbol("(") {
                 let column = parser.parse_ident("a column")?;
@@ -140,12 +143,8 @@ impl Parser<'_> {
             parser.expect_symbol("=")?;
             parser.eat_keyword("row");
             let start = parser.peek().span;
-            if parser.at_query() {
-                return Err(SqlError::at(
-                    SqlState::FeatureNotSupported,
-                    start,
-                    "multiple-column assignment from a subquery is not supported",
-                ));
+            if ["select", "values", "with"].iter().any(|it| parser.is_keyword_at(1, it)) {
+                return parser.parse_subquery_assignment(columns);
             }
             parser.expect_symbol("(")?;
             let values = parser.parse_comma_separated(Self::parse_expr_or_default)?;
@@ -161,6 +160,19 @@ impl Parser<'_> {
             Ok(columns.into_iter().zip(values).collect::<Vec<_>>())
         })?;
         Ok(parts.into_iter().flatten().collect())
+    }
+
+    fn parse_subquery_assignment(&mut self, columns: Vec<Ident>) -> SqlResult<Vec<Assignment>> {
+        let (start, width) = (self.peek().span, columns.len());
+        self.expect_symbol("(")?;
+        let (query, height) = self.parse_subquery()?;
+        self.expect_symbol(")")?;
+        let query = Rc::new(*query);
+        let assignments = columns.into_iter().enumerate().map(|(position, column)| {
+            let kind = ExprKind::SubqueryColumn { query: Rc::clone(&query), position, width };
+            Ok((column, self.make_expr(kind, start, height)?))
+        });
+        assignments.collect()
     }
 
     fn parse_returning(&mut self) -> SqlResult<Vec<SelectItem>> {
@@ -190,6 +202,11 @@ impl Parser<'_> {
         let assignments = self.parse_assignments()?;
         let from = if self.eat_keyword("from") { self.parse_from_list()? } else { Vec::new() };
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        let filter = if from.is_empty() {
+            self.parse_write_limit(&table, alias.as_ref(), filter)?
+        } else {
+            filter
+        };
         let returning = self.parse_returning()?;
         Ok(Statement::Update(Update {
             with: Vec::new(),
@@ -210,6 +227,11 @@ impl Parser<'_> {
         let alias = self.parse_target_alias()?;
         let using = if self.eat_keyword("using") { self.parse_from_list()? } else { Vec::new() };
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        let filter = if using.is_empty() {
+            self.parse_write_limit(&table, alias.as_ref(), filter)?
+        } else {
+            filter
+        };
         let returning = self.parse_returning()?;
         Ok(Statement::Delete(Delete { with: Vec::new(), table, alias, using, filter, returning }))
     }

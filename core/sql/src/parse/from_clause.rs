@@ -121,7 +121,11 @@ impl Parser<'_> {
         };
         let alias = if self.eat_keyword("as") {
             Some(self.parse_ident("the table alias")?)
-        } else if self.at_keyword("indexed") || self.at_keyword("not") || self.at_window_clause() {
+        } else if self.at_keyword("indexed")
+            || self.at_keyword("not")
+            || self.at_window_clause()
+            || self.at_mysql_clause()
+        {
             // These words begin an index hint or a WINDOW clause, not an alias.
             None
         } else {
@@ -130,6 +134,7 @@ impl Parser<'_> {
         let has_column_aliases = alias.is_some() && self.at_symbol("(");
         let column_aliases =
             if has_column_aliases { self.parse_ident_list("a column")? } else { Vec::new() };
+        self.skip_index_hints()?;
         // SQLite's index hints are ignored.
         if self.dialect.is_sqlite()
             && !self.eat_keywords(&["not", "indexed"])

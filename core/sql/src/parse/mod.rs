@@ -5,11 +5,13 @@
 //! not. Nesting is bounded, so no input overflows the stack.
 
 pub mod ast;
+mod cte;
 mod ddl;
 mod dml;
 mod expression;
 mod from_clause;
 mod lexer;
+mod mysql;
 mod primary;
 mod query;
 mod requote;
@@ -65,6 +67,10 @@ struct Parser<'t> {
     depth: u16,
     /// Current nesting depth of subqueries.
     query_depth: u16,
+    /// The number of locking clauses parsed so far.
+    lock_count: usize,
+    /// In ON DUPLICATE KEY UPDATE, the relation that `VALUES(column)` reads.
+    new_row_name: Option<Ident>,
     /// Height of the tallest expression tree so far in the current query. A subquery's height
     /// counts toward that of the expression that contains it.
     max_expr_height: u16,
@@ -161,7 +167,17 @@ pub const STATEMENT_KEYWORDS: [&str; 23] = [
 impl<'t> Parser<'t> {
     fn new(text: &'t str, dialect: Dialect) -> SqlResult<Self> {
         let tokens = lexer::tokenize(text, dialect)?;
-        Ok(Self { text, tokens, pos: 0, dialect, depth: 0, query_depth: 0, max_expr_height: 0 })
+        Ok(Self {
+            text,
+            tokens,
+            pos: 0,
+            dialect,
+            depth: 0,
+            query_depth: 0,
+            lock_count: 0,
+            new_row_name: None,
+            max_expr_height: 0,
+        })
     }
 
     fn parse_statement(&mut self) -> SqlResult<Statement> {
@@ -218,7 +234,7 @@ impl<'t> Parser<'t> {
                     if is_named { Some(self.parse_ident("an index or a table")?) } else { None };
                 Ok(Statement::Reindex(name))
             }
-            "with" => self.parse_with_statement(),
+            "with" => self.parse_with_statement(/* is_top_level */ true),
             "select" | "values" | "table" => Ok(Statement::Query(self.parse_query()?)),
             "begin" | "start" | "set" | "commit" | "end" | "rollback" | "abort" | "savepoint"
             | "release" | "prepare" => {

@@ -105,7 +105,9 @@ impl Parser<'_> {
         self.pos += 1;
         // `at_query` would skip further parentheses and mistake `((SELECT 1) + 2)` for a query.
         let word = self.peek_word();
-        if ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word)) {
+        if ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word))
+            && !(self.new_row_name.is_some() && self.at_keyword("values"))
+        {
             let (query, child_height) = self.parse_subquery()?;
             self.expect_symbol(")")?;
             return self.make_expr(ExprKind::Subquery(query), start, child_height);
@@ -141,6 +143,7 @@ impl Parser<'_> {
                 self.make_expr(ExprKind::Literal(value), start, 0)
             }
             "case" => self.parse_case(),
+            "values" if is_call && self.new_row_name.is_some() => self.parse_new_row_value(),
             "cast" if is_call => {
                 self.pos += 2;
                 let operand = self.parse_expr()?;

@@ -4,12 +4,9 @@
 //! `"a column"` describe the expected name in syntax errors.
 
 use super::Parser;
-use super::ast::{
-    Cte, Expr, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator, TableRef,
-    TableRefKind, TableWithJoins,
-};
+use super::ast::{Cte, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator};
 use super::lexer::TokenKind;
-use super::statement::{Delete, Insert, Statement, Update};
+
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
@@ -21,36 +18,23 @@ use alloc::vec::Vec;
 impl Parser<'_> {
     pub(super) fn parse_query(&mut self) -> SqlResult<Query> {
         self.enter_query()?;
-        let with = self.parse_ctes()?;
-        self.parse_query_body(with)
+        let earlier_locks = self.lock_count;
+        let with = self.parse_ctes(/* is_top_level */ false)?;
+        self.parse_query_body(with, earlier_locks)
     }
 
-    /// Parses WITH followed by a query or a DML statement.
-    pub(super) fn parse_with_statement(&mut self) -> SqlResult<Statement> {
-        self.enter_query()?;
-        let with = self.parse_ctes()?;
-        let is_next = |word: &&&str| self.at_keyword(word);
-        let Some(keyword) = ["insert", "replace", "update", "delete"].iter().find(is_next) else {
-            return self.parse_query_body(with).map(Statement::Query);
-        };
-        // A DML statement does not count as a nesting level, so undo `enter_query`.
-        self.query_depth -= 1;
-        let mut statement = match *keyword {
-            "update" => self.parse_update()?,
-            "delete" => self.parse_delete()?,
-            _ => self.parse_insert()?,
-        };
-        if let Statement::Insert(Insert { with: ctes, .. })
-        | Statement::Update(Update { with: ctes, .. })
-        | Statement::Delete(Delete { with: ctes, .. }) = &mut statement
-        {
-            *ctes = with;
-        }
-        Ok(statement)
+    /// Parses a table name `t` as `SELECT * FROM t`.
+    pub(super) fn parse_table_as_query(&mut self) -> SqlResult<Query> {
+        let name = self.parse_table_name()?;
+        Ok(Select::from_table(vec![SelectItem::Star(None, name.span)], name, None).into())
     }
 
     /// Parses the query after its WITH clause, and undoes the caller's `enter_query`.
-    fn parse_query_body(&mut self, with: Vec<Cte>) -> SqlResult<Query> {
+    pub(super) fn parse_query_body(
+        &mut self,
+        with: Vec<Cte>,
+        earlier_locks: usize,
+    ) -> SqlResult<Query> {
         let first = self.parse_query_term()?;
         let mut set_operations = Vec::new();
         while let Some(operator) = self.parse_set_operator() {
@@ -75,13 +59,15 @@ impl Parser<'_> {
         loop {
             if self.at_keyword("for") {
                 locks.push(self.parse_locking_clause()?);
+            } else if let Some(lock) = self.eat_lock_in_share_mode() {
+                locks.push(lock);
             } else if limit.is_none() && self.eat_keyword("limit") {
                 if self.eat_keyword("all") {
                     continue;
                 }
                 let first_operand = self.parse_expr()?;
-                // SQLite also accepts `LIMIT <offset>, <count>`.
-                if self.dialect.is_sqlite() && self.eat_symbol(",") {
+                // MySQL and SQLite accept `LIMIT <offset>, <count>`.
+                if offset.is_none() && self.eat_symbol(",") {
                     offset = Some(first_operand);
                     limit = Some(self.parse_expr()?);
                 } else {
@@ -106,41 +92,9 @@ impl Parser<'_> {
             }
         }
         self.query_depth -= 1;
-        Ok(Query { with, first, set_operations, order_by, limit, offset, locks })
-    }
-
-    fn parse_ctes(&mut self) -> SqlResult<Vec<Cte>> {
-        if !self.eat_keyword("with") {
-            return Ok(Vec::new());
-        }
-        let recursive = self.eat_keyword("recursive");
-        self.parse_comma_separated(|parser| {
-            let name = parser.parse_ident("a WITH query")?;
-            let column_aliases = if parser.at_symbol("(") {
-                parser.parse_ident_list("a column")?
-            } else {
-                Vec::new()
-            };
-            parser.expect_keyword("as")?;
-            // `[NOT] MATERIALIZED` is accepted and ignored.
-            if !parser.eat_keyword("materialized") {
-                parser.eat_keywords(&["not", "materialized"]);
-            }
-            parser.expect_symbol("(")?;
-            let query = parser.parse_query()?;
-            parser.expect_symbol(")")?;
-            if recursive && (parser.at_keyword("search") || parser.at_keyword("cycle")) {
-                let message =
-                    format!("{} clause is not supported", parser.peek_word().to_uppercase());
-                return Err(SqlError::at(
-                    SqlState::FeatureNotSupported,
-                    parser.peek().span,
-                    message,
-                )
-                .hint("track the path in a column to order rows or detect cycles"));
-            }
-            Ok(Cte { name, column_aliases, query, recursive })
-        })
+        self.lock_count += locks.len();
+        let takes_locks = self.lock_count > earlier_locks;
+        Ok(Query { with, first, set_operations, order_by, limit, offset, locks, takes_locks })
     }
 
     fn parse_set_operator(&mut self) -> Option<SetOperator> {
@@ -271,34 +225,5 @@ impl Parser<'_> {
             }
         }
         Ok(OrderByExpr { expr, descending, nulls_first })
-    }
-
-    /// Parses a table name `t` as `SELECT * FROM t`.
-    pub(super) fn parse_table_as_query(&mut self) -> SqlResult<Query> {
-        let name = self.parse_table_name()?;
-        let span = name.span;
-        let kind = TableRefKind::Named(name);
-        let source =
-            TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span };
-        let select = Select {
-            distinct: false,
-            distinct_on: Vec::new(),
-            items: vec![SelectItem::Star(None, span)],
-            from: vec![TableWithJoins { first: source, joins: Vec::new() }],
-            filter: None,
-            group_by: Vec::new(),
-            having: None,
-            windows: Vec::new(),
-            span,
-        };
-        Ok(Query {
-            with: Vec::new(),
-            first: QueryTerm::Select(select.into()),
-            set_operations: Vec::new(),
-            order_by: Vec::new(),
-            limit: None::<Expr>,
-            offset: None,
-            locks: Vec::new(),
-        })
     }
 }

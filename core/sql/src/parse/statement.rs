@@ -93,6 +93,29 @@ pub enum ReshardAction {
 }
 
 impl Statement {
+    /// The statement's WITH clause.
+    #[must_use]
+    pub fn ctes(&self) -> &[Cte] {
+        match self {
+            Self::Query(Query { with, .. })
+            | Self::Insert(Insert { with, .. })
+            | Self::Update(Update { with, .. })
+            | Self::Delete(Delete { with, .. }) => with,
+            _ => &[],
+        }
+    }
+
+    /// Prepends `ctes` to the WITH clause of an INSERT, UPDATE or DELETE.
+    pub(crate) fn under_ctes(mut self, ctes: &[Cte]) -> Self {
+        if let Self::Insert(Insert { with, .. })
+        | Self::Update(Update { with, .. })
+        | Self::Delete(Delete { with, .. }) = &mut self
+        {
+            with.splice(..0, ctes.iter().cloned());
+        }
+        self
+    }
+
     /// Whether the statement produces a new version of the catalog.
     #[must_use]
     pub fn changes_schema(&self) -> bool {
@@ -381,6 +404,8 @@ pub enum ConflictTarget {
     Columns(Vec<Ident>),
     /// ON CONSTRAINT.
     Constraint(Ident),
+    /// MySQL's ON DUPLICATE KEY UPDATE, with the name of the new row.
+    AnyUniqueKey(Ident),
 }
 
 /// Response to a unique violation.

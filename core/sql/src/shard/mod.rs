@@ -29,7 +29,7 @@ pub use layout::{Layout, Split, SplitRule};
 pub use local_schema::{ColumnName, MISSING_ON_SHARD, TableColumn};
 pub use modify::Modification;
 pub use partition::TablePartition;
-pub use read_view::{ReadView, TableReadView};
+pub use read_view::{ReadView, ScanRole, TableReadView};
 pub use relocation::Relocation;
 pub use sharding::{Sharding, ShardingRule, Subpartitioning};
 pub use store::{ShardStore, TxnState};

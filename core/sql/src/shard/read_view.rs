@@ -53,6 +53,16 @@ impl Overlays {
 pub struct ReadView<'s> {
     pub(super) store: &'s ShardStore,
     pub(super) overlays: &'s Overlays,
+    /// Like `overlays`, but leaving the rechecked rows at their latest version.
+    pub(super) recheck_overlays: Option<&'s Overlays>,
+}
+
+/// Whether a statement locks a scan's rows. A recheck refreshes only locked scans, so the other side
+/// of a self-join stays at the snapshot, as in PostgreSQL's EvalPlanQual.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScanRole {
+    Unlocked,
+    Locked,
 }
 
 /// A table as visible to one statement.
@@ -65,6 +75,13 @@ pub struct TableReadView<'s> {
 }
 
 impl<'s> ReadView<'s> {
+    pub(crate) fn for_role(self, role: ScanRole) -> Self {
+        match (role, self.recheck_overlays) {
+            (ScanRole::Locked, Some(overlays)) => Self { overlays, ..self },
+            _ => self,
+        }
+    }
+
     /// The rows of `table` that this shard stores.
     #[must_use]
     pub fn table_partition(self, table: &str) -> Option<TableReadView<'s>> {

@@ -2,7 +2,7 @@
 
 use super::intents::ShardTxn;
 use super::partition::row_id;
-use super::read_view::{Overlays, ReadView, RowOverrides};
+use super::read_view::{Overlays, ReadView, RowOverrides, ScanRole};
 use super::store::unknown_table;
 use super::{
     ConcurrentChange, LockTarget, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore,
@@ -211,18 +211,19 @@ impl ShardStore {
         inputs: &[(usize, Rc<StageOutput>)],
         meter: &ResourceMeter,
     ) -> SqlResult<ShardResponse> {
-        let mut overlays = Overlays::default();
-        if !self.history.is_empty() || !self.state.active.is_empty() {
-            fragment.for_each_scan(&mut |table, _| {
-                self.add_overlay(&mut overlays, context, table, context.snapshot);
-            });
-        }
+        let overlays = self.overlays(context, fragment, ScanRole::Unlocked);
+        let recheck_overlays = (!context.recheck_rows.is_empty())
+            .then(|| self.overlays(context, fragment, ScanRole::Locked));
         self.materialize_chunks(fragment, &overlays);
         let mut stages = vec![None; inputs.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0)];
         for (stage, rows) in inputs {
             stages[*stage] = Some(Rc::clone(rows));
         }
-        let store = Some(ReadView { store: self, overlays: &overlays });
+        let store = Some(ReadView {
+            store: self,
+            overlays: &overlays,
+            recheck_overlays: recheck_overlays.as_ref(),
+        });
         let executor = Executor {
             store,
             stage_outputs: &stages,
@@ -252,6 +253,16 @@ impl ShardStore {
         });
     }
 
+    fn overlays(&self, context: &TxnContext, fragment: &PhysicalPlan, role: ScanRole) -> Overlays {
+        let mut overlays = Overlays::default();
+        if !self.history.is_empty() || !self.state.active.is_empty() {
+            fragment.for_each_scan(&mut |table, _| {
+                self.add_overlay(&mut overlays, context, table, context.snapshot, role);
+            });
+        }
+        overlays
+    }
+
     /// Undoes the commits after `snapshot`, then applies the transaction's own intents.
     fn add_overlay(
         &self,
@@ -259,6 +270,7 @@ impl ShardStore {
         context: &TxnContext,
         table: &str,
         snapshot: Timestamp,
+        role: ScanRole,
     ) {
         let Some(partition) = self.partition(table).filter(|_| !overlays.contains(table)) else {
             return;
@@ -267,14 +279,21 @@ impl ShardStore {
         for change in self.changes_after(table, snapshot) {
             overrides.entry(change.row_id).or_insert(change.before.as_ref());
         }
-        let rechecked = context.recheck_rows.iter().filter(|(name, _)| **name == *table);
+        let rechecked = context
+            .recheck_rows
+            .iter()
+            .filter(|(name, _)| role == ScanRole::Locked && **name == *table);
         for row_id in rechecked.flat_map(|(_, row_ids)| row_ids) {
             overrides.remove(row_id);
         }
         if let Some(txn) = self.state.active.get(&context.txn.id) {
+            let mut hidden = context.rolled_back.clone();
+            // Uniqueness checks, which read at `MAX`, do see the running statement's writes.
+            if let Some(seq) = context.read_seq.filter(|_| snapshot != Timestamp::MAX) {
+                hidden.insert(seq + 1..u32::MAX);
+            }
             overrides.extend(
-                txn.writes_except(table, &context.rolled_back)
-                    .map(|(row_id, write)| (row_id, write.row())),
+                txn.writes_except(table, &hidden).map(|(row_id, write)| (row_id, write.row())),
             );
         }
         if !overrides.is_empty() {
@@ -291,9 +310,9 @@ impl ShardStore {
         read: impl FnOnce(TableReadView<'_>) -> SqlResult<T>,
     ) -> SqlResult<T> {
         let mut overlays = Overlays::default();
-        self.add_overlay(&mut overlays, context, table, snapshot);
+        self.add_overlay(&mut overlays, context, table, snapshot, ScanRole::Unlocked);
         read(
-            ReadView { store: self, overlays: &overlays }
+            ReadView { store: self, overlays: &overlays, recheck_overlays: None }
                 .table_partition(table)
                 .ok_or_else(|| unknown_table(table))?,
         )

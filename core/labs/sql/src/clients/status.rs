@@ -60,7 +60,8 @@ pub(super) fn may_commit(text: &str, in_block: bool) -> bool {
             Statement::Transaction(control) => {
                 matches!(control, Commit | Prepare(_) | FinishPrepared { .. })
             }
-            Statement::Query(_) | Statement::Explain(..) | Statement::Set { .. } => false,
+            Statement::Query(query) => query.has_writing_cte() && !in_block,
+            Statement::Explain(..) | Statement::Set { .. } => false,
             _ => !in_block,
         },
     )

@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::BudgetRef;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::ast::{LockWaitPolicy, Query};
+use shardlab_sql::parse::ast::{CteBody, Query};
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
@@ -117,7 +117,8 @@ impl Reference {
 
     fn is_deterministic(&self, step: &Step) -> bool {
         let text = step.outcome.text.to_ascii_lowercase();
-        let mut words = text.split(|it: char| !it.is_alphanumeric() && it != '_');
+        let mut words =
+            text.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|it| !it.is_empty());
         let has_identity = |table: &str| {
             self.catalog
                 .tables
@@ -126,9 +127,15 @@ impl Reference {
         };
         match &*step.statement {
             Statement::Transaction(_) => true,
-            Statement::Query(query) => {
-                query.locks.iter().all(|it| it.wait_policy != LockWaitPolicy::SkipLocked)
-                    && !(step.outcome.trace.had_writes && words.any(|word| word == "rowid"))
+            // Any part of a compound statement may generate values or depend on row order.
+            statement if statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) => {
+                false
+            }
+            _ if words.clone().zip(words.clone().skip(1)).any(|it| it == ("skip", "locked")) => {
+                false
+            }
+            Statement::Query(_) => {
+                !(step.outcome.trace.had_writes && words.any(|word| word == "rowid"))
             }
             // Each gateway generates values from its own block of the sequence.
             Statement::Insert(insert) if has_identity(&insert.table.text) => false,

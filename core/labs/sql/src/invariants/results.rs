@@ -41,7 +41,7 @@ pub(super) struct Step {
 
 impl Step {
     fn is_plain_query(&self) -> bool {
-        matches!(&*self.statement, Statement::Query(query) if query.locks.is_empty())
+        matches!(&*self.statement, Statement::Query(query) if query.is_read_only())
     }
 }
 

@@ -96,7 +96,7 @@ impl Shape {
             && query.order_by.is_empty()
             && query.limit.is_none()
             && query.offset.is_none()
-            && query.locks.is_empty();
+            && query.is_read_only();
         let operation = selected_columns(&select.items)
             .filter(|_| is_plain)
             .map_or(Operation::Query, Operation::Select);
