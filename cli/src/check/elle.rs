@@ -37,12 +37,9 @@ pub(crate) fn check_history(
 }
 
 impl ElleReport {
-    /// Whether the history satisfies `level`. `None` if no violation was found but the search for
-    /// dependency cycles hit its work limit.
+    /// Whether the history satisfies `level`; `None` if that is unknown.
     pub(crate) fn allows(&self, level: &str) -> Option<bool> {
-        let known = LEVELS.iter().find(|known| **known == level);
-        let allows = known.is_some_and(|level| self.analysis.allows(level));
-        (!allows || !self.analysis.hit_work_limit).then_some(allows)
+        self.analysis.verdict(LEVELS.iter().find(|known| **known == level)?)
     }
 
     pub(crate) fn render(&self, explain: bool) -> String {
@@ -52,6 +49,12 @@ impl ElleReport {
         let strongest_satisfied = LEVELS.iter().rev().find(|level| analysis.allows(level));
         let mut text = match (weakest_violated.is_empty(), strongest_satisfied) {
             _ if analysis.hit_work_limit => format!("{name}: unknown (search budget exhausted)\n"),
+            (true, _) if analysis.committed_count == 0 => {
+                format!("{name}: unknown (no transaction committed)\n")
+            }
+            (true, _) if !analysis.undecided.is_empty() => {
+                format!("{name}: unknown (the order of some writes could not be determined)\n")
+            }
             (true, _) => {
                 format!("{name}: no anomalies found; consistent with strict-serializable\n")
             }
@@ -78,6 +81,9 @@ impl ElleReport {
                     }
                 }
             }
+        }
+        if !analysis.undecided.is_empty() {
+            let _ = writeln!(text, "  unknown: {}", analysis.undecided.join(", "));
         }
         if !also_violated.is_empty() {
             let _ = writeln!(text, "  also violates {}", also_violated.join(", "));
@@ -107,7 +113,8 @@ impl ElleReport {
             "file": self.name,
             "transactions": self.transaction_count,
             "committed": self.analysis.committed_count,
-            "not": not, "also-not": also_not, "anomalies": anomalies.collect::<Vec<_>>(),
+            "not": not, "also-not": also_not,
+            "unknown": self.analysis.undecided, "anomalies": anomalies.collect::<Vec<_>>(),
             "hit_work_limit": self.analysis.hit_work_limit,
         })
     }

@@ -18,7 +18,7 @@ use super::class::{CLASSES, CycleShape, DATA_EDGES};
 use super::display::describe_cycle;
 use super::graph::{DependencyGraph, Edge, EdgeKind, EdgeKinds};
 use super::history::TxnHistory;
-use super::level::{Level, violated_levels};
+use super::level::{Level, allows};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -40,8 +40,22 @@ const WEAKEST_FORBIDDING_LEVELS: [[Level; 2]; 2] = [
     ["strong-snapshot-isolation", "strict-serializable"],
 ];
 
+/// The orders that a level may impose besides data dependencies.
+pub(super) const ORDERS: [EdgeKinds; 3] =
+    [EdgeKinds::NONE, EdgeKinds::PROCESS, EdgeKinds::REALTIME];
+
 /// Appends at most one anomaly per class to `anomalies`. Returns true if the work limit was hit.
 pub(super) fn find(
+    history: &TxnHistory,
+    graph: &DependencyGraph,
+    anomalies: &mut Vec<Anomaly>,
+) -> bool {
+    find_from(0, history, graph, anomalies)
+}
+
+/// Like `find`, for a graph with data edges that were inferred from `ORDERS[first_order]`.
+pub(super) fn find_from(
+    first_order: usize,
     history: &TxnHistory,
     graph: &DependencyGraph,
     anomalies: &mut Vec<Anomaly>,
@@ -54,8 +68,7 @@ pub(super) fn find(
     let has_predicate_edges = graph.edges.iter().any(|edge| edge.kind == EdgeKind::PredicateRw);
     // Search with data edges only, then with session order, then with real-time order (which
     // subsumes it). `class.names` has one anomaly name for each; an empty name skips the search.
-    let orders = [EdgeKinds::NONE, EdgeKinds::PROCESS, EdgeKinds::REALTIME];
-    for (order_index, order_edges) in orders.into_iter().enumerate() {
+    for (order_index, order_edges) in ORDERS.into_iter().enumerate().skip(first_order) {
         for class in &CLASSES {
             let needs_predicate = class.first_edge == EdgeKind::PredicateRw
                 || class.shape == CycleShape::AdjacentPredicate;
@@ -76,7 +89,7 @@ pub(super) fn find(
             // violated. The search with data edges only (index 0) is never skipped for this.
             let levels = order_index.checked_sub(1).map(|order| WEAKEST_FORBIDDING_LEVELS[order]);
             let level_column = usize::from(class.shape == CycleShape::Adjacent);
-            if levels.is_some_and(|levels| is_violated(anomalies, levels[level_column])) {
+            if levels.is_some_and(|levels| !allows(anomalies, levels[level_column])) {
                 continue;
             }
             let kinds = class.other_edges.union(order_edges);
@@ -100,11 +113,6 @@ pub(super) fn find(
         }
     }
     false
-}
-
-fn is_violated(anomalies: &[Anomaly], level: Level) -> bool {
-    let (weakest, stronger) = violated_levels(anomalies.iter().map(|anomaly| anomaly.name));
-    weakest.contains(&level) || stronger.contains(&level)
 }
 
 struct CycleSearch<'g> {

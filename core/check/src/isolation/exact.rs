@@ -140,7 +140,7 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     let hit_work_limit = cycle::find(history, &graph, &mut anomalies);
     let committed_count =
         history.transactions.iter().filter(|it| it.outcome == TxnOutcome::Committed).count();
-    IsolationReport { anomalies, committed_count, hit_work_limit }
+    IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() }
 }
 
 fn version_chains(

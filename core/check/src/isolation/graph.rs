@@ -173,12 +173,13 @@ impl DependencyGraph {
                 continue;
             }
             events.push((transaction.call_time, false, txn));
+            if let Some(previous) = last_by_client.get(&transaction.client) {
+                self.add_edge((*previous, txn), EdgeKind::Process, ABSENT, ABSENT);
+            }
             // A return time of `OPEN` means that the transaction never returned.
             if transaction.return_time != OPEN && transaction.outcome == TxnOutcome::Committed {
                 events.push((transaction.return_time, true, txn));
-                if let Some(previous) = last_by_client.insert(transaction.client, txn) {
-                    self.add_edge((previous, txn), EdgeKind::Process, ABSENT, ABSENT);
-                }
+                last_by_client.insert(transaction.client, txn);
             }
         }
         events.sort();

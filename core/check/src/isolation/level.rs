@@ -125,6 +125,12 @@ pub(super) fn violated_levels<'a>(
     (weakest, stronger)
 }
 
+/// Whether none of `anomalies` violates `level`.
+pub(super) fn allows(anomalies: &[super::Anomaly], level: Level) -> bool {
+    let (weakest, stronger) = violated_levels(anomalies.iter().map(|anomaly| anomaly.name));
+    !weakest.contains(&level) && !stronger.contains(&level)
+}
+
 /// The minimal elements of a set of violated levels.
 #[must_use]
 pub fn weakest(violated: &[Level]) -> Vec<Level> {

@@ -4,12 +4,13 @@
 //! Infers each key's version order from reads, builds a dependency graph (`ww`, `wr`, `rw`, session
 //! and real-time edges), classifies its cycles and maps them to violated levels.
 //!
-//! A list read reveals the order of all earlier appends; register versions are ordered only where a
-//! writer read the previous one. The checker is therefore sound but incomplete. `check_exact` takes
-//! a known version order instead and also handles predicate reads.
+//! A list read reveals the order of all earlier appends. Register versions are ordered where a
+//! writer read the previous one, and otherwise by `blind_writes`, which may leave levels undecided.
+//! `check_exact` takes a known version order instead and also handles predicate reads.
 //!
 //! Work is linear for acyclic histories and bounded otherwise.
 
+mod blind_writes;
 mod class;
 mod cycle;
 mod display;
@@ -119,6 +120,8 @@ pub struct IsolationReport {
     pub committed_count: usize,
     /// The search hit its work limit, so `anomalies` may be incomplete.
     pub hit_work_limit: bool,
+    /// Levels that depend on an order of writes that could not be determined.
+    pub undecided: Vec<Level>,
 }
 
 impl IsolationReport {
@@ -132,8 +135,18 @@ impl IsolationReport {
     /// Whether no anomaly found violates `level`.
     #[must_use]
     pub fn allows(&self, level: Level) -> bool {
-        let (weakest, stronger) = self.violated_levels();
-        !weakest.contains(&level) && !stronger.contains(&level)
+        level::allows(&self.anomalies, level)
+    }
+
+    /// Whether the history satisfies `level`; `None` if that is unknown.
+    #[must_use]
+    pub fn verdict(&self, level: Level) -> Option<bool> {
+        if !self.allows(level) {
+            return Some(false);
+        }
+        let is_unknown =
+            self.hit_work_limit || self.committed_count == 0 || self.undecided.contains(&level);
+        (!is_unknown).then_some(true)
     }
 }
 
@@ -143,7 +156,18 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let inferred = versions::infer_dependencies(history);
     let mut anomalies = inferred.anomalies;
     let hit_work_limit = cycle::find(history, &inferred.graph, &mut anomalies);
-    IsolationReport { anomalies, committed_count: inferred.committed_count, hit_work_limit }
+    let committed_count = inferred.committed_count;
+    let mut report =
+        IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
+    if !inferred.unordered.is_empty() && !hit_work_limit {
+        blind_writes::BlindWrites {
+            history,
+            graph: &inferred.graph,
+            registers: &inferred.unordered,
+        }
+        .decide(&mut report);
+    }
+    report
 }
 
 #[cfg(test)]

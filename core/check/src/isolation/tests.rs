@@ -152,12 +152,14 @@ fn is_serializable(history: &TxnHistory, strict: bool) -> bool {
             }
             let before = state.clone();
             let is_legal = next.accesses.iter().all(|access| match access {
-                MicroOp::Append { key, value } => {
+                MicroOp::Append { key, value } | MicroOp::Write { key, value } => {
                     state[key.0 as usize].push(*value);
                     true
                 }
                 MicroOp::ReadList { key, values } => state[key.0 as usize] == *values,
-                MicroOp::Write { .. } | MicroOp::ReadRegister { .. } => false,
+                MicroOp::ReadRegister { key, value } => {
+                    state[key.0 as usize].last().unwrap_or(&ABSENT) == value
+                }
             });
             if is_legal && search(transactions, executed_mask | 1 << index, state, strict) {
                 return true;
@@ -343,4 +345,79 @@ fn long_read_skew_chain_fits_work_limit() {
             && report.allows("monotonic-view")
             && !report.allows("consistent-view")
     );
+}
+
+#[test]
+fn blind_writes_are_ordered_as_far_as_the_level_permits() {
+    for (lines, satisfied, violated) in [
+        (
+            &["0 ok w1:1", "0 ok w1:2", "0 ok r1:1"][..],
+            "serializable",
+            "strong-session-snapshot-isolation",
+        ),
+        (
+            &["0 ok w1:1", "1 ok w1:2", "2 ok r1:1"],
+            "strong-session-serializable",
+            "strong-snapshot-isolation",
+        ),
+        (
+            &["0 ok w1:1 w2:1", "1 ok r1:1 r2:1", "2 ok r1:1 w2:2", "3 ok r2:1 w1:2"],
+            "snapshot-isolation",
+            "serializable",
+        ),
+        // Either order of the writers makes one of the reads stale.
+        (
+            &["0 ok w1:1 w2:1", "1 ok w1:2 w2:2", "2 ok r1:1 r2:2"],
+            "read-committed",
+            "snapshot-isolation",
+        ),
+    ] {
+        let report = check_history(lines, REGISTERS);
+        assert_eq!(
+            [satisfied, violated].map(|it| report.verdict(it)),
+            [Some(true), Some(false)],
+            "{report:?}"
+        );
+    }
+}
+
+#[test]
+fn too_many_version_orders_leave_a_level_undecided() {
+    let noise: Vec<_> = (3..20).map(|value| format!("- ok w1:{value}")).collect();
+    let mut lines = Vec::from(["- ok w1:1 w2:1", "- ok w1:2 w2:2", "- ok r1:1 r2:2"]);
+    lines.extend(noise.iter().map(String::as_str));
+    let report = check_history(&lines, REGISTERS);
+    let verdicts =
+        ["read-committed", "serializable", "strict-serializable"].map(|it| report.verdict(it));
+    assert_eq!(verdicts, [Some(true), None, Some(false)]);
+}
+
+#[test]
+fn register_verdicts_match_brute_force() {
+    let mut rng = Rng::derive(/* seed */ 8, /* stream */ 8);
+    let (mut unknown, mut violated) = (0, 0);
+    for _ in 0..2_000 {
+        let mut history = random_history(&mut rng);
+        for txn in &mut history.transactions {
+            // The linearizability checker expects calls and returns at different times.
+            (txn.call_time, txn.return_time) = (2 * txn.call_time, 2 * txn.return_time + 1);
+            for access in &mut txn.accesses {
+                let key = access.key();
+                *access = match &*access {
+                    MicroOp::ReadList { values, .. } => {
+                        MicroOp::ReadRegister { key, value: *values.last().unwrap_or(&ABSENT) }
+                    }
+                    append => MicroOp::Write { key, value: append.written_value().unwrap() },
+                };
+            }
+        }
+        let report = check(&history);
+        for (level, strict) in [("serializable", false), ("strict-serializable", true)] {
+            let (verdict, expected) = (report.verdict(level), is_serializable(&history, strict));
+            assert_ne!(verdict, Some(!expected), "{level}: {history:?}\n{report:?}");
+            unknown += usize::from(verdict.is_none());
+            violated += usize::from(!expected);
+        }
+    }
+    assert!(unknown < 20 && violated > 300, "{unknown} unknown, {violated} violated");
 }

@@ -9,6 +9,7 @@
 //! their index in the history.
 
 use super::Anomaly;
+use super::blind_writes::Register;
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
 use super::history::{MicroOp, Transaction, TxnHistory, TxnOutcome};
 use crate::symbol::{ABSENT, Symbol};
@@ -22,6 +23,7 @@ pub(super) struct InferredDependencies {
     pub(super) graph: DependencyGraph,
     pub(super) anomalies: Vec<Anomaly>,
     pub(super) committed_count: usize,
+    pub(super) unordered: Vec<Register>,
 }
 
 /// A transaction, with evidence of the last list element it wrote or read.
@@ -88,13 +90,18 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
     analyzer.infer_commits();
     analyzer.check_transactions();
     analyzer.infer_list_edges();
-    analyzer.infer_register_edges();
+    let unordered = analyzer.infer_register_edges();
     analyzer.graph.add_session_and_real_time_edges(&history.transactions, |txn_index| {
         analyzer.committed[txn_index]
     });
     analyzer.graph.build_index();
     let committed_count = analyzer.committed.iter().filter(|it| **it).count();
-    InferredDependencies { graph: analyzer.graph, anomalies: analyzer.anomalies, committed_count }
+    InferredDependencies {
+        graph: analyzer.graph,
+        anomalies: analyzer.anomalies,
+        committed_count,
+        unordered,
+    }
 }
 
 impl<'h> Analyzer<'h> {
@@ -460,12 +467,27 @@ impl<'h> Analyzer<'h> {
         }
     }
 
-    fn infer_register_edges(&mut self) {
+    /// The committed writers of each register, including inferred commits.
+    fn registers(&self) -> BTreeMap<Symbol, Register> {
+        let mut registers = BTreeMap::new();
+        for (txn, transaction) in (0..).zip(&self.history.transactions) {
+            for access in transaction.accesses.iter().filter(|_| self.committed[txn as usize]) {
+                if let MicroOp::Write { key, .. } = *access {
+                    let empty = Register { key, versions: BTreeMap::new() };
+                    registers.entry(key).or_insert(empty).versions.insert(txn, Vec::new());
+                }
+            }
+        }
+        registers
+    }
+
+    /// Returns the registers whose version order remains open.
+    fn infer_register_edges(&mut self) -> Vec<Register> {
         // Per version (key, value): the reads that precede any write of the key by the reader, as
         // (transaction, statement index), and the readers that then wrote the key.
         let mut readers: BTreeMap<(Symbol, Symbol), Vec<(u32, usize)>> = BTreeMap::new();
         let mut overwriters: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
-        let mut writers: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
+        let mut registers = self.registers();
         for (txn_index, transaction) in self.acknowledged_transactions() {
             // Per key: the first value read, or `None` once the transaction has written the key.
             let mut first_reads: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
@@ -489,10 +511,6 @@ impl<'h> Analyzer<'h> {
                         if let Some(value) = first_reads.entry(*key).or_insert(None).take() {
                             overwriters.entry((*key, value)).or_default().push(txn_index);
                         }
-                        let writers = writers.entry(*key).or_default();
-                        if writers.last() != Some(&txn_index) {
-                            writers.push(txn_index);
-                        }
                     }
                     _ => {}
                 }
@@ -514,6 +532,11 @@ impl<'h> Analyzer<'h> {
                         EdgeKind::Wr,
                         read(*statement_index),
                     );
+                    if let Some(reads) =
+                        registers.get_mut(&key).and_then(|it| it.versions.get_mut(&writer))
+                    {
+                        reads.push((*txn_index, read(*statement_index)));
+                    }
                 }
             }
             // An overwriter's own read proves the order. The index of that statement is not kept,
@@ -532,8 +555,10 @@ impl<'h> Analyzer<'h> {
                 }
             }
             // Every write follows the initial, absent version.
-            if value == ABSENT {
-                next_writers = writers.get(&key).cloned().unwrap_or_default();
+            if value == ABSENT
+                && let Some(register) = registers.get(&key)
+            {
+                next_writers = register.versions.keys().copied().collect();
             }
             if !next_writers.is_empty() {
                 let hub = self.graph.add_hub();
@@ -551,5 +576,14 @@ impl<'h> Analyzer<'h> {
         }
         self.check_cyclic_versions(&predecessors);
         self.check_lost_updates(read_modify_writes);
+        registers.retain(|key, register| {
+            register
+                .versions
+                .keys()
+                .filter(|txn| !predecessors.contains_key(&(*key, **txn)))
+                .count()
+                > 1
+        });
+        registers.into_values().collect()
     }
 }

@@ -9,7 +9,7 @@ use super::form::{Form, FormParser};
 use crate::history::OPEN;
 use crate::isolation::{MicroOp, Transaction, TxnHistory, TxnOutcome};
 use crate::symbol::{Symbol, SymbolTable};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -32,6 +32,7 @@ pub fn parse_transactions(
     let mut pending_txn_by_process: BTreeMap<String, usize> = BTreeMap::new();
     // Logical time: the number of client events read so far.
     let mut time = 0;
+    let mut written = BTreeSet::new();
     while let Some((line, form)) = forms.next()? {
         let text = |name: &str| form.get(name).and_then(Form::text);
         let Some(process) = text("process") else {
@@ -57,6 +58,12 @@ pub fn parse_transactions(
                 ));
             }
             let accesses = parse_accesses(&mut history.symbols)?;
+            let mut writes = accesses.iter().filter_map(|it| Some((it.key(), it.written_value()?)));
+            if let Some((key, value)) = writes.find(|write| !written.insert(*write)) {
+                let [key, value] = [key, value].map(|it| history.symbols.display(it));
+                let message = format!("{value} is written to {key} twice; values must be unique");
+                return Err(error(line, message));
+            }
             let client = history.symbols.intern(process);
             let (call_time, return_time, outcome) = (time, OPEN, TxnOutcome::Unknown);
             let display_id = index as u32 + 1;

@@ -30,7 +30,7 @@ pub(super) struct Verdict {
     pub(super) violation: Option<Violation>,
     /// One description for each history that has commits and no violation.
     passed: Vec<String>,
-    hit_work_limit: bool,
+    is_undecided: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -110,7 +110,7 @@ impl Histories {
         let mut symbols = SymbolTable::default();
         let transactions = attempts.iter().map(|it| it.to_transaction(&mut symbols)).collect();
         let report = isolation::check(&TxnHistory { transactions, symbols });
-        verdict.hit_work_limit |= report.hit_work_limit;
+        verdict.is_undecided |= report.hit_work_limit || report.undecided.contains(&level);
         if let Some(anomaly) = report.anomalies.iter().find(|anomaly| violates(anomaly, level)) {
             verdict.violation.get_or_insert_with(|| explain(anomaly, level, &attempts));
         } else if report.committed_count > 0 {
@@ -121,8 +121,8 @@ impl Histories {
 
     pub(super) fn vacuous_reason(&self) -> Option<&'static str> {
         let verdict = self.verdict();
-        if verdict.hit_work_limit {
-            return Some("the isolation checker reached its work limit");
+        if verdict.is_undecided {
+            return Some("the isolation checker could not decide within its work limit");
         }
         verdict
             .passed

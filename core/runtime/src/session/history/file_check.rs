@@ -45,6 +45,9 @@ fn summarize(report: &IsolationReport) -> (String, Option<bool>, String) {
             ("unknown", None, "The cycle search exhausted its budget.")
         }
         true if report.committed_count == 0 => ("unknown", None, "No transaction was committed."),
+        true if !report.undecided.is_empty() => {
+            ("unknown", None, "The order of some writes could not be determined.")
+        }
         true => ("strict-serializable", Some(true), "No isolation anomaly was found."),
         false => {
             let descriptions =

@@ -1,0 +1,233 @@
+//! Orders *blind* register writes, whose transactions did not read the version that they replaced.
+//!
+//! A level holds if some version order has no forbidden cycle, which is NP-complete to decide
+//! (Papadimitriou, 1979). A level is therefore refuted by edges that every permitted order has,
+//! confirmed by exhibiting one order, or left undecided.
+
+use super::graph::{DependencyGraph, EdgeKind, EdgeKinds, Evidence};
+use super::level::{LEVELS, Level, allows};
+use super::{Anomaly, IsolationReport, MicroOp, TxnHistory, TxnOutcome, cycle};
+use crate::{ABSENT, Access, Budget, History, Input, Operation, Output, Symbol};
+use crate::{LinearizabilityChecker, ModelKind, Verdict};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+
+/// Edges traversed per inference pass, shared among all writes.
+const INFERENCE_WORK: usize = 4_000_000;
+const MIN_WORK_PER_WRITE: usize = 64;
+/// Later writers recorded per write. More distant ones usually follow by transitivity.
+const MAX_SUCCESSORS: usize = 8;
+/// All version orders are tried if their number times the transaction count is at most this.
+const ENUMERATION_WORK: usize = 50_000;
+const LINEARIZATION_WORK: u64 = 20_000_000;
+
+/// For each of `cycle::ORDERS`, a level that forbids cycles of those edges with `ww` and `wr`.
+const INFERENCE_LEVELS: [Level; 3] =
+    ["read-committed", "strong-session-snapshot-isolation", "strong-snapshot-isolation"];
+const FLOW_EDGES: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
+
+/// A register whose reads do not determine its version order.
+#[derive(Clone, Debug)]
+pub(super) struct Register {
+    pub(super) key: Symbol,
+    /// The committed writers, each with the transactions that read its version.
+    pub(super) versions: BTreeMap<u32, Vec<(u32, Evidence)>>,
+}
+
+/// For each register, its writers from first to last.
+type VersionOrder = Vec<Vec<u32>>;
+
+pub(super) struct BlindWrites<'a> {
+    pub(super) history: &'a TxnHistory,
+    pub(super) graph: &'a DependencyGraph,
+    pub(super) registers: &'a [Register],
+}
+
+impl Register {
+    fn add_succession(&self, graph: &mut DependencyGraph, earlier: u32, later: u32) {
+        graph.add_edge((earlier, later), EdgeKind::Ww, self.key, ABSENT);
+        for (reader, read) in &self.versions[&earlier] {
+            graph.add_edge_with_evidence((*reader, later), EdgeKind::Rw, *read);
+        }
+    }
+
+    /// The nearest other writers that `writer` reaches by edges of `kinds`.
+    fn successors(
+        &self,
+        graph: &DependencyGraph,
+        writer: u32,
+        kinds: EdgeKinds,
+        mut work: usize,
+    ) -> Vec<u32> {
+        let (mut seen, mut queue) = (BTreeSet::from([writer]), VecDeque::from([writer]));
+        let mut found = Vec::new();
+        while let Some(node) = queue.pop_front().filter(|_| found.len() < MAX_SUCCESSORS) {
+            for edge in graph.edges[graph.out_edges(node)].iter().take(work) {
+                work -= 1;
+                if kinds.contains(edge.kind) && seen.insert(edge.to) {
+                    match self.versions.contains_key(&edge.to) {
+                        true => found.push(edge.to),
+                        false => queue.push_back(edge.to),
+                    }
+                }
+            }
+        }
+        found
+    }
+}
+
+impl BlindWrites<'_> {
+    /// Refutes or confirms the levels that `report` does not yet rule out.
+    pub(super) fn decide(&self, report: &mut IsolationReport) {
+        report.undecided = LEVELS.into_iter().filter(|level| report.allows(level)).collect();
+        let transactions = &self.history.transactions;
+        self.try_order(&self.sorted_by(|txn| transactions[txn].return_time), report);
+        if report.undecided.is_empty() {
+            return;
+        }
+        for (order, level) in INFERENCE_LEVELS.into_iter().enumerate() {
+            if report.allows(level) {
+                self.infer(order, report);
+            }
+        }
+        report.undecided.retain(|level| allows(&report.anomalies, level));
+        for kinds in [FLOW_EDGES, FLOW_EDGES.union(EdgeKinds::RW)] {
+            let heights = self.graph.heights(kinds);
+            self.try_order(&self.sorted_by(|txn| u32::MAX - heights[txn]), report);
+        }
+        if report.undecided.contains(&"strict-serializable") && self.is_linearizable() {
+            report.undecided.clear();
+        }
+        self.enumerate(report);
+    }
+
+    /// A writer that depends on another, or follows it in the given order, wrote the later version.
+    fn infer(&self, order: usize, report: &mut IsolationReport) {
+        let kinds = FLOW_EDGES.union(cycle::ORDERS[order]);
+        let writes: usize = self.registers.iter().map(|it| it.versions.len()).sum();
+        let work = (INFERENCE_WORK / writes).max(MIN_WORK_PER_WRITE);
+        let mut graph = self.graph.clone();
+        for register in self.registers {
+            for &earlier in register.versions.keys() {
+                for later in register.successors(self.graph, earlier, kinds, work) {
+                    register.add_succession(&mut graph, earlier, later);
+                }
+            }
+        }
+        graph.build_index();
+        // An incomplete search leaves the levels undecided.
+        cycle::find_from(order, self.history, &graph, &mut report.anomalies);
+    }
+
+    fn sorted_by(&self, key: impl Fn(usize) -> u32) -> VersionOrder {
+        let sort = |register: &Register| {
+            let mut writers: Vec<u32> = register.versions.keys().copied().collect();
+            writers.sort_by_key(|txn| key(*txn as usize));
+            writers
+        };
+        self.registers.iter().map(sort).collect()
+    }
+
+    /// Confirms the levels that hold under `order`, and returns its cycles. `None` if no level is
+    /// undecided or the search was incomplete.
+    fn try_order(
+        &self,
+        order: &VersionOrder,
+        report: &mut IsolationReport,
+    ) -> Option<Vec<Anomaly>> {
+        report.undecided.first()?;
+        let mut graph = self.graph.clone();
+        for (register, writers) in self.registers.iter().zip(order) {
+            writers.windows(2).for_each(|it| register.add_succession(&mut graph, it[0], it[1]));
+        }
+        graph.build_index();
+        let mut anomalies = Vec::new();
+        let hit_work_limit = cycle::find(self.history, &graph, &mut anomalies);
+        report.undecided.retain(|level| hit_work_limit || !allows(&anomalies, level));
+        (!hit_work_limit).then_some(anomalies)
+    }
+
+    /// Tries every version order of a small history, and refutes the levels that none confirms.
+    fn enumerate(&self, report: &mut IsolationReport) -> Option<()> {
+        let mut factors = self.registers.iter().flat_map(|it| 1..=it.versions.len());
+        let limit = ENUMERATION_WORK / self.history.transactions.len();
+        let count = factors.try_fold(1, usize::checked_mul).filter(|count| *count <= limit)?;
+        let mut examples = BTreeMap::new();
+        for index in 0..count {
+            for anomaly in self.try_order(&self.nth_order(index), report)? {
+                examples.entry(anomaly.name).or_insert(anomaly);
+            }
+        }
+        for mut example in examples.into_values() {
+            let refutes = |level: &Level| !allows(core::slice::from_ref(&example), level);
+            let is_confirmed = |level: &Level| report.verdict(level) == Some(true);
+            if report.undecided.iter().any(refutes)
+                && !LEVELS.iter().any(|level| refutes(level) && is_confirmed(level))
+            {
+                report.undecided.retain(|level| !refutes(level));
+                let remark = "every other order of the writes also has a cycle";
+                example.description += &["; ", remark].concat();
+                example.cycle.last_mut()?.reasons.push(remark.into());
+                report.anomalies.push(example);
+            }
+        }
+        Some(())
+    }
+
+    /// Reads `index` as the choices of a Fisher-Yates shuffle of each register's writers.
+    fn nth_order(&self, mut index: usize) -> VersionOrder {
+        let mut order = self.sorted_by(|txn| txn as u32);
+        for writers in &mut order {
+            for last in 0..writers.len() {
+                writers.swap(last, last - index % (last + 1));
+                index /= last + 1;
+            }
+        }
+        order
+    }
+
+    /// Strict serializability is linearizability with each transaction as one operation.
+    fn is_linearizable(&self) -> bool {
+        let budget = Budget { work: LINEARIZATION_WORK, ..Budget::default() };
+        as_batches(self.history)
+            .and_then(|it| LinearizabilityChecker::new(it.into(), ModelKind::Register, budget).ok())
+            .is_some_and(|mut checker| checker.decide() == Verdict::Linearizable)
+    }
+}
+
+/// `None` if the history also has lists.
+fn as_batches(history: &TxnHistory) -> Option<History> {
+    let mut batches =
+        History { symbols: history.symbols.clone(), initial_value: ABSENT, ..History::default() };
+    for txn in history.transactions.iter().filter(|it| !it.accesses.is_empty()) {
+        let (output, return_time) = match txn.outcome {
+            TxnOutcome::Committed => (Output::Done, txn.return_time),
+            TxnOutcome::Unknown => (Output::Unknown, crate::OPEN),
+            TxnOutcome::Aborted => continue,
+        };
+        batches.operations.push(Operation {
+            client: batches.clients.len() as u32,
+            key: txn.accesses[0].key(),
+            input: Input::Batch {
+                offset: batches.accesses.len() as u32,
+                len: txn.accesses.len() as u32,
+            },
+            output,
+            call_time: txn.call_time,
+            return_time,
+            call_ref: txn.display_id,
+            return_ref: txn.display_id,
+        });
+        batches.clients.push(txn.client);
+        for access in &txn.accesses {
+            let (input, output) = match *access {
+                MicroOp::Write { value, .. } => (Input::Put(value), Output::Done),
+                MicroOp::ReadRegister { value, .. } => (Input::Get, Output::Found(value)),
+                MicroOp::Append { .. } | MicroOp::ReadList { .. } => return None,
+            };
+            batches.accesses.push(Access { key: access.key(), input, output });
+        }
+    }
+    batches.operations.sort_by_key(|it| it.call_time);
+    Some(batches)
+}
