@@ -18,7 +18,7 @@ use shardlab::sql::{Dialect, Progress, Reply, SqlError, SqlResult, SqlState};
 
 pub use self::database::Backend;
 use self::database::Database;
-use self::spec::{ErrorClass, IsolationSpec, Permutation, StepOutcome};
+use self::spec::{IsolationSpec, Permutation, StepOutcome};
 use crate::fs;
 
 /// Isolation tests could not be run.
@@ -88,14 +88,15 @@ impl SpecResults {
     }
 }
 
-/// Returns whether no test had a mismatch. Different or extra aborts pass if still serializable.
+/// Returns whether there were tests, and all of them reproduced the expected output.
 pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
-    let mut passed = true;
+    let (mut passed, mut ran_hermitage) = (true, false);
     let (mut total, mut matched, mut skipped) = (0, 0, 0);
     for path in &args.paths {
         // This file identifies a Hermitage checkout.
         if path.join("postgres.md").is_file() {
             passed &= hermitage::run(path)?;
+            ran_hermitage = true;
             continue;
         }
         for path in fs::expand_dirs(&[path], &["spec"])? {
@@ -108,21 +109,17 @@ pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
                 for mismatch in results.mismatches.iter().take(args.max_failures) {
                     eprintln!("  {mismatch}");
                 }
-                // Unlike the line per spec, the total accepts a different abort as a match.
-                (total, matched) = (
-                    total + permutations.len(),
-                    matched + results.matched + results.different_abort,
-                );
+                total += permutations.len();
+                matched += results.matched;
                 skipped += results.skipped();
-                passed &= results.mismatches.is_empty();
             }
         }
     }
-    if total > 0 {
+    if total > 0 || !ran_hermitage {
         println!(
-            "{matched} of {} permutations match PostgreSQL, {skipped} skipped as unsupported",
-            total - skipped
+            "{matched} of {total} permutations match PostgreSQL, {skipped} skipped as unsupported"
         );
+        passed &= total > 0 && matched == total;
     }
     Ok(passed)
 }
@@ -137,21 +134,17 @@ pub fn load_spec(
     let folder = path.parent().and_then(Path::parent).unwrap_or(Path::new("."));
     let expected = fs::read(&folder.join("expected").join(format!("{name}.out")))?;
     let permutations = spec::parse_expected(&expected, &spec);
+    if permutations.is_empty() || permutations.iter().any(|it| it.steps.is_empty()) {
+        return Err(with_path(spec::SpecError::NoPermutations));
+    }
     Ok((spec, permutations))
 }
 
 fn summary_line(name: &str, shards: usize, permutations: usize, results: &SpecResults) -> String {
-    let executed = permutations - results.skipped();
-    let mut line = format!("{name}: {shards} shards: ");
-    match (results.matched * 100).checked_div(executed) {
-        Some(rate) => {
-            line += &format!(
-                "{} of {executed} permutations match PostgreSQL ({rate} %)",
-                results.matched
-            );
-        }
-        None => line += "no permutations run",
-    }
+    let (matched, rate) = (results.matched, results.matched * 100 / permutations);
+    let mut line = format!(
+        "{name}: {shards} shards: {matched} of {permutations} permutations match PostgreSQL ({rate} %)"
+    );
     if results.different_abort + results.extra_abort > 0 {
         let (different_abort, extra_abort) = (results.different_abort, results.extra_abort);
         line += &format!(
@@ -178,7 +171,8 @@ pub fn run_spec(
         match runner.run(spec, permutation) {
             Ok(None) => results.matched += 1,
             Ok(Some(_mismatch))
-                if runner.has_serialization_failure() && runner.check_serializable(spec) =>
+                if runner.differs_first_by_an_abort(spec, permutation)
+                    && runner.check_serializable(spec) =>
             {
                 let postgres_also_aborted =
                     permutation.events.iter().any(|(_, outcome)| is_serialization_failure(outcome));
@@ -203,7 +197,7 @@ pub fn run_spec(
 fn is_serialization_failure(outcome: &StepOutcome) -> bool {
     matches!(
         outcome,
-        StepOutcome::Failed(ErrorClass::ReadWriteDependencies | ErrorClass::ConcurrentUpdate)
+        StepOutcome::Failed(code) if code == SqlState::SerializationFailure.code()
     )
 }
 
@@ -278,15 +272,6 @@ const CLUSTER_ERRORS: [SqlState; 4] = [
     SqlState::InternalError,
 ];
 
-/// Expected transaction errors. An error in neither list indicates unsupported SQL.
-const TXN_ERRORS: [SqlState; 5] = [
-    SqlState::SerializationFailure,
-    SqlState::DeadlockDetected,
-    SqlState::UniqueViolation,
-    SqlState::LockNotAvailable,
-    SqlState::InFailedSqlTransaction,
-];
-
 fn classify_reply(reply: Result<Reply, SqlError>) -> Result<StepOutcome, Unsupported> {
     match reply {
         Ok(reply) if reply.columns.is_empty() => Ok(StepOutcome::Done),
@@ -299,12 +284,8 @@ fn classify_reply(reply: Result<Reply, SqlError>) -> Result<StepOutcome, Unsuppo
                 reply.rows.iter().map(|row| row.iter().map(cell).collect()).collect(),
             ))
         }
-        Err(error) => {
-            // PostgreSQL's expected output has no SQLSTATEs, so errors are compared by its wording.
-            let reason = spec::error_class(&error.message);
-            let is_known = TXN_ERRORS.contains(&error.state);
-            if is_known { Ok(StepOutcome::Failed(reason)) } else { Err(Unsupported::Sql(error)) }
-        }
+        Err(error) if error.state == SqlState::FeatureNotSupported => Err(Unsupported::Sql(error)),
+        Err(error) => Ok(StepOutcome::Failed(error.state.code().into())),
     }
 }
 
@@ -344,7 +325,11 @@ impl PermutationRunner {
                 self.resume(index, None)?;
             }
         }
-        self.events.clear();
+        if let Some((_, StepOutcome::Failed(code))) =
+            self.events.drain(..).find(|(_, it)| matches!(it, StepOutcome::Failed(_)))
+        {
+            return Ok(Some(format!("a session's setup failed with SQLSTATE {code}")));
+        }
         for name in &permutation.steps {
             let sql_of_step = |session: &spec::SpecSession| {
                 session.steps.iter().find(|(step, _)| step == name).map(|(_, sql)| sql.clone())
@@ -401,8 +386,14 @@ impl PermutationRunner {
         }
     }
 
-    fn has_serialization_failure(&self) -> bool {
-        self.events.iter().any(|(_, outcome)| is_serialization_failure(outcome))
+    /// Whether we abort a transaction, and all results agree until only one side aborts.
+    fn differs_first_by_an_abort(&self, spec: &IsolationSpec, permutation: &Permutation) -> bool {
+        let is_abort = |(_, outcome): &(String, StepOutcome)| is_serialization_failure(outcome);
+        let mut pairs = self.events.iter().zip(&permutation.events);
+        let difference =
+            pairs.find(|(ours, theirs)| normalize(spec, ours) != normalize(spec, theirs));
+        self.events.iter().any(is_abort)
+            && difference.is_some_and(|(ours, theirs)| is_abort(ours) || is_abort(theirs))
     }
 
     /// Whether some serial order of the committed sessions yields the same results and final state.

@@ -9,6 +9,8 @@ pub enum SpecError {
     UnknownKeyword(String),
     #[error("expected `{0}`")]
     MissingBrace(char),
+    #[error("its expected output has no permutations")]
+    NoPermutations,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -41,21 +43,8 @@ pub enum StepOutcome {
     Rows(Vec<Vec<String>>),
     /// Succeeded without a result set.
     Done,
-    /// The step raised an error.
-    Failed(ErrorClass),
-}
-
-/// The kind of an error, without details such as table names.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ErrorClass {
-    ConcurrentUpdate,
-    ReadWriteDependencies,
-    Deadlock,
-    DuplicateKey,
-    LockNotAvailable,
-    TransactionAborted,
-    /// Any other error, with its message.
-    Other(String),
+    /// The step raised an error with this SQLSTATE.
+    Failed(String),
 }
 
 pub fn parse_spec(text: &str) -> Result<IsolationSpec, SpecError> {
@@ -119,19 +108,30 @@ fn parse_block(text: &str) -> Result<(String, &str), SpecError> {
     Ok((sql.trim().to_owned(), rest))
 }
 
-/// Classifies an error by PostgreSQL's wording, because `.out` files contain no SQLSTATEs.
-#[must_use]
-pub fn error_class(message: &str) -> ErrorClass {
-    let known = [
-        ("due to concurrent", ErrorClass::ConcurrentUpdate),
-        ("due to read/write", ErrorClass::ReadWriteDependencies),
-        ("deadlock", ErrorClass::Deadlock),
-        ("duplicate key", ErrorClass::DuplicateKey),
-        ("could not obtain lock", ErrorClass::LockNotAvailable),
-        ("transaction is aborted", ErrorClass::TransactionAborted),
-    ];
-    let entry = known.into_iter().find(|(fragment, _)| message.contains(fragment));
-    entry.map_or_else(|| ErrorClass::Other(message.to_owned()), |(_, class)| class)
+/// `.out` files contain no SQLSTATEs. These are the codes of PostgreSQL's messages, with `%` in
+/// place of each quoted name.
+const SQLSTATES: [(&str, &str); 15] = [
+    ("40001", "could not serialize access due to concurrent update"),
+    ("40001", "could not serialize access due to concurrent delete"),
+    ("40001", "could not serialize access due to read/write dependencies among transactions"),
+    ("40P01", "deadlock detected"),
+    ("23502", "null value in column % of relation % violates not-null constraint"),
+    ("23503", "insert or update on table % violates foreign key constraint %"),
+    ("23503", "update or delete on table % violates foreign key constraint % on table %"),
+    ("23505", "duplicate key value violates unique constraint %"),
+    ("23514", "new row for relation % violates check constraint %"),
+    ("22012", "division by zero"),
+    ("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time"),
+    ("55P03", "could not obtain lock on row in relation %"),
+    ("55P03", "canceling statement due to lock timeout"),
+    ("57014", "canceling statement due to statement timeout"),
+    ("25P02", "current transaction is aborted, commands ignored until end of transaction block"),
+];
+
+/// An unknown message is returned as it is, so it equals no SQLSTATE.
+fn sqlstate_of(message: &str) -> &str {
+    let template = message.split('"').step_by(2).collect::<Vec<_>>().join("%");
+    SQLSTATES.iter().find(|(_, known)| *known == template).map_or(message, |(code, _)| code)
 }
 
 /// Parses an expected-output file.
@@ -167,13 +167,15 @@ fn parse_outcome(output: &str) -> StepOutcome {
     }
     let lines: Vec<&str> = output.lines().collect();
     if let Some(error) = lines.iter().find_map(|line| line.strip_prefix("ERROR:")) {
-        return StepOutcome::Failed(error_class(error.trim()));
+        return StepOutcome::Failed(sqlstate_of(error.trim()).into());
     }
     let is_separator =
         |line: &&str| line.starts_with('-') && line.chars().all(|it| it == '-' || it == '+');
     let Some(separator) = lines.iter().position(is_separator) else { return StepOutcome::Done };
     // A footer such as "(1 row)" ends the table.
-    let rows = lines[separator + 1..].iter().take_while(|line| !line.starts_with('('));
+    let rows = lines[separator + 1..]
+        .iter()
+        .take_while(|line| !line.ends_with(" row)") && !line.ends_with(" rows)"));
     let cells = |line: &&str| line.split('|').map(|cell| normalize_cell(cell.trim())).collect();
     StepOutcome::Rows(rows.map(cells).collect())
 }
@@ -192,7 +194,7 @@ fn normalize_cell(cell: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{ErrorClass, StepOutcome, parse_expected, parse_spec};
+    use super::{StepOutcome, parse_expected, parse_spec};
 
     #[test]
     fn parses_spec_and_expected_output() {
@@ -210,7 +212,7 @@ mod tests {
             [
                 event("r", StepOutcome::Rows(vec![vec!["1".into(), "x".into()]])),
                 event("u", StepOutcome::Blocked),
-                event("w", StepOutcome::Failed(ErrorClass::Deadlock)),
+                event("w", StepOutcome::Failed("40P01".into())),
                 event("u", StepOutcome::Done),
             ]
         );

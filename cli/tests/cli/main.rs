@@ -3,6 +3,7 @@
 mod deploy;
 mod errors;
 mod histories;
+mod isolation;
 mod maelstrom;
 mod plan;
 mod raft_tests;

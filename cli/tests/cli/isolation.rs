@@ -1,0 +1,56 @@
+//! `shardlab isolation` must fail whenever the expected output is not reproduced.
+
+use std::fs;
+use std::process::Command;
+
+const SPEC: &str = "\
+setup { create table t (k int primary key, v int); insert into t values (1, 10); }
+session a
+setup { begin isolation level repeatable read; }
+step read { select v from t; }
+step write { update t set v = 12; }
+session b
+step other { update t set v = 11; }
+";
+
+const EXPECTED: &str = "\
+starting permutation: read other write
+step read: select v from t;
+ v
+--
+10
+(1 row)
+
+step other: update t set v = 11;
+step write: update t set v = 12;
+ERROR:  could not serialize access due to concurrent update
+";
+
+fn exit_code(spec: &str, expected: &str) -> Option<i32> {
+    let dir = tempfile::tempdir().unwrap();
+    for (folder, file, text) in [("specs", "t.spec", spec), ("expected", "t.out", expected)] {
+        fs::create_dir(dir.path().join(folder)).unwrap();
+        fs::write(dir.path().join(folder).join(file), text).unwrap();
+    }
+    let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+    command.arg("isolation").arg(dir.path().join("specs")).output().unwrap().status.code()
+}
+
+#[test]
+fn only_the_expected_output_passes() {
+    assert_eq!(exit_code(SPEC, EXPECTED), Some(0));
+    for (original, changed) in [
+        ("10\n", "99\n"),
+        ("could not serialize access", "could not do anything"),
+        ("could not serialize access due to concurrent update", "deadlock detected"),
+        ("ERROR:", "NOTICE:"),
+    ] {
+        assert_eq!(exit_code(SPEC, &EXPECTED.replace(original, changed)), Some(1), "{changed}");
+    }
+}
+
+#[test]
+fn running_nothing_does_not_pass() {
+    assert_eq!(exit_code(SPEC, ""), Some(2));
+    assert_eq!(exit_code(&SPEC.replace("v int", "v polygon"), EXPECTED), Some(1));
+}
