@@ -12,6 +12,7 @@ use crate::clock::StoredExpr;
 use crate::shard::Layout;
 use crate::time_partitions::TimePartitions;
 use crate::txn::Timestamp;
+use crate::types::{Refinement, UserType};
 use crate::{Settings, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -25,6 +26,8 @@ pub struct Catalog {
     /// The timestamp of the latest schema change.
     pub version: Timestamp,
     pub layout: Layout,
+    /// Enum types and domains.
+    pub types: BTreeMap<String, Rc<UserType>>,
     /// Change feeds by name. That of an asynchronous index has the name of the index.
     pub feeds: BTreeMap<String, Feed>,
     pub tables: BTreeMap<String, Rc<Table>>,
@@ -77,6 +80,7 @@ pub struct ForeignKeyConstraint {
 pub struct Column {
     pub name: String,
     pub data_type: Type,
+    pub refinement: Refinement,
     pub not_null: bool,
     pub default: StoredExpr,
     /// Whether the default is the next sequence value, or a UUID derived from it.

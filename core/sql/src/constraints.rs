@@ -2,7 +2,7 @@
 
 use crate::catalog::Table;
 use crate::executor::Executor;
-use crate::value::{Row, Type, Value, apply_numeric_affinity, cast};
+use crate::value::{CastContext, Row, Type, Value, apply_numeric_affinity};
 use crate::{Dialect, Settings, SqlError, SqlResult, SqlState};
 use alloc::format;
 use alloc::vec::Vec;
@@ -64,12 +64,15 @@ impl Table {
                     );
                     return Err(SqlError::new(SqlState::NotNullViolation, message));
                 }
-                continue;
+                if column.refinement.user_type().is_none() {
+                    continue;
+                }
             }
             *value = if dialect.is_sqlite() {
                 apply_sqlite_affinity(value, column.data_type)
             } else {
-                let coerced = cast(value, column.data_type, dialect);
+                let coerced =
+                    column.refinement.convert(value, column.data_type, CastContext::Assignment);
                 coerced.map_err(|it| it.with_context(&column.name))?
             };
         }

@@ -61,6 +61,7 @@ pub mod sqlstate;
 pub mod statistics;
 pub mod time_partitions;
 pub mod txn;
+pub mod types;
 pub mod value;
 
 #[cfg(test)]

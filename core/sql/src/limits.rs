@@ -25,6 +25,11 @@ pub const MAX_ARRAY_ELEMENTS: usize = 2_000_000;
 /// Size of one array or record.
 pub const MAX_COMPOSITE_BYTES: u64 = 64 << 20;
 
+pub const MAX_ENUM_LABELS: usize = 2_000;
+
+/// Domains that are based on one another.
+pub const MAX_DOMAIN_DEPTH: usize = 16;
+
 /// On each side of the decimal point.
 pub const MAX_NUMERIC_DIGITS: usize = 1_000;
 

@@ -112,7 +112,7 @@ impl Binder<'_> {
         self.bind_expr(expr, scope, ctes, calls).map(Box::new)
     }
 
-    fn bind_unfolded(
+    pub(super) fn bind_unfolded(
         &mut self,
         expr: &ast::Expr,
         scope: &Scope<'_>,
@@ -212,7 +212,7 @@ impl Binder<'_> {
                 let pattern = self.bind_expr(&operands.1, scope, ctes, calls)?;
                 let escape = operands.2.as_ref();
                 let escape = escape.map(|it| self.bind_expr(it, scope, ctes, calls)).transpose()?;
-                let data_type = self.infer_type(&text).filter(|it| *it != Type::Text);
+                let data_type = self.infer_type(&text).filter(|it| !it.is_string());
                 if let (Some(data_type), false) = (data_type, self.dialect.is_sqlite()) {
                     let message =
                         format!("operator does not exist: {} LIKE text", data_type.name());
@@ -224,7 +224,11 @@ impl Binder<'_> {
                 self.bind_case(operand.as_deref(), arms, else_result.as_deref(), scope, ctes, calls)
             }
             ExprKind::Cast(operand, data_type) => {
-                Ok(Expr::Cast(self.bind_boxed(operand, scope, ctes, calls)?, *data_type))
+                let operand = self.bind_expr(operand, scope, ctes, calls)?;
+                self.bind_cast(operand, data_type, span)
+            }
+            ExprKind::Call(call) if self.is_type_function(call) => {
+                self.bind_type_function(call, span, scope, ctes, calls)
             }
             ExprKind::Call(call) => self.bind_call(call, span, scope, ctes, calls),
             ExprKind::Subquery(query) => {
@@ -338,7 +342,7 @@ impl Binder<'_> {
         if let (Some((BinaryOp::Concat, operand)), false) =
             (chain.first(), self.dialect.is_sqlite())
             && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(operand))
-            && ![lhs, rhs].iter().any(|it| matches!(it, Type::Text | Type::Bytes))
+            && ![lhs, rhs].iter().any(|it| it.is_string() || *it == Type::Bytes)
         {
             let message = format!("operator does not exist: {} || {}", lhs.name(), rhs.name());
             return Err(SqlError::at(SqlState::UndefinedFunction, span, message)

@@ -1,6 +1,7 @@
 //! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
 
 mod builtin;
+mod cast;
 mod clock;
 mod cte;
 mod dml;

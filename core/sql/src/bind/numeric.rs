@@ -6,10 +6,11 @@
 //! *representation* if they are equal, both integers or both decimals; no cast is then needed.
 
 use super::Binder;
+use super::cast::cast_expr;
 use crate::error::{Span, SqlResult};
 use crate::operator::BinaryOp;
 use crate::plan::{ColumnId, ColumnInfo, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
-use crate::value::{Type, Value, cast};
+use crate::value::{Type, Value};
 use alloc::vec::Vec;
 
 /// The wider of two types, ignoring unknown ones.
@@ -39,7 +40,14 @@ impl Binder<'_> {
             return Some(if is_real { Type::Real } else { Type::BigInt });
         }
         let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
-        self.common_type(operands).map(Type::without_precision).or(Some(Type::Integer))
+        let result = operands.filter_map(|it| self.infer_type(it)).reduce(|left, right| {
+            match left.common_type(right) {
+                // REAL has no operators with the exact types, so both operands widen.
+                Type::Float4 if left != right => Type::Real,
+                common => common,
+            }
+        });
+        Some(result.map_or(Type::Integer, Type::without_precision))
     }
 
     /// Adds an overflow check to SMALLINT and INTEGER expressions, which are computed in 64 bits.
@@ -115,7 +123,7 @@ impl Binder<'_> {
             return Ok(());
         }
         if let Expr::Literal(value) = expr {
-            *value = cast(value, data_type, self.dialect).map_err(|it| it.with_span(span))?;
+            *value = self.cast_value(value, data_type).map_err(|it| it.with_span(span))?;
             return Ok(());
         }
         let inner = core::mem::replace(expr, Expr::Literal(Value::Null));
@@ -123,13 +131,13 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Coerces alternatives, such as CASE results, to their common numeric or date/time type.
+    /// Coerces alternatives, such as CASE results, to their common type.
     pub(super) fn unify_types(&self, exprs: &mut [&mut PlanExpr], span: Span) -> SqlResult<()> {
         if self.dialect.is_sqlite() {
             return Ok(());
         }
         match self.common_type(exprs.iter().map(|it| &**it)) {
-            Some(data_type) if data_type.is_number() || data_type.is_temporal() => {
+            Some(data_type) if data_type != Type::Text => {
                 exprs.iter_mut().try_for_each(|it| self.coerce(it, data_type, span))
             }
             _ => Ok(()),
@@ -162,7 +170,8 @@ impl Binder<'_> {
             let mut expr = Expr::Column(*id);
             match (self.infer_type(&expr), data_type) {
                 (None, Some(data_type)) if *data_type != Type::Text => {
-                    expr = Expr::Cast(expr.into(), data_type.without_precision());
+                    expr =
+                        cast_expr(expr, self.catalog.declared_type(data_type.without_precision()));
                 }
                 (_, Some(data_type)) => self.coerce(&mut expr, *data_type, span)?,
                 _ => {}

@@ -377,7 +377,14 @@ fn default_column_name(expr: &ast::Expr) -> String {
         ExprKind::Call(call) if !crate::functions::is_operator(&call.name.text) => {
             call.name.text.clone()
         }
-        ExprKind::Cast(inner, _) => default_column_name(inner),
+        ExprKind::Cast(inner, target) => {
+            let mut inner = inner;
+            while let ExprKind::Cast(operand, _) = &inner.kind {
+                inner = operand;
+            }
+            let name = default_column_name(inner);
+            if matches!(&*name, "?column?" | "case") { target.column_name().into() } else { name }
+        }
         ExprKind::Clock(function) => function.name().into(),
         ExprKind::Case { .. } => "case".into(),
         ExprKind::Exists(_) => "exists".into(),

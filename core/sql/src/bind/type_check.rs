@@ -5,11 +5,12 @@
 //! for example to apply an affinity at run time.
 
 use super::Binder;
+use super::cast::cast_expr;
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use crate::plan::{Aggregate, Expr, Function, PlanExpr};
-use crate::value::{Type, Value, apply_numeric_affinity, cast, temporal_result_type};
+use crate::value::{Type, Value, apply_numeric_affinity, temporal_result_type};
 use alloc::format;
 
 impl Binder<'_> {
@@ -66,6 +67,7 @@ impl Binder<'_> {
             Expr::Negate(operand) => self.infer_type(operand).map(Type::without_precision),
             Expr::BitNot(_) => Some(Type::BigInt),
             Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
+            Expr::Convert(_, target) => Some(target.data_type),
             Expr::Case { arms, otherwise: else_result, .. } => {
                 let results = arms.iter().map(|(_, result)| result).chain(else_result.as_deref());
                 self.common_type(results)
@@ -200,9 +202,25 @@ impl Binder<'_> {
             }
         }
         let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
+        // The types are known now, so casts of string literals have served their purpose too.
+        for side in [&mut *lhs, &mut *rhs] {
+            if let Expr::Cast(inner, data_type) = side
+                && let Expr::Literal(value @ Value::Text(_)) = &**inner
+            {
+                *side = Expr::Literal(
+                    self.cast_value(value, *data_type).map_err(|it| it.with_span(span))?,
+                );
+            }
+        }
         match (left, right) {
-            (None, Some(data_type)) => self.coerce_literal(lhs, data_type, span),
-            (Some(data_type), None) => self.coerce_literal(rhs, data_type, span),
+            (None, Some(data_type)) => self.coerce_untyped(lhs, data_type, span),
+            (Some(data_type), None) => self.coerce_untyped(rhs, data_type, span),
+            (Some(Type::Varchar(_)), Some(target @ Type::Char(_))) => {
+                self.coerce_untyped(lhs, target, span)
+            }
+            (Some(target @ Type::Char(_)), Some(Type::Varchar(_))) => {
+                self.coerce_untyped(rhs, target, span)
+            }
             (Some(left), Some(right)) if !left.is_comparable_with(right) => {
                 let message = format!("cannot compare {} with {}", left.name(), right.name());
                 Err(SqlError::at(SqlState::UndefinedFunction, span, message)
@@ -219,6 +237,15 @@ impl Binder<'_> {
         }
     }
 
+    /// Converts a string literal. Other strings are converted only to an enum or CHAR.
+    fn coerce_untyped(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
+        if expr.literal().is_none() && matches!(data_type, Type::Enum(_) | Type::Char(_)) {
+            let operand = core::mem::replace(expr, Expr::Literal(Value::Null));
+            *expr = cast_expr(operand, self.catalog.declared_type(data_type.without_precision()));
+        }
+        self.coerce_literal(expr, data_type, span)
+    }
+
     /// Converts a string literal to `data_type`; leaves other expressions unchanged.
     pub(super) fn coerce_literal(
         &self,
@@ -227,7 +254,7 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<()> {
         if let Expr::Literal(value @ Value::Text(_)) = expr {
-            let converted = cast(value, data_type.without_precision(), self.dialect);
+            let converted = self.cast_value(value, data_type.without_precision());
             *value = converted.map_err(|it| it.with_span(span))?;
         }
         Ok(())

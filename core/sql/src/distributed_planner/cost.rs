@@ -64,7 +64,14 @@ impl Planner<'_> {
         let estimated_column_bytes =
             |id: &ColumnId| match self.column_info.get(*id as usize).and_then(|it| it.data_type) {
                 _ if !required.contains(*id) => 0,
-                Some(Type::Text | Type::Bytes) => 20,
+                Some(
+                    Type::Text
+                    | Type::Varchar(_)
+                    | Type::Char(_)
+                    | Type::Bytes
+                    | Type::Json
+                    | Type::Jsonb,
+                ) => 20,
                 // A UUID is held as text.
                 Some(Type::Uuid) => 40,
                 _ => 8,

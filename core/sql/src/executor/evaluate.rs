@@ -294,6 +294,9 @@ impl Executor<'_> {
             Expr::Cast(operand, data_type) => {
                 cast(&self.evaluate(operand, row)?, *data_type, self.dialect)
             }
+            Expr::Convert(operand, target) => {
+                target.cast(&self.evaluate(operand, row)?, self.dialect)
+            }
             // `Coerce` is an integer overflow check in PostgreSQL, and type affinity in SQLite.
             Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
                 self.evaluate_range_checked(operand, *data_type, row)

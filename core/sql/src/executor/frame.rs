@@ -168,6 +168,7 @@ impl RangeBound {
         let to_float = |value: &Value| match value {
             Value::Integer(number) => *number as f64,
             Value::Real(number) => *number,
+            Value::Float4(number) => f64::from(*number),
             Value::Numeric(number) => number.to_f64(),
             _ => 0.0,
         };

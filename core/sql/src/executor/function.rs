@@ -50,6 +50,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         Function::Abs => match numeric_arg(function, first, dialect)? {
             Value::Integer(number) if number < 0 => negate(&Value::Integer(number), dialect)?,
             Value::Real(number) => Value::Real(number.abs()),
+            Value::Float4(number) => Value::Float4(number.abs()),
             Value::Numeric(number) if number.is_negative() => Value::Numeric(number.negated()),
             number => number,
         },
@@ -177,7 +178,10 @@ fn string_too_long_error() -> SqlError {
 
 fn numeric_arg(function: Function, value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
-        Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => Ok(value.clone()),
+        Value::Float4(number) if function != Function::Abs => Ok(Value::Real(f64::from(*number))),
+        Value::Float4(_) | Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => {
+            Ok(value.clone())
+        }
         value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
         value => {
             let message = format!(

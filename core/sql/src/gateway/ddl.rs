@@ -107,6 +107,7 @@ impl Gateway {
                 let make_column = |(name, data_type): (&String, Type)| Column {
                     name: name.clone(),
                     data_type,
+                    refinement: self.catalog.declared_type(data_type).refinement,
                     not_null: false,
                     default: StoredExpr::constant(Value::Null),
                     is_identity: false,
@@ -180,14 +181,15 @@ impl Gateway {
                 return Err(SqlError::at(SqlState::DuplicateColumn, spec.name.span, message));
             }
             let mut default = StoredExpr::constant(Value::Null);
-            if let Some(expr) = &spec.default {
+            let declared = self.catalog.resolve_type(&spec.data_type)?;
+            if let Some(expr) = spec.default.as_ref().or(declared.refinement.domain_default()) {
                 default = Binder::new(&self.catalog, &self.settings).bind_default(expr)?;
             }
             let name = spec.name.text.clone();
-            let (data_type, auto_generated) = (spec.data_type, spec.is_identity);
+            let (data_type, auto_generated) = (declared.data_type, spec.is_identity);
             if auto_generated
                 && !data_type.is_integer()
-                && !matches!(data_type, Type::Uuid | Type::Text)
+                && !matches!(data_type, Type::Uuid | Type::Text | Type::Varchar(_))
             {
                 let message = format!(
                     "identity column type must be an integer, uuid or text, not {}",
@@ -198,6 +200,7 @@ impl Gateway {
             columns.push(Column {
                 name,
                 data_type,
+                refinement: declared.refinement,
                 not_null: spec.not_null,
                 default,
                 is_identity: auto_generated,

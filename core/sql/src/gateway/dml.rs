@@ -262,6 +262,13 @@ impl Gateway {
             );
             return Err(SqlError::at(SqlState::SyntaxError, insert.table.span, message));
         }
+        for (id, position) in bound.plan.columns.iter().zip(&positions) {
+            binder.check_assignment(
+                &PlanExpr::Column(*id),
+                &table.columns[*position],
+                insert.table.span,
+            )?;
+        }
         self.session.txn.named_columns.append(&mut binder.named_columns);
         let is_explain = false;
         let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;

@@ -42,6 +42,7 @@ mod substatements;
 mod time_partitions;
 mod transaction;
 mod update_delete;
+mod user_types;
 mod write;
 
 pub use cluster::{Cluster, Progress};

@@ -5,7 +5,7 @@ use super::alter_table::drop_column;
 use super::ddl::command_complete;
 use super::dml::column_position;
 use super::state::JobState;
-use crate::catalog::Table;
+use crate::catalog::{Catalog, Table};
 use crate::distributed_planner::{Stage, StageKind};
 use crate::parse::ast::Ident;
 use crate::parse::statement::{AlterTableAction, CreateTable, Statement};
@@ -18,13 +18,13 @@ fn unsupported<T>(message: &str) -> SqlResult<T> {
 }
 
 /// The position of the column that `element` adds, whose definition must match the catalog's.
-fn reserved_position(table: &Table, element: &CreateTable) -> SqlResult<usize> {
+fn reserved_position(catalog: &Catalog, table: &Table, element: &CreateTable) -> SqlResult<usize> {
     let Some(column) = element.plain_column() else {
         return unsupported("ON SHARD cannot add defaults or constraints");
     };
     let position = column_position(table, &column.name)
         .map_err(|it| it.hint("run ALTER TABLE ... RESERVE COLUMN first"))?;
-    if table.columns[position].data_type != column.data_type {
+    if table.columns[position].declared_type() != catalog.resolve_type(&column.data_type)? {
         return unsupported("a column must have the same type on all shards");
     }
     Ok(position)
@@ -71,7 +71,9 @@ impl Gateway {
     ) -> SqlResult<JobState> {
         let table = self.resolve_table(name)?;
         let (position, exists) = match action {
-            AlterTableAction::Add(element) => (reserved_position(&table, element)?, true),
+            AlterTableAction::Add(element) => {
+                (reserved_position(&self.catalog, &table, element)?, true)
+            }
             AlterTableAction::DropColumn(column) => {
                 // A dry run rejects the columns that the cluster as a whole could not drop.
                 drop_column(&mut self.catalog.clone(), &mut (*table).clone(), column)?;

@@ -17,7 +17,7 @@ use crate::parse::ast::{Expr, Ident};
 use crate::parse::statement::{IndexScope, ReshardAction, ShardBy};
 use crate::shard::{Relocation, SchemaOp, ShardRequest, ShardResponse, ShardingRule, Split};
 use crate::txn::{Timestamp, protocol_error};
-use crate::value::{Value, cast};
+use crate::value::Value;
 use crate::{SqlError, SqlResult, SqlState, limits};
 use alloc::boxed::Box;
 use alloc::format;
@@ -137,7 +137,7 @@ impl Gateway {
         let value = Binder::new(&self.catalog, &self.settings).eval_constant(value)?;
         Ok((
             table.sharding.rule.clone(),
-            cast(&value, table.columns[table.sharding.columns[0]].data_type, dialect)?,
+            table.columns[table.sharding.columns[0]].declared_type().cast(&value, dialect)?,
         ))
     }
 

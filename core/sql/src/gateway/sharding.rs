@@ -16,7 +16,7 @@ use crate::limits;
 use crate::parse::ast::Expr;
 use crate::parse::statement::{ShardBy, ShardMethod};
 use crate::shard::{Sharding, ShardingRule, Subpartitioning, VendorHash};
-use crate::value::{Type, Value, cast};
+use crate::value::{Type, Value};
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -201,7 +201,9 @@ impl Gateway {
             let mut values = Vec::new();
             for (expr, data_type) in list.iter().zip(types.iter().cycle()) {
                 values.push(
-                    cast(&binder.eval_constant(expr)?, *data_type, dialect)
+                    self.catalog
+                        .declared_type(*data_type)
+                        .cast(&binder.eval_constant(expr)?, dialect)
                         .map_err(|it| it.with_span(expr.span))?,
                 );
             }

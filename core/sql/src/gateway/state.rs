@@ -129,6 +129,7 @@ impl Gateway {
             Statement::Insert(insert) => self.with_ctes(&insert.with, |it| it.plan_insert(insert)),
             Statement::CreateTable(create) => self.create_table(create),
             Statement::CreateIndex(create) => self.create_index(create),
+            Statement::Type(statement) => self.plan_type_statement(statement),
             Statement::CreateView(create) => self.create_view(create),
             Statement::CreateFeed { name, table } => self.create_feed(name, table),
             Statement::Drop(drop) => self.drop_object(drop),

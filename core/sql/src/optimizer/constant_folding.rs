@@ -25,13 +25,6 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
     match compile_scalar(&expr, /* columns */ &[])
         .and_then(|compiled| evaluate_constant(&compiled, dialect))
     {
-        // Keep the cast: the literal would have a different integer type.
-        Ok(Value::Integer(number))
-            if matches!(expr, Expr::Cast(_, data_type) if data_type.is_integer() && data_type != Type::of_integer_literal(number))
-                && !dialect.is_sqlite() =>
-        {
-            expr
-        }
         // Keep the expression: a NULL literal is untyped.
         Ok(Value::Null)
             if !dialect.is_sqlite()
@@ -39,9 +32,25 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
         {
             expr
         }
-        Ok(value) => Expr::Literal(value),
+        Ok(value) => match &expr {
+            Expr::Cast(_, target) if !dialect.is_sqlite() => typed_literal(value, *target),
+            Expr::Convert(_, target) => typed_literal(value, target.data_type),
+            _ => Expr::Literal(value),
+        },
         Err(_) => expr,
     }
+}
+
+/// A literal, within a cast if the value alone does not tell its type.
+fn typed_literal(value: Value, data_type: Type) -> PlanExpr {
+    let needs_cast = match value {
+        Value::Null => true,
+        Value::Integer(number) => data_type != Type::of_integer_literal(number),
+        Value::Text(_) => !matches!(data_type, Type::Text | Type::Varchar(_)),
+        _ => false,
+    };
+    let literal = Expr::Literal(value);
+    if needs_cast { Expr::Cast(literal.into(), data_type) } else { literal }
 }
 
 /// Compiles a subquery-free expression against the row layout `columns`.

@@ -18,7 +18,7 @@ pub(super) fn propagate_constants(conditions: &mut Vec<PlanExpr>) {
             // Equality through an inexact type is not transitive: two different integers can
             // equal the same double.
             (Expr::Column(id), Expr::Literal(value)) | (Expr::Literal(value), Expr::Column(id))
-                if !matches!(value, Value::Real(_) | Value::Numeric(_)) =>
+                if !matches!(value, Value::Float4(_) | Value::Real(_) | Value::Numeric(_)) =>
             {
                 constant_columns.insert(*id);
                 worklist.push((*id, value.clone()));

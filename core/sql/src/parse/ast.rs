@@ -4,10 +4,11 @@
 //! rather than deep. The parser bounds each expression's height, which lets later passes recurse
 //! safely.
 
+use super::TypeName;
 use super::statement::Statement;
 use crate::error::Span;
 use crate::operator::BinaryOp;
-use crate::value::{Type, Value};
+use crate::value::Value;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -81,7 +82,7 @@ pub enum ExprKind {
         arms: Vec<(Expr, Expr)>,
         else_result: Option<Box<Expr>>,
     },
-    Cast(Box<Expr>, Type),
+    Cast(Box<Expr>, TypeName),
     Call(Box<FunctionCall>),
     Clock(ClockFunction),
     /// A scalar subquery.

@@ -229,7 +229,7 @@ impl Parser<'_> {
         let is_untyped =
             self.at_symbol(",") || self.at_symbol(")") || Self::is_reserved(self.peek_word());
         let data_type = if self.dialect.is_sqlite() && is_untyped {
-            Type::Any
+            Type::Any.into()
         } else {
             self.parse_data_type()?
         };

@@ -19,6 +19,8 @@ mod reshard;
 pub mod statement;
 mod time_partitions;
 mod transaction;
+pub mod type_ddl;
+mod type_name;
 mod utility;
 mod window;
 
@@ -35,6 +37,7 @@ use lexer::{Token, TokenKind};
 pub use requote::{find_identifier, without_double_quotes};
 use shardlab_base::text::nearest;
 use statement::Statement;
+pub use type_name::TypeName;
 
 /// Syntax errors truncate the offending token to this length.
 const MAX_EXCERPT_CHARS: usize = 40;
@@ -190,6 +193,9 @@ impl<'t> Parser<'t> {
         }
         let word = self.peek_word().to_ascii_lowercase();
         match word.as_str() {
+            "create" | "alter" | "drop" if self.at_type_statement() => {
+                self.parse_type_statement(&word)
+            }
             "create" if self.eat_keywords(&["create", "changefeed"]) => self.parse_create_feed(),
             "alter" if self.eat_keywords(&["alter", "cluster"]) => self.parse_alter_cluster(),
             "fetch" if self.eat_keywords(&["fetch", "changes"]) => self.parse_fetch_changes(),

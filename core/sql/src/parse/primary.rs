@@ -32,6 +32,12 @@ impl Parser<'_> {
                 self.make_expr(ExprKind::Literal(value), start, 0)
             }
             TokenKind::Symbol("(") => self.parse_parenthesized(),
+            TokenKind::QuotedIdent(_)
+                if matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_))
+                    && !self.dialect.is_sqlite() =>
+            {
+                self.parse_typed_literal()
+            }
             TokenKind::QuotedIdent(_) => self.parse_column_ref(),
             TokenKind::Word => self.parse_word_expr(),
             _ => Err(self.unexpected("an expression")),
@@ -185,12 +191,7 @@ impl Parser<'_> {
             "timestamp" if self.is_keyword_at(2, "time") && self.is_keyword_at(3, "zone") => {
                 self.parse_temporal_literal(start)
             }
-            "time" if is_typed_literal => Err(SqlError::at(
-                SqlState::FeatureNotSupported,
-                start,
-                format!("type \"{word}\" is not supported"),
-            )
-            .hint("use DATE, TIMESTAMP or INTERVAL")),
+            _ if self.at_typed_literal() => self.parse_typed_literal(),
             "now" | "current_timestamp" | "current_date"
                 if (is_call || word != "now") && !self.dialect.is_sqlite() =>
             {
@@ -216,7 +217,7 @@ impl Parser<'_> {
 
     /// Parses `DATE '2024-01-31'` or `INTERVAL '3' MONTH`.
     fn parse_temporal_literal(&mut self, start: Span) -> SqlResult<Expr> {
-        let data_type = self.parse_data_type()?;
+        let data_type = self.parse_data_type()?.builtin().unwrap_or(Type::Interval);
         let TokenKind::StringLiteral(text) = &self.peek().kind else {
             return Err(self.unexpected("a string literal"));
         };
@@ -343,84 +344,6 @@ impl Parser<'_> {
         let height = parts.fold(0, |height, it| height.max(it.height));
         let call = FunctionCall { name, arguments, star, distinct, filter, over };
         self.make_expr(ExprKind::Call(call.into()), span, height)
-    }
-
-    /// Length modifiers are ignored, except for NUMERIC.
-    pub(super) fn parse_data_type(&mut self) -> SqlResult<Type> {
-        let span = self.peek().span;
-        let word = self.peek_word().to_ascii_lowercase();
-        let Some(data_type) = Type::from_name(&word, self.dialect) else {
-            let (state, message) = if word.is_empty() {
-                (SqlState::SyntaxError, self.expected_message("a type"))
-            } else {
-                (SqlState::UndefinedObject, format!("type \"{word}\" does not exist"))
-            };
-            let hint = "supported types include INTEGER, BIGINT, NUMERIC, DOUBLE PRECISION, TEXT, \
-                        BOOLEAN, DATE, TIMESTAMP and INTERVAL";
-            return Err(SqlError::at(state, span, message).hint(hint));
-        };
-        self.pos += 1;
-        // The second words of DOUBLE PRECISION, CHARACTER VARYING and INT UNSIGNED are ignored.
-        self.eat_keyword("precision");
-        self.eat_keyword("varying");
-        self.eat_keyword("unsigned");
-        if data_type.is_temporal() {
-            if data_type == Type::Timestamp && self.eat_keywords(&["with", "time", "zone"]) {
-                return Ok(Type::TimestampTz);
-            }
-            self.eat_keywords(&["without", "time", "zone"]);
-            if self.at_symbol("(") || self.at_keyword("with") && self.is_keyword_at(1, "time") {
-                let modifier = if self.at_symbol("(") { "precision" } else { "time zone" };
-                let message = format!("type {} does not support a {modifier}", data_type.name());
-                return Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message));
-            }
-        }
-        if data_type.is_decimal() && self.eat_symbol("(") {
-            return self.parse_precision_and_scale(span);
-        }
-        if self.eat_symbol("(") {
-            self.parse_comma_separated(|parser| {
-                parser.parse_number(/* negative */ false, span)
-            })?;
-            self.expect_symbol(")")?;
-        }
-        Ok(data_type)
-    }
-
-    fn parse_precision_and_scale(&mut self, start: Span) -> SqlResult<Type> {
-        let modifiers = self.parse_comma_separated(|parser| {
-            let negative = parser.eat_symbol("-");
-            match parser.parse_number(negative, start)?.kind {
-                ExprKind::Literal(Value::Integer(size)) => Ok(size),
-                // A non-integer fails the range check below.
-                _ => Ok(i64::MAX),
-            }
-        })?;
-        self.expect_symbol(")")?;
-        let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
-        match modifiers[..] {
-            [precision] if (1..=max_digits).contains(&precision) => {
-                Ok(Type::Decimal(Some((precision as u16, 0))))
-            }
-            [precision, scale]
-                if (1..=max_digits).contains(&precision)
-                    && (-max_digits..=max_digits).contains(&scale) =>
-            {
-                Ok(Type::Decimal(Some((precision as u16, scale as i16))))
-            }
-            _ => {
-                let message = format!(
-                    "NUMERIC precision must be between 1 and {max_digits}, and scale between \
-                     -{max_digits} and {max_digits}"
-                );
-                Err(SqlError::at(
-                    SqlState::InvalidParameterValue,
-                    start.through(self.prev_span()),
-                    message,
-                )
-                .hint("NUMERIC(10, 2) has 10 digits, 2 of them after the decimal point"))
-            }
-        }
     }
 
     /// Increments `query_depth` and checks the limit. The caller decrements it.

@@ -1,9 +1,10 @@
 //! Syntax tree for statements.
 
+use super::TypeName;
 use super::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
+use super::type_ddl::TypeStatement;
 use crate::error::Span;
 use crate::txn::Timestamp;
-use crate::value::Type;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,6 +16,8 @@ pub enum Statement {
     Explain(ExplainOptions, Box<Self>),
     CreateTable(CreateTable),
     CreateIndex(CreateIndex),
+    /// CREATE, ALTER or DROP of an enum type or a domain.
+    Type(Box<TypeStatement>),
     CreateView(CreateView),
     Drop(DropStatement),
     /// INSERT, REPLACE or COPY.
@@ -123,6 +126,7 @@ impl Statement {
             self,
             Self::CreateTable(_)
                 | Self::CreateIndex(_)
+                | Self::Type(_)
                 | Self::CreateView(_)
                 | Self::CreateFeed { .. }
                 | Self::Drop(_)
@@ -266,7 +270,7 @@ pub enum ReferentialAction {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ColumnDef {
     pub name: Ident,
-    pub data_type: Type,
+    pub data_type: TypeName,
     /// Whether the column aliases the row ID when it is the primary key: SQLite's INTEGER,
     /// PostgreSQL's SERIAL.
     pub can_alias_rowid: bool,

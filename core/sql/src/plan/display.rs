@@ -103,6 +103,7 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         }
         Expr::Case { .. } => "CASE".to_string(),
         Expr::Cast(inner, data_type) => format!("{}::{}", format_operand(inner), data_type.name()),
+        Expr::Convert(inner, target) => format!("{}::{}", format_operand(inner), target.name()),
         Expr::Coerce(inner, _) => format_operand(inner),
         Expr::Call(function, args) if args.len() == 2 && is_operator(function.name()) => {
             format!("({})", join(args, &format!(" {} ", function.name())))

@@ -4,8 +4,10 @@ use super::Function;
 use crate::error::SqlResult;
 use crate::operator::{BinaryOp, Comparison};
 use crate::parse::ast::LikeOptions;
+use crate::types::DeclaredType;
 use crate::value::{Type, Value};
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// An expression, generic over column references `C` and subqueries `Q`.
@@ -62,6 +64,8 @@ pub enum Expr<C, Q> {
         otherwise: Option<Box<Self>>,
     },
     Cast(Box<Self>, Type),
+    /// A cast to an enum, a domain or a date/time type with a precision.
+    Convert(Box<Self>, Rc<DeclaredType>),
     /// In the SQLite dialect, applies type affinity before a comparison. In the PostgreSQL dialect,
     /// checks that each intermediate result of an integer `Chain` fits the type.
     Coerce(Box<Self>, Type),
@@ -156,6 +160,9 @@ impl<C, Q> Expr<C, Q> {
                     otherwise.as_ref().map(|it| rewrite_boxed(it, rewriter)).transpose()?;
                 Expr::Case { operand, arms, otherwise }
             }
+            Self::Convert(operand, target) => {
+                Expr::Convert(rewrite_boxed(operand, rewriter)?, Rc::clone(target))
+            }
             Self::Cast(operand, data_type) => {
                 Expr::Cast(rewrite_boxed(operand, rewriter)?, *data_type)
             }
@@ -186,6 +193,7 @@ impl<C, Q> Expr<C, Q> {
             Self::Not(operand) | Self::Negate(operand) | Self::BitNot(operand) => visit(operand),
             Self::IsNull { operand, .. } | Self::IsTruth { operand, .. } => visit(operand),
             Self::Cast(operand, _)
+            | Self::Convert(operand, _)
             | Self::Coerce(operand, _)
             | Self::InSubquery { operand, .. } => visit(operand),
             Self::Between { operands, .. } => {

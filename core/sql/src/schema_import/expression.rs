@@ -25,7 +25,7 @@ const SPACED_KEYWORDS: [&str; 26] = [
 const MAX_UNWRAP_DEPTH: usize = 20;
 
 /// Quotes an identifier unless `select <name>` parses as a reference to that very column.
-pub(super) fn quote_identifier(name: &str) -> String {
+pub(crate) fn quote_identifier(name: &str) -> String {
     let is_column = |statement: &Statement| {
         let Statement::Query(query) = statement else { return false };
         let QueryTerm::Select(select) = &query.first else { return false };

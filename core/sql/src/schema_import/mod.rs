@@ -25,6 +25,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use draft::TableDraft;
+pub(crate) use expression::quote_identifier;
 use lexer::{Token, TokenKind};
 use reader::{QualifiedName, TokenReader};
 use types::MappedType;

@@ -52,6 +52,7 @@ impl VendorHash {
         let is_postgres = matches!(self, Self::Citus | Self::Postgres);
         match column {
             _ if column.is_integer() => Some(Type::BigInt),
+            Type::Varchar(_) | Type::Char(_) => self.key_type(Type::Text),
             Type::Text | Type::Bytes if is_postgres || self == Self::VitessXxhash => Some(column),
             Type::Uuid | Type::Date | Type::Timestamp | Type::TimestampTz if is_postgres => {
                 Some(column)

@@ -127,6 +127,9 @@ impl Type {
     /// `name` must be lower case.
     #[must_use]
     pub fn from_name(name: &str, dialect: Dialect) -> Option<Self> {
+        if let (Some(data_type), false) = (Self::from_postgres_name(name), dialect.is_sqlite()) {
+            return Some(data_type);
+        }
         Some(match name {
             "bool" | "boolean" => {
                 if dialect.is_sqlite() {
@@ -158,6 +161,39 @@ impl Type {
             "interval" if !dialect.is_sqlite() => Self::Interval,
             _ => return None,
         })
+    }
+
+    /// The types that SQLite lacks or does not tell apart.
+    fn from_postgres_name(name: &str) -> Option<Self> {
+        Some(match name {
+            "smallserial" | "serial2" => Self::SmallInt,
+            "serial4" => Self::Integer,
+            "serial8" => Self::BigInt,
+            "oid" => Self::Oid,
+            "real" | "float4" => Self::Float4,
+            "varchar" | "nvarchar" => Self::Varchar(None),
+            "char" | "character" | "nchar" => Self::Char(Some(1)),
+            "bpchar" => Self::Char(None),
+            "name" => Self::Name,
+            "blob" => Self::Bytes,
+            _ => return None,
+        })
+    }
+
+    /// The name in `pg_type`.
+    #[must_use]
+    pub fn internal_name(self) -> &'static str {
+        match self {
+            Self::Boolean => "bool",
+            Self::SmallInt => "int2",
+            Self::Integer => "int4",
+            Self::BigInt => "int8",
+            Self::Float4 => "float4",
+            Self::Real => "float8",
+            Self::Varchar(_) => "varchar",
+            Self::Char(_) => "bpchar",
+            _ => self.name(),
+        }
     }
 
     #[must_use]

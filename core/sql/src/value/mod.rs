@@ -4,6 +4,7 @@ mod arithmetic;
 pub mod array;
 mod calendar;
 mod cast;
+mod cast_context;
 mod data_type;
 mod decimal;
 mod enumeration;
@@ -21,6 +22,7 @@ pub(crate) use calendar::MICROS_PER_DAY;
 pub use cast::{
     apply_numeric_affinity, cast, check_integer_range, coerce_to_number, decode_hex, format_real,
 };
+pub use cast_context::CastContext;
 pub use data_type::{ElementType, EnumId, Type};
 pub use decimal::{Decimal, RoundingMode};
 pub use enumeration::EnumValue;
@@ -29,6 +31,7 @@ pub use json::Json;
 pub use like::like;
 pub use record::Record;
 pub use round::rounded;
+pub(crate) use string::check_length;
 pub use time::{date_trunc, extract_field, temporal_result_type};
 
 use super::dialect::Dialect;

@@ -1,7 +1,8 @@
 //! Length limits of string types, and the input syntax of BOOLEAN and BYTEA.
 
-use super::{Type, Value, decode_hex};
-use crate::{SqlError, SqlResult, SqlState};
+use super::{Type, Value, cast, decode_hex};
+use crate::{Dialect, SqlError, SqlResult, SqlState};
+use alloc::format;
 use alloc::vec::Vec;
 
 const MAX_NAME_BYTES: usize = 63;
@@ -23,6 +24,17 @@ pub(super) fn truncate(value: Value, target: Type) -> Value {
         _ => text,
     };
     if kept.len() == text.len() { value } else { Value::text(kept) }
+}
+
+/// Fails if a cast to `target` would cut off anything but spaces.
+pub(crate) fn check_length(value: &Value, target: Type) -> SqlResult<()> {
+    let (Type::Varchar(Some(length)) | Type::Char(Some(length))) = target else { return Ok(()) };
+    let Value::Text(text) = cast(value, Type::Text, Dialect::Postgres)? else { return Ok(()) };
+    if split_at_length(&text, Some(length)).1.bytes().all(|it| it == b' ') {
+        return Ok(());
+    }
+    let message = format!("value too long for type {}({length})", target.name());
+    Err(SqlError::new(SqlState::StringDataRightTruncation, message))
 }
 
 /// Accepts any unambiguous prefix of the keywords.

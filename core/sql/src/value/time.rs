@@ -48,6 +48,7 @@ pub(super) fn binary_op(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<
     let to_f64 = |value: &Value| match value {
         Value::Integer(number) => *number as f64,
         Value::Real(number) => *number,
+        Value::Float4(number) => f64::from(*number),
         Value::Numeric(number) => number.to_f64(),
         _ => f64::NAN,
     };
