@@ -2,6 +2,7 @@
 
 pub mod bench;
 pub mod check;
+pub mod compatibility;
 pub mod e2e;
 pub mod fuzz;
 pub mod oracle_client;

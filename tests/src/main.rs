@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use harness::{bench, e2e, previews, screenshots};
+use harness::{bench, compatibility, e2e, previews, screenshots};
 
 /// Browser tests, screenshots and benchmarks. Usually run through `cargo xtask`.
 ///
@@ -27,6 +27,8 @@ enum Task {
         #[arg(long)]
         all: bool,
     },
+    /// Compare the SQL engine with PostgreSQL, and update docs/compatibility.md.
+    Compatibility(compatibility::Options),
     /// Run browser and simulated-time benchmarks.
     Bench {
         #[arg(required = true)]
@@ -44,6 +46,9 @@ fn main() -> ExitCode {
         Task::Package { dist } => e2e::package::run(&dist),
         Task::Screenshots(options) => screenshots::run(&options).map(|()| true),
         Task::Previews { dist, all } => previews::update(&dist, all).map(|()| true),
+        Task::Compatibility(options) => {
+            compatibility::update(&options).map(|()| true).map_err(|error| error.to_string())
+        }
         Task::Bench { names, dist } => {
             names.iter().try_fold(true, |passed, name| Ok(bench::run(name, &dist)? && passed))
         }

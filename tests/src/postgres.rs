@@ -71,6 +71,11 @@ impl Server {
         Err("PostgreSQL did not start within ten seconds".to_owned())
     }
 
+    #[must_use]
+    pub fn connection_string(&self) -> String {
+        format!("host='{}' user=postgres", self.dir.display())
+    }
+
     /// The socket directory, for `PGHOST`.
     #[must_use]
     pub fn dir(&self) -> &Path {

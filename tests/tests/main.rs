@@ -13,6 +13,7 @@ mod hermitage;
 mod histories;
 mod isolation_specs;
 mod links;
+mod postgres_applications;
 mod postgres_fixtures;
 mod postgres_isolation;
 mod postgres_queries;

@@ -76,7 +76,8 @@ pub struct SpecResults {
 }
 
 impl SpecResults {
-    fn skipped(&self) -> usize {
+    #[must_use]
+    pub fn skipped(&self) -> usize {
         self.unsupported.iter().map(|(_, count)| count).sum()
     }
 

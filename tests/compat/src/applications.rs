@@ -54,6 +54,14 @@ pub fn run(server: &str, directory: &Path) -> Result<Vec<Graded>> {
     statements.iter().map(grade).collect()
 }
 
+/// The number of calls that we execute, and the number of all calls.
+#[must_use]
+pub fn executed_calls(results: &[Graded]) -> (u64, u64) {
+    let grades = [Grade::Right, Grade::Undetermined, Grade::SameError, Grade::Unchecked];
+    let executed = results.iter().filter(|it| grades.contains(&it.grade));
+    (executed.map(|it| it.calls).sum(), results.iter().map(|it| it.calls).sum())
+}
+
 fn read_statements(path: &Path) -> Result<Vec<Statement>> {
     let mut statements = Vec::new();
     csv::read(&read(path)?, &mut |record| {

@@ -1,0 +1,29 @@
+//! Runs the statements of real applications, if a copy exists, here and on PostgreSQL.
+
+use harness::compatibility::application_directories;
+use harness::postgres::Server;
+use shardlab_compat::applications;
+use shardlab_compat::grade::Grade;
+use shardlab_testkit::report_skipped;
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn no_statement_differs_silently() {
+    let directories =
+        application_directories(&harness::paths::root().join("../shared/outside/schemas"));
+    if directories.is_empty() {
+        return report_skipped("../shared/outside/schemas is missing");
+    }
+    let server = match Server::start("applications") {
+        Ok(server) => server,
+        Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
+    };
+    for directory in directories {
+        let results = applications::run(&server.connection_string(), &directory).unwrap();
+        let (executed, calls) = applications::executed_calls(&results);
+        assert!(executed * 2 > calls, "{directory:?}: only {executed} of {calls} calls ran");
+        for result in results {
+            assert!(!matches!(result.grade, Grade::Wrong | Grade::Accepted), "{result}");
+        }
+    }
+}
