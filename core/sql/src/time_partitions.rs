@@ -106,6 +106,10 @@ impl TimePartitions {
             Expr::In { operand, list, negated: false } if is_key(operand) => {
                 hull(list.iter().map(|it| self.point(it)))
             }
+            Expr::InKeys(operands, keys) => {
+                let pos = operands.iter().position(is_key)?;
+                hull(keys.keys().map(|key| self.point::<C, Q>(&Expr::Literal(key[pos].clone()))))
+            }
             Expr::And(terms) => Some(self.conjunction_bounds(column, terms)),
             Expr::Or(terms) => hull(terms.iter().map(|it| self.bounds(column, it))),
             _ => None,

@@ -207,6 +207,11 @@ impl Binder<'_> {
                 }
                 Ok(Expr::InSubquery { operand: value, query: plan, negated: *negated })
             }
+            ExprKind::InKeys(operands, keys) => {
+                let operands = operands.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
+                let operands = operands.collect::<SqlResult<_>>()?;
+                self.bind_key_list(operands, keys, span)
+            }
             ExprKind::Like(operands, options) => {
                 let text = self.bind_expr(&operands.0, scope, ctes, calls)?;
                 let pattern = self.bind_expr(&operands.1, scope, ctes, calls)?;

@@ -221,11 +221,12 @@ impl Planner<'_> {
                     return false;
                 };
                 let key = table.sharding.key_column_ids(&query.columns);
-                // If all outer rows are on one shard, the scan must be pruned to that same shard.
-                if let (1, Some(pruned_shards)) =
-                    (shards.len(), prune_shards(rule, &key, self.shard_count, conditions))
+                // If all outer rows are on one shard, the scan may be pruned to that same shard.
+                if shards.len() == 1
+                    && prune_shards(rule, &key, self.shard_count, conditions)
+                        .is_some_and(|pruned| pruned == *shards)
                 {
-                    return pruned_shards == *shards;
+                    return true;
                 }
                 // Otherwise, the conditions must equate the scan's shard key with the outer rows'.
                 let mut equi_keys = Vec::new();

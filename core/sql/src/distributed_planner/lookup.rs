@@ -104,9 +104,8 @@ impl Planner<'_> {
             if index_scan.location == Location::Anywhere {
                 continue;
             }
-            index_scan.estimated_rows = conditions
-                .iter()
-                .fold(scan.estimated_rows, |rows, it| self.estimate_filtered_rows(rows, it));
+            index_scan.estimated_rows =
+                self.estimate_filtered_rows(scan.estimated_rows, conditions);
             index_scan.explain =
                 self.explain_node(|| format!("Global Index Scan using {}", index.name), vec![]);
             if is_covering(table, index, &scan.columns, needed) {

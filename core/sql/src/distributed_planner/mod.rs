@@ -19,6 +19,7 @@ mod partitioning;
 mod prune;
 mod recursive;
 mod scan;
+mod selectivity;
 mod semi_join;
 mod sort_limit_set;
 mod window;
@@ -32,7 +33,7 @@ use super::error::SqlResult;
 use super::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan, SubqueryProbe};
 use super::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use super::shard::Sharding;
-use super::statistics::Statistics;
+use super::statistics::{Statistics, row_count};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -281,7 +282,16 @@ impl<'p> Planner<'p> {
             }
             _ => self.plan_node(input, &required)?,
         };
-        self.add_filter(fragment, conditions.iter().collect(), &required)
+        let input_rows = fragment.estimated_rows;
+        let mut fragment = self.add_filter(fragment, conditions.iter().collect(), &required)?;
+        // Distributions describe the whole table, not just the shards that pruning has left.
+        if let LogicalOp::Scan(table) = &input.operation
+            && self.distribution(input.columns[0]).is_some()
+        {
+            let rows = self.estimate_filtered_rows(row_count(self.row_counts, table), conditions);
+            fragment.estimated_rows = rows.min(input_rows);
+        }
+        Ok(fragment)
     }
 
     /// Evaluates predicates in place where possible. The rest become semi joins if that rewrite is
@@ -324,9 +334,8 @@ impl<'p> Planner<'p> {
                     vec![fragment.explain],
                 );
             }
-            fragment.estimated_rows = conditions
-                .iter()
-                .fold(fragment.estimated_rows, |rows, it| self.estimate_filtered_rows(rows, it));
+            fragment.estimated_rows =
+                self.estimate_filtered_rows(fragment.estimated_rows, conditions.iter().copied());
             let label = || {
                 let formatted =
                     conditions.iter().map(|it| super::plan::format_expr(it, self.column_info));

@@ -4,6 +4,7 @@
 //! For the key `(a, b)`, `a IN (1, 2)` yields the prefixes `[1]` and `[2]`, and the predicates on
 //! `b` are then examined once for each.
 
+use crate::executor::KeyInterner;
 use crate::operator::Comparison;
 use crate::plan::{ColumnId, Expr, PlanExpr};
 use crate::shard::ShardingRule;
@@ -88,6 +89,23 @@ impl Pruner<'_> {
         )
     }
 
+    fn prune_keys(
+        &self,
+        prefix: &[Value],
+        operands: &[PlanExpr],
+        keys: &KeyInterner,
+        conjuncts: &[PlanExpr],
+    ) -> ShardSet {
+        let positions = operand_positions(&self.key[prefix.len()..], operands);
+        if positions.is_empty() {
+            return None;
+        }
+        keys.project(&positions).keys().try_fold(Vec::new(), |candidates, key| {
+            let shards = self.prune_prefix(&[prefix, key].concat(), conjuncts);
+            union(Some(candidates), shards).filter(|it| it.len() < self.shard_count)
+        })
+    }
+
     /// Prunes by `condition` on the key column after `prefix`. If it fixes that column's value,
     /// `conjuncts`, the terms of the enclosing AND, are examined for the next key column.
     fn prune_predicate(
@@ -164,6 +182,7 @@ impl Pruner<'_> {
                 }
                 candidates
             }
+            Expr::InKeys(operands, keys) => self.prune_keys(prefix, operands, keys, conjuncts),
             Expr::IsNull { operand, negated: false } if is_next_key_column(operand) => {
                 self.prune_prefix(&extend_prefix(&Value::Null), conjuncts)
             }
@@ -178,6 +197,11 @@ impl Pruner<'_> {
             _ => None,
         }
     }
+}
+
+/// The position among `operands` of each column of `key`, up to the first that is missing.
+pub(super) fn operand_positions(key: &[ColumnId], operands: &[PlanExpr]) -> Vec<usize> {
+    key.iter().map_while(|id| operands.iter().position(|it| *it == Expr::Column(*id))).collect()
 }
 
 fn intersect(left: ShardSet, right: ShardSet) -> ShardSet {

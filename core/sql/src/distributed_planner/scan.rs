@@ -1,17 +1,16 @@
-//! Scan planning: shard pruning, index selection and selectivity estimates.
+//! Scan planning: shard pruning and index selection.
 //!
 //! A `Fragment` is a physical subplan with the `Location` of its output. `Location::Anywhere` runs
 //! wherever its parent does, as in a correlated subquery that runs entirely on a shard
 //! (`in_shard_subquery`). A reference table has a full copy on every shard.
 
-use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
-use super::prune::prune_shards;
+use super::prune::{operand_positions, prune_shards};
 use super::{Fragment, Location, Partitioning, Planner};
 use crate::catalog::{Index, Table};
 use crate::error::SqlResult;
-use crate::executor::{PhysicalExpr, PhysicalPlan};
+use crate::executor::{KeyInterner, PhysicalExpr, PhysicalPlan};
 use crate::operator::Comparison;
-use crate::optimizer::compile_scalar;
+use crate::optimizer::{MAX_UNHASHED_KEYS, compile_scalar};
 use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
 use crate::shard::{AccessPath, IndexRange, ScanRole, ShardingRule};
 use alloc::format;
@@ -31,6 +30,12 @@ const EQUALITY_SCORE: u32 = 4;
 /// Index score of a key column restricted to a list of values.
 const IN_LIST_SCORE: u32 = 3;
 
+/// A long key list is matched by a sequential scan unless the table has this many rows per key.
+const MIN_ROWS_PER_LOOKUP: u64 = 4;
+
+/// An index range as (equality prefix, low, high).
+type KeyRange = (Vec<PlanExpr>, Vec<PlanExpr>, Vec<PlanExpr>);
+
 enum Bounds {
     /// The column equals one of these values.
     Equal(Vec<PlanExpr>),
@@ -47,6 +52,22 @@ pub(super) fn implies_index_predicate(
     let conjuncts =
         || conditions.iter().filter_map(|it| compile_scalar(it, columns).ok()).collect();
     index.predicate.as_ref().is_none_or(|it| it.is_implied_by(&Expr::And(conjuncts())))
+}
+
+fn point_range(prefix: &[PlanExpr], rest: impl IntoIterator<Item = PlanExpr>) -> KeyRange {
+    (prefix.iter().cloned().chain(rest).collect(), Vec::new(), Vec::new())
+}
+
+/// The values that a key list allows for the longest possible prefix of `key`, with its length.
+fn listed_prefixes(
+    key: &[ColumnId],
+    condition: &PlanExpr,
+    max_lookups: u64,
+) -> Option<(usize, KeyInterner)> {
+    let Expr::InKeys(operands, keys) = condition else { return None };
+    let positions = operand_positions(key, operands);
+    let is_selective = keys.len() as u64 <= max_lookups.max(MAX_UNHASHED_KEYS as u64);
+    (is_selective && !positions.is_empty()).then(|| (positions.len(), keys.project(&positions)))
 }
 
 /// Whether one column is equated with two different constants.
@@ -115,7 +136,8 @@ impl Planner<'_> {
         // Row counts are not kept for the hidden table that stores a global index, so such a table
         // must not be mistaken for a small one.
         let access = if total_rows > SEQ_SCAN_MAX_ROWS || row_counts.is_none() {
-            self.choose_access_path(table, columns, conditions)?
+            let max_lookups = row_counts.map_or(u64::MAX, |_| estimated_rows / MIN_ROWS_PER_LOOKUP);
+            self.choose_access_path(table, columns, conditions, max_lookups)?
         } else {
             AccessPath::FullScan
         };
@@ -156,9 +178,10 @@ impl Planner<'_> {
 
     pub(super) fn has_equality_bounds(&self, column: ColumnId, conditions: &[PlanExpr]) -> bool {
         let scanned_columns = &[];
-        conditions
-            .iter()
-            .any(|it| matches!(self.bounds(column, scanned_columns, it), Some(Bounds::Equal(_))))
+        conditions.iter().any(|it| match it {
+            Expr::InKeys(operands, _) => operands.contains(&Expr::Column(column)),
+            _ => matches!(self.bounds(column, scanned_columns, it), Some(Bounds::Equal(_))),
+        })
     }
 
     fn choose_access_path(
@@ -166,10 +189,11 @@ impl Planner<'_> {
         table: &Table,
         columns: &[ColumnId],
         conditions: &[PlanExpr],
+        max_lookups: u64,
     ) -> SqlResult<AccessPath> {
         let (mut best_score, mut best_index, mut best_ranges) = (0, 0, Vec::new());
         for (pos, index) in table.indexes.iter().enumerate() {
-            let (score, ranges) = self.index_ranges(index, columns, conditions);
+            let (score, ranges) = self.index_ranges(index, columns, conditions, max_lookups);
             // A partial index is selective even without key bounds.
             let score = score + u32::from(index.predicate.is_some());
             if score > best_score && implies_index_predicate(index, columns, conditions) {
@@ -195,23 +219,26 @@ impl Planner<'_> {
         Ok(AccessPath::Index { index: best_index, ranges: compiled })
     }
 
-    /// Returns a score (0 is useless) and ranges as (equality prefix, low, high).
-    #[expect(clippy::type_complexity, reason = "the only caller destructures the result")]
+    /// Returns a score (0 is useless) and the ranges to scan.
     fn index_ranges(
         &self,
         index: &Index,
         columns: &[ColumnId],
         conditions: &[PlanExpr],
-    ) -> (u32, Vec<(Vec<PlanExpr>, Vec<PlanExpr>, Vec<PlanExpr>)>) {
+        max_lookups: u64,
+    ) -> (u32, Vec<KeyRange>) {
+        let key: Vec<ColumnId> = index.columns.iter().map(|it| columns[*it]).collect();
         let mut equality_prefix = Vec::new();
-        for (pos, column) in index.columns.iter().enumerate() {
+        for (pos, column) in key.iter().enumerate() {
             let column_bounds =
-                conditions.iter().filter_map(|it| self.bounds(columns[*column], columns, it));
+                conditions.iter().filter_map(|it| self.bounds(*column, columns, it));
             let (mut lower_bound, mut upper_bound) = (Vec::new(), Vec::new());
-            let mut values = None;
+            let mut values: Option<Vec<PlanExpr>> = None;
             for bounds in column_bounds {
                 match bounds {
-                    Bounds::Equal(list) => values = Some(list),
+                    Bounds::Equal(list) => {
+                        values = values.filter(|it| it.len() < list.len()).or(Some(list))
+                    }
                     Bounds::Between { low, high } => {
                         lower_bound = if low.is_empty() { lower_bound } else { low };
                         upper_bound = if high.is_empty() { upper_bound } else { high };
@@ -219,18 +246,20 @@ impl Planner<'_> {
                 }
             }
             let prefix_score = EQUALITY_SCORE * pos as u32;
+            let listed = |it| listed_prefixes(&key[pos..], it, max_lookups);
+            if values.as_ref().is_none_or(|it| it.len() > 1)
+                && let Some((width, keys)) = conditions.iter().find_map(listed)
+            {
+                let ranges = keys.keys().map(|key| {
+                    point_range(&equality_prefix, key.iter().cloned().map(Expr::Literal))
+                });
+                return (prefix_score + IN_LIST_SCORE * width as u32, ranges.collect());
+            }
             match values {
                 Some(mut list) if list.len() == 1 => equality_prefix.append(&mut list),
                 Some(list) => {
-                    let point_range = |value: PlanExpr| {
-                        let equality_prefix =
-                            equality_prefix.iter().cloned().chain([value]).collect();
-                        (equality_prefix, Vec::new(), Vec::new())
-                    };
-                    return (
-                        prefix_score + IN_LIST_SCORE,
-                        list.into_iter().map(point_range).collect(),
-                    );
+                    let ranges = list.into_iter().map(|it| point_range(&equality_prefix, [it]));
+                    return (prefix_score + IN_LIST_SCORE, ranges.collect());
                 }
                 None if lower_bound.is_empty() && upper_bound.is_empty() => {
                     return (prefix_score, vec![(equality_prefix, Vec::new(), Vec::new())]);
@@ -319,59 +348,6 @@ impl Planner<'_> {
 
     fn is_outer(&self, id: ColumnId) -> bool {
         self.outer_scopes.iter().any(|scope| scope.columns.contains(&id))
-    }
-
-    pub(super) fn estimate_filtered_rows(&self, rows: u64, condition: &PlanExpr) -> u64 {
-        // Without statistics, selectivities follow System R (Selinger et al., 1979): 1/10 for
-        // equality (reusing `DEFAULT_ROWS_PER_VALUE`), 1/3 for an inequality and 1/4 for BETWEEN.
-        let remaining = match condition {
-            Expr::Literal(_) => rows,
-            Expr::Compare(Comparison::Equal, operands) => {
-                let column =
-                    |expr: &PlanExpr| if let Expr::Column(id) = expr { Some(*id) } else { None };
-                let id = column(&operands.0).or(column(&operands.1));
-                id.map_or(rows / DEFAULT_ROWS_PER_VALUE, |id| {
-                    rows / self.estimate_distinct(id, rows)
-                })
-            }
-            Expr::Compare(Comparison::NotEqual, _) | Expr::IsNull { negated: true, .. } => rows,
-            Expr::Compare(..) => rows / INEQUALITY_REDUCTION,
-            Expr::Between { negated: false, .. } | Expr::Like(..) => rows / 4,
-            Expr::In { list, negated: false, .. } => {
-                (rows / DEFAULT_ROWS_PER_VALUE).saturating_mul(list.len() as u64).min(rows)
-            }
-            Expr::IsNull { .. } => rows / DEFAULT_ROWS_PER_VALUE,
-            Expr::And(terms) => {
-                terms.iter().fold(rows, |rows, it| self.estimate_filtered_rows(rows, it))
-            }
-            Expr::Or(terms) => terms
-                .iter()
-                .map(|it| self.estimate_filtered_rows(rows, it))
-                .fold(0_u64, u64::saturating_add)
-                .min(rows),
-            _ => rows / 2,
-        };
-        remaining.max(1).min(rows)
-    }
-
-    pub(super) fn estimate_distinct(&self, id: ColumnId, rows: u64) -> u64 {
-        let source = self.column_info.get(id as usize).and_then(|it| it.source.as_ref());
-        let Some((table, column, _)) = source else { return rows.max(1) };
-        let copies = if table.sharding.rule == ShardingRule::Reference {
-            self.shard_count as u64
-        } else {
-            1
-        };
-        let total_rows: u64 =
-            self.row_counts.get(&table.name).map_or(0, |it| it.iter().sum()) / copies;
-        let analyzed_count =
-            self.statistics.get(&table.name).and_then(|it| it.distinct_count(*column));
-        if table.is_unique_column(*column) {
-            total_rows
-        } else {
-            analyzed_count.unwrap_or(total_rows / DEFAULT_ROWS_PER_VALUE).min(total_rows)
-        }
-        .max(1)
     }
 
     pub(super) fn required_columns<'e>(

@@ -141,6 +141,7 @@ impl Executor<'_> {
                 }
                 negate_if(found, *negated)
             }
+            Expr::InKeys(operands, keys) => return self.evaluate_in_keys(operands, keys, row),
             Expr::InSubquery { operand, query, negated } => {
                 let value = self.evaluate_ref(operand, row, &mut scratch1)?;
                 negate_if(self.evaluate_in_subquery(value, query, row)?, *negated)
@@ -213,6 +214,19 @@ impl Executor<'_> {
             }
         }
         Ok(result)
+    }
+
+    fn evaluate_in_keys(
+        &self,
+        operands: &[PhysicalExpr],
+        keys: &super::KeyInterner,
+        row: &[Value],
+    ) -> SqlResult<Option<bool>> {
+        let mut key = smallvec::SmallVec::<[Value; 4]>::new();
+        for operand in operands {
+            key.push(self.evaluate(operand, row)?);
+        }
+        Ok((!key.iter().any(Value::is_null)).then(|| keys.find(&key).is_some()))
     }
 
     fn evaluate_in_subquery(

@@ -7,7 +7,7 @@ use core::hash::{Hash, Hasher};
 use shardlab_base::hash::StableHasher;
 
 /// All keys must have the same `width` (number of values). NULL equals NULL.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct KeyInterner {
     width: usize,
     values: Vec<Value>,
@@ -36,6 +36,23 @@ impl KeyInterner {
     #[must_use]
     pub fn key(&self, id: usize) -> &[Value] {
         &self.values[id * self.width..(id + 1) * self.width]
+    }
+
+    /// Iterates in ID order.
+    pub fn keys(&self) -> impl Iterator<Item = &[Value]> {
+        (0..self.len()).map(|id| self.key(id))
+    }
+
+    /// The distinct combinations of the values at `positions`.
+    #[must_use]
+    pub fn project(&self, positions: &[usize]) -> Self {
+        let (mut projected, mut values) = (Self::default(), Vec::new());
+        for key in self.keys() {
+            values.clear();
+            values.extend(positions.iter().map(|pos| key[*pos].clone()));
+            projected.intern(&values);
+        }
+        projected
     }
 
     #[must_use]

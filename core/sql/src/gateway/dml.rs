@@ -19,7 +19,7 @@ use crate::catalog::Table;
 use crate::distributed_planner::Planner;
 use crate::error::{SqlError, SqlResult};
 use crate::metadata::predicate_locks;
-use crate::optimizer::push_down_filters;
+use crate::optimizer::optimize;
 use crate::parse::ast::{Ident, Query, QueryTerm};
 use crate::parse::statement::{ExplainOptions, Insert};
 use crate::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
@@ -37,6 +37,11 @@ pub(super) enum Continuation {
     /// Return the rows to the client under these column names.
     Return(Vec<String>),
     ExplainAnalyze(ExplainOptions),
+    /// Summarize a sample of `table`, then analyze the `remaining` tables.
+    Analyze {
+        table: Rc<Table>,
+        remaining: Vec<Rc<Table>>,
+    },
     /// Validate or rewrite a table, given all its rows.
     AlterTable(Box<PendingAlter>),
     /// Return the rows of a `SELECT ... FOR UPDATE`, applying OFFSET and LIMIT after locking.
@@ -106,7 +111,7 @@ impl Gateway {
         is_explain: bool,
         mode: ReadMode<'_>,
     ) -> SqlResult<QueryExecution> {
-        let plan = push_down_filters(plan, /* extra conditions */ Vec::new());
+        let plan = optimize(plan, column_info, self.settings.dialect);
         let (shards, dialect) = (self.settings.shards, self.settings.dialect);
         let keep_explain_tree = is_explain || self.settings.keep_explain_trees;
         let mut planner = Planner::new(
@@ -290,6 +295,9 @@ impl Gateway {
                     command_tag,
                     ..Reply::default()
                 }));
+            }
+            Continuation::Analyze { table, remaining } => {
+                return self.accept_sample(&table, &rows, remaining);
             }
             Continuation::ExplainAnalyze(_) => {
                 return Err(SqlError::new(

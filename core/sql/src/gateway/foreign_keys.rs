@@ -9,7 +9,6 @@ use crate::SqlState;
 use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
 use crate::error::{Span, SqlError, SqlResult};
 use crate::executor::KeyInterner;
-use crate::operator::{BinaryOp, Comparison};
 use crate::parse::ast::{
     Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
     SelectItem, TableRef, TableRefKind, TableWithJoins,
@@ -54,8 +53,8 @@ fn ident(text: &str) -> Ident {
     Ident { text: text.into(), span: Span::default() }
 }
 
-/// Upper bound on the height of a generated expression: OR, AND, comparison, operand.
-const GENERATED_EXPR_HEIGHT: u16 = 4;
+/// Upper bound on the height of a generated expression: IN, operand.
+const GENERATED_EXPR_HEIGHT: u16 = 2;
 
 fn expr(kind: ExprKind) -> Expr {
     Expr { kind, span: Span::default(), height: GENERATED_EXPR_HEIGHT }
@@ -67,22 +66,8 @@ fn column(table: &Table, position: usize) -> Expr {
 
 /// Builds the predicate `(columns) IN (keys)`.
 fn key_predicate(table: &Table, columns: &[usize], keys: &[Vec<Value>]) -> Expr {
-    if let [position] = columns {
-        let keys = keys.iter().map(|key| expr(ExprKind::Literal(key[0].clone())));
-        return expr(ExprKind::InList {
-            operand: column(table, *position).into(),
-            list: keys.collect(),
-            negated: false,
-        });
-    }
-    let equal = |(position, value): (&usize, &Value)| {
-        let value = expr(ExprKind::Literal(value.clone()));
-        let rest = vec![(BinaryOp::Compare(Comparison::Equal), value)];
-        expr(ExprKind::Chain(column(table, *position).into(), rest))
-    };
-    let matches_key =
-        |key: &Vec<Value>| expr(ExprKind::And(columns.iter().zip(key).map(equal).collect()));
-    expr(ExprKind::Or(keys.iter().map(matches_key).collect()))
+    let operands = columns.iter().map(|position| column(table, *position)).collect();
+    expr(ExprKind::InKeys(operands, keys.concat().into()))
 }
 
 fn select_for_key_share(

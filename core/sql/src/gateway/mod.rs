@@ -4,6 +4,7 @@
 //! `Cluster` drives one gateway in process. The SQL lab drives many over the simulated network.
 
 mod alter_table;
+mod analyze;
 mod change_feed;
 mod cluster;
 mod column_defaults;

@@ -133,6 +133,7 @@ impl Gateway {
             Statement::CreateView(create) => self.create_view(create),
             Statement::CreateFeed { name, table } => self.create_feed(name, table),
             Statement::Drop(drop) => self.drop_object(drop),
+            Statement::Analyze(tables) => self.plan_analyze(tables),
             Statement::Reindex(name) => self.reindex(name.as_ref()),
             Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
             Statement::OnShard(shard, inner) => self.plan_on_shard(*shard, inner),

@@ -1,9 +1,25 @@
 //! Rule-based rewrites of logical plans.
 
-mod common_conjuncts;
 mod constant_folding;
-mod constant_propagation;
+mod disjunctions;
+mod infer_filters;
+mod key_lists;
+mod known_values;
 mod push_down_filter;
+mod simplify;
+mod walk;
 
 pub use constant_folding::{compile_scalar, fold_constants};
+pub(crate) use key_lists::MAX_UNHASHED_KEYS;
 pub use push_down_filter::{has_subquery, push_down_filters};
+
+use crate::dialect::Dialect;
+use crate::plan::{ColumnInfo, LogicalPlan};
+
+/// Brings each scan the simplest and strongest filter, from which the planner selects shards and
+/// indexes.
+pub fn optimize(mut plan: LogicalPlan, columns: &[ColumnInfo], dialect: Dialect) -> LogicalPlan {
+    simplify::Simplifier { columns, dialect }.simplify_query(&mut plan);
+    infer_filters::infer_filters(&mut plan, &known_values::KnownValues::default());
+    plan
+}

@@ -3,8 +3,7 @@
 //! *Retained* predicates cannot be pushed into an operator and stay in a filter above it. The
 //! helpers that return an operator and a list of predicates return the retained ones.
 
-use super::common_conjuncts::append_common_conjuncts;
-use super::constant_propagation::propagate_constants;
+use super::disjunctions::{is_plain_comparison, reads_only};
 use crate::error::SqlResult;
 use crate::plan::{
     Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp, LogicalPlan,
@@ -68,12 +67,16 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
             conditions,
         ),
         LogicalOp::DistinctOn(input, keys) => {
-            (LogicalOp::DistinctOn(push_down_filters(*input, Vec::new()).into(), keys), conditions)
+            let (pushed, retained) = split_by_group_keys(conditions, &keys);
+            (LogicalOp::DistinctOn(push_down_filters(*input, pushed).into(), keys), retained)
         }
         LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions),
-        // Filtering the input would change the window frames.
+        // Removing anything but whole partitions would change the window frames.
         LogicalOp::Window(input, calls) => {
-            (LogicalOp::Window(push_down_filters(*input, Vec::new()).into(), calls), conditions)
+            let mut keys = input.columns.clone();
+            keys.retain(|id| calls.iter().all(|it| it.partition_by.contains(&Expr::Column(*id))));
+            let (pushed, retained) = split_by_group_keys(conditions, &keys);
+            (LogicalOp::Window(push_down_filters(*input, pushed).into(), calls), retained)
         }
         // UNION, INTERSECT or EXCEPT: every input gets a copy of the predicates.
         LogicalOp::Set(operator, inputs) => {
@@ -120,6 +123,14 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
     }
 }
 
+/// Separates the conditions that treat all rows with equal `keys` alike from the others.
+fn split_by_group_keys(
+    conditions: Vec<PlanExpr>,
+    keys: &[ColumnId],
+) -> (Vec<PlanExpr>, Vec<PlanExpr>) {
+    conditions.into_iter().partition(|it| is_plain_comparison(it) && reads_only(it, keys))
+}
+
 pub fn has_subquery(expr: &PlanExpr) -> bool {
     let mut found = expr.subquery().is_some();
     expr.for_each_child(&mut |child| found = found || has_subquery(child));
@@ -133,14 +144,15 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
     found
 }
 
-fn push_into_inner_join(inputs: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> LogicalOp {
-    // Derive more predicates to push: terms that all branches of an OR share, and `b = 1` from
-    // `a = b AND a = 1`.
-    append_common_conjuncts(&mut on);
-    propagate_constants(&mut on);
+fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalOp {
     let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
     let mut join_filters = Vec::new();
     for condition in on {
+        // A constant that rejects all rows prunes every shard of every input.
+        if condition.literal().is_some() {
+            pushed.iter_mut().for_each(|it| it.push(condition.clone()));
+            continue;
+        }
         let referenced = ColumnSet::from_expr(&condition);
         let mut referenced_inputs =
             (0..inputs.len()).filter(|pos| referenced.contains_any(&inputs[*pos].columns));
@@ -165,7 +177,7 @@ fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> (Logical
     let OuterJoin { left, right, full, mut on } = outer;
     let references_only = |condition: &PlanExpr, side: &LogicalPlan, other: &LogicalPlan| {
         let referenced = ColumnSet::from_expr(condition);
-        referenced.contains_any(&side.columns)
+        (referenced.contains_any(&side.columns) || condition.literal().is_some())
             && !referenced.contains_any(&other.columns)
             && !has_subquery(condition)
     };
@@ -245,6 +257,7 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
         // For BETWEEN and LIKE, the first operand is the value being tested.
         Expr::Between { operands, negated: false } => is_forced_null(&operands.0, columns),
         Expr::In { operand, list, .. } => !list.is_empty() && is_forced_null(operand, columns),
+        Expr::InKeys(operands, _) => operands.iter().any(|it| is_forced_null(it, columns)),
         Expr::IsNull { operand, negated: true } => is_forced_null(operand, columns),
         Expr::Like(operands, _) => is_forced_null(&operands.0, columns),
         Expr::And(terms) => terms.iter().any(|it| rejects_nulls(it, columns)),

@@ -69,6 +69,8 @@ pub enum ExprKind {
         list: Vec<Expr>,
         negated: bool,
     },
+    /// `(operands) IN (keys)` in a generated statement. The keys are concatenated and have no NULL.
+    InKeys(Vec<Expr>, alloc::rc::Rc<[Value]>),
     InSubquery {
         operand: Box<Expr>,
         query: Box<Query>,

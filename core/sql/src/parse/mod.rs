@@ -209,6 +209,7 @@ impl<'t> Parser<'t> {
             "alter" => self.parse_alter_table(),
             "copy" => self.parse_copy(),
             "set" | "reset" if !self.is_keyword_at(1, "transaction") => self.parse_set_option(),
+            "analyze" | "analyse" => self.parse_analyze(),
             "refresh" => {
                 // REFRESH INDEX brings an asynchronously maintained global index up to date.
                 self.pos += 1;

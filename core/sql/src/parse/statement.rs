@@ -24,6 +24,8 @@ pub enum Statement {
     Insert(Insert),
     Update(Update),
     Delete(Delete),
+    /// ANALYZE of these tables, or of all if there are none.
+    Analyze(Vec<Ident>),
     /// REINDEX. A no-op, since indexes never need rebuilding.
     Reindex(Option<Ident>),
     Transaction(TransactionControl),

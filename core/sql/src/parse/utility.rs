@@ -8,6 +8,23 @@ use crate::error::SqlResult;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
+    /// Parses `ANALYZE [VERBOSE] [table [(column, …)], …]`. All columns are always analyzed.
+    pub(super) fn parse_analyze(&mut self) -> SqlResult<Statement> {
+        self.pos += 1;
+        self.eat_keyword("verbose");
+        if self.at_symbol(";") || self.peek().kind == TokenKind::Eof {
+            return Ok(Statement::Analyze(Vec::new()));
+        }
+        let tables = self.parse_comma_separated(|parser| {
+            let table = parser.parse_table_name()?;
+            if parser.at_symbol("(") {
+                parser.parse_ident_list("a column")?;
+            }
+            Ok(table)
+        });
+        tables.map(Statement::Analyze)
+    }
+
     /// Parses `ANALYZE` or `(ANALYZE, FORMAT JSON)`.
     pub(super) fn parse_explain_options(&mut self) -> SqlResult<ExplainOptions> {
         let mut options = ExplainOptions { analyze: self.eat_keyword("analyze"), json: false };

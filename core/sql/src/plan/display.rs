@@ -90,6 +90,9 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         Expr::In { operand: inner, list, negated } => {
             format!("{} {}IN ({})", format_operand(inner), not_prefix(*negated), join(list, ", "))
         }
+        Expr::InKeys(operands, keys) => {
+            format!("({}) IN ({} keys)", join(operands, ", "), keys.len())
+        }
         Expr::InSubquery { operand: inner, negated, .. } => {
             format!("{} {}IN (SubPlan)", format_operand(inner), not_prefix(*negated))
         }

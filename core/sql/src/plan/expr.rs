@@ -2,6 +2,7 @@
 
 use super::Function;
 use crate::error::SqlResult;
+use crate::executor::KeyInterner;
 use crate::operator::{BinaryOp, Comparison};
 use crate::parse::ast::LikeOptions;
 use crate::types::DeclaredType;
@@ -50,6 +51,8 @@ pub enum Expr<C, Q> {
         list: Vec<Self>,
         negated: bool,
     },
+    /// Whether the operands form one of the keys, which contain no NULL. NULL if any operand is.
+    InKeys(Vec<Self>, Rc<KeyInterner>),
     InSubquery {
         operand: Box<Self>,
         query: Q,
@@ -139,6 +142,9 @@ impl<C, Q> Expr<C, Q> {
                 list: rewrite_all(list, rewriter)?,
                 negated: *negated,
             },
+            Self::InKeys(operands, keys) => {
+                Expr::InKeys(rewrite_all(operands, rewriter)?, Rc::clone(keys))
+            }
             Self::InSubquery { operand, query, negated } => Expr::InSubquery {
                 operand: rewrite_boxed(operand, rewriter)?,
                 query: rewriter.query(query)?,
@@ -201,6 +207,7 @@ impl<C, Q> Expr<C, Q> {
                 visit(&operands.1);
                 visit(&operands.2);
             }
+            Self::InKeys(operands, _) => operands.iter().for_each(visit),
             Self::In { operand, list, .. } => {
                 visit(operand);
                 list.iter().for_each(visit);
@@ -227,6 +234,16 @@ impl<C, Q> Expr<C, Q> {
             Self::InSubquery { query, .. } | Self::ScalarSubquery(query) | Self::Exists(query) => {
                 Some(query)
             }
+            _ => None,
+        }
+    }
+
+    /// Matches the comparison of a column with a literal, in either order.
+    pub fn as_column_comparison(&self) -> Option<(&C, Comparison, &Value)> {
+        let Self::Compare(op, operands) = self else { return None };
+        match &**operands {
+            (Self::Column(column), Self::Literal(value)) => Some((column, *op, value)),
+            (Self::Literal(value), Self::Column(column)) => Some((column, op.commuted(), value)),
             _ => None,
         }
     }

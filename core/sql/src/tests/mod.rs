@@ -9,6 +9,7 @@ mod plans;
 mod postgres_fixtures;
 mod queries;
 mod regressions;
+mod routing;
 mod sessions;
 mod vectorized;
 mod writes;

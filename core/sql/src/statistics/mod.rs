@@ -1,11 +1,16 @@
-//! Distinct-value estimates from a k-minimum-values sketch (Bar-Yossef et al., 2002).
+//! Planner statistics. ANALYZE collects value distributions. Writes maintain row counts, and
+//! distinct-value estimates from a k-minimum-values sketch (Bar-Yossef et al., 2002).
 //!
 //! The gateway (the node that plans queries) keeps the k smallest hashes of each column, sorted. If
 //! the largest is the fraction h of the hash space, the estimate is (k - 1) / h. Deletions are not
 //! tracked.
 
+mod distribution;
+
+pub use distribution::Distribution;
+
 use super::value::{Row, Value};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Table};
 use crate::shard::RowCounts;
 use crate::txn::Timestamp;
 use alloc::collections::BTreeMap;
@@ -18,9 +23,21 @@ use shardlab_base::hash::StableHasher;
 /// The sketch's k. Smaller counts are exact; larger ones have a relative error of about 1/8.
 const SKETCH_SIZE: usize = 64;
 
-/// One sketch per column of a table.
+/// The statistics of each column of a table.
 #[derive(Clone, Debug, Default)]
-pub struct Statistics(Rc<Vec<Vec<u32>>>);
+pub struct Statistics {
+    sketches: Rc<Vec<Vec<u32>>>,
+    /// Empty until the table is analyzed.
+    distributions: Rc<[Distribution]>,
+    analyzed_at: Timestamp,
+}
+
+/// The rows of `table` on all shards, counting the copies of a reference table once.
+pub(crate) fn row_count(row_counts: &BTreeMap<String, Vec<u64>>, table: &Table) -> u64 {
+    let Some(counts) = row_counts.get(&table.name) else { return 0 };
+    let copies = if table.is_reference() { counts.len().max(1) } else { 1 };
+    counts.iter().sum::<u64>() / copies as u64
+}
 
 fn hash_value(value: &Value) -> u32 {
     let mut hasher = StableHasher::default();
@@ -100,19 +117,38 @@ impl Estimates {
 }
 
 impl Statistics {
+    pub(crate) fn analyze(&mut self, sample: &[Row], now: Timestamp) {
+        // The last value of a row is its ID.
+        let width = sample.first().map_or(0, |row| row.len() - 1);
+        let summarize = |column: usize| {
+            Distribution::from_sample(sample.iter().map(|row| &row[column]).collect())
+        };
+        self.distributions = (0..width).map(summarize).collect();
+        self.analyzed_at = now;
+    }
+
+    #[must_use]
+    pub fn distribution(&self, column: usize) -> Option<&Distribution> {
+        self.distributions.get(column)
+    }
+
     fn merge(&mut self, other: &Self) {
-        if self.0 == other.0 {
+        if other.analyzed_at > self.analyzed_at {
+            self.distributions = Rc::clone(&other.distributions);
+            self.analyzed_at = other.analyzed_at;
+        }
+        if self.sketches == other.sketches {
             return;
         }
-        let columns = Rc::make_mut(&mut self.0);
-        columns.resize(columns.len().max(other.0.len()), Vec::new());
-        for (min_hashes, others) in columns.iter_mut().zip(&*other.0) {
+        let columns = Rc::make_mut(&mut self.sketches);
+        columns.resize(columns.len().max(other.sketches.len()), Vec::new());
+        for (min_hashes, others) in columns.iter_mut().zip(&*other.sketches) {
             others.iter().for_each(|hash| insert_hash(min_hashes, *hash));
         }
     }
 
     pub fn observe(&mut self, rows: &[Row]) {
-        let columns = Rc::make_mut(&mut self.0);
+        let columns = Rc::make_mut(&mut self.sketches);
         for row in rows {
             columns.resize(columns.len().max(row.len()), Vec::new());
             for (min_hashes, value) in columns.iter_mut().zip(row.iter()) {
@@ -124,7 +160,7 @@ impl Statistics {
     /// Estimates how many distinct values `column` has ever held.
     #[must_use]
     pub fn distinct_count(&self, column: usize) -> Option<u64> {
-        let min_hashes = self.0.get(column)?;
+        let min_hashes = self.sketches.get(column)?;
         let estimate = |last: &u32| ((SKETCH_SIZE as u64 - 1) << 32) / u64::from(*last);
         Some(min_hashes.get(SKETCH_SIZE - 1).map_or(min_hashes.len() as u64, estimate))
     }

@@ -1,0 +1,63 @@
+//! ANALYZE: samples tables for the planner's histograms and most common values.
+
+use super::Gateway;
+use super::ddl::command_complete;
+use super::dml::{Continuation, with_filter};
+use super::state::JobState;
+use crate::bind::Binder;
+use crate::catalog::Table;
+use crate::error::SqlResult;
+use crate::operator::Comparison;
+use crate::parse::ast::Ident;
+use crate::plan::{ColumnId, Expr, Function, PlanExpr};
+use crate::value::{Row, Value};
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Estimates any fraction of a table with a standard error below one percentage point.
+const SAMPLE_ROWS: i64 = 3_000;
+
+/// Bernoulli sampling seeded by the row ID, so that the sample does not depend on sharding.
+fn is_sampled(row_id: ColumnId, row_count: u64) -> PlanExpr {
+    let integer = |number| Expr::Literal(Value::Integer(number));
+    let args = vec![Expr::Column(row_id), integer(0), integer(row_count as i64)];
+    let operands = (Expr::Call(Function::Uniform, args), integer(SAMPLE_ROWS));
+    Expr::Compare(Comparison::LessEqual, operands.into())
+}
+
+impl Gateway {
+    /// Analyzes all tables if `names` is empty.
+    pub(super) fn plan_analyze(&self, names: &[Ident]) -> SqlResult<JobState> {
+        let named = names.iter().filter(|name| !self.catalog.views.contains_key(&name.text));
+        self.sample_next(match names {
+            [] => self.catalog.tables.values().cloned().collect(),
+            _ => named.map(|name| self.resolve_table(name)).collect::<SqlResult<_>>()?,
+        })
+    }
+
+    fn sample_next(&self, mut remaining: Vec<Rc<Table>>) -> SqlResult<JobState> {
+        let Some(table) = remaining.pop() else { return Ok(command_complete("ANALYZE")) };
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let (scan, _) =
+            binder.bind_dml_target(&table, /* alias */ None, /* from */ &[])?;
+        let row_count = crate::statistics::row_count(&self.estimates.row_counts, &table);
+        let condition = is_sampled(scan.columns[table.columns.len()], row_count);
+        let plan = with_filter(scan, condition);
+        let mut read = self.plan_read(plan, &binder.columns, /* is_explain */ false)?;
+        // The transaction never sees the sample, so it cannot cause a serialization anomaly.
+        read.predicate_locks.clear();
+        Ok(JobState::Read(read.into(), Continuation::Analyze { table, remaining }))
+    }
+
+    pub(super) fn accept_sample(
+        &mut self,
+        table: &Table,
+        sample: &[Row],
+        remaining: Vec<Rc<Table>>,
+    ) -> SqlResult<JobState> {
+        let statistics = Rc::make_mut(&mut self.estimates).sketches.entry(table.name.clone());
+        statistics.or_default().analyze(sample, self.now);
+        self.sample_next(remaining)
+    }
+}
