@@ -57,3 +57,6 @@ pub const MAX_SHARDS: usize = 512;
 
 /// Writing CTEs and locking subqueries per statement. Each costs a further planning pass.
 pub const MAX_SUBSTATEMENTS: usize = 128;
+
+/// Per GROUP BY clause. Each set aggregates the input separately.
+pub const MAX_GROUPING_SETS: usize = 256;

@@ -60,7 +60,8 @@ impl ScalarContext {
 #[derive(Debug)]
 pub(super) struct CallCollector {
     /// `None` where aggregates are allowed.
-    forbidden_in: Option<ScalarContext>,
+    pub(super) forbidden_in: Option<ScalarContext>,
+    pub(super) groupings: Vec<super::grouping_sets::GroupingCall>,
     /// Each call with its output column.
     pub(super) aggregates: Vec<(AggregateCall, ColumnId)>,
     /// `None` where window functions are forbidden.
@@ -74,6 +75,7 @@ impl CallCollector {
         Self {
             forbidden_in: None,
             aggregates: Vec::new(),
+            groupings: Vec::new(),
             windows: Some(Vec::new()),
             named_windows,
         }
@@ -83,6 +85,7 @@ impl CallCollector {
         Self {
             forbidden_in: Some(context),
             aggregates: Vec::new(),
+            groupings: Vec::new(),
             windows: None,
             named_windows: Vec::new(),
         }
@@ -125,6 +128,18 @@ impl Binder<'_> {
             ExprKind::Clock(function) => Ok(self.bind_clock(*function)),
             ExprKind::Column { table, name } => {
                 scope.resolve(table.as_ref(), name).map(|id| self.bind_named_column(id))
+            }
+            ExprKind::Chain(first, rest)
+                if matches!(
+                    (&first.kind, &rest[..]),
+                    (
+                        ExprKind::Row(_),
+                        [(BinaryOp::Compare(_), ast::Expr { kind: ExprKind::Subquery(_), .. })]
+                    )
+                ) =>
+            {
+                let rest = [(rest[0].0, super::subquery::as_row(&rest[0].1, first))];
+                self.bind_chain(first, &rest, span, scope, ctes, calls)
             }
             ExprKind::Chain(first, rest) => self.bind_chain(first, rest, span, scope, ctes, calls),
             ExprKind::And(parts) => self.bind_predicates(parts, scope, ctes, calls).map(Expr::And),
@@ -195,17 +210,7 @@ impl Binder<'_> {
                 Ok(Expr::In { operand: value, list: members, negated: *negated })
             }
             ExprKind::InSubquery { operand, query, negated } => {
-                let mut value = self.bind_boxed(operand, scope, ctes, calls)?;
-                let mut plan = self.bind_single_column_query(query, span, scope, ctes)?;
-                if !self.dialect.is_sqlite() {
-                    let mut column = Expr::Column(plan.columns[0]);
-                    self.coerce_comparison(&mut value, &mut column, span)?;
-                    // If the comparison casts the column, the subquery must apply that cast.
-                    if let Expr::Cast(_, data_type) = column {
-                        *plan = self.coerce_columns(*plan, &[Some(data_type)], span)?;
-                    }
-                }
-                Ok(Expr::InSubquery { operand: value, query: plan, negated: *negated })
+                self.bind_in_subquery(operand, query, *negated, scope, ctes, calls)
             }
             ExprKind::InKeys(operands, keys) => {
                 let operands = operands.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
@@ -235,11 +240,15 @@ impl Binder<'_> {
             ExprKind::Call(call) if self.is_type_function(call) => {
                 self.bind_type_function(call, span, scope, ctes, calls)
             }
+            ExprKind::Call(call) if call.name.text == "grouping" => {
+                self.bind_grouping_call(call, scope, ctes, calls)
+            }
             ExprKind::Call(call) => self.bind_call(call, span, scope, ctes, calls),
             ExprKind::Subquery(query) => {
                 self.bind_single_column_query(query, span, scope, ctes).map(Expr::ScalarSubquery)
             }
             ExprKind::SubqueryColumn { query, position, width } => {
+                self.count_table_ref()?;
                 let plan = self.bind_row_subquery(query, *width, span, scope, ctes)?;
                 let columns = alloc::vec![plan.columns[*position]];
                 Ok(Expr::ScalarSubquery(super::subquery::select_columns(plan, columns).into()))
@@ -258,14 +267,7 @@ impl Binder<'_> {
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<Box<LogicalPlan>> {
-        let plan = self.bind_query(query, scope, ctes)?.plan;
-        if plan.columns.len() != 1 {
-            let message =
-                format!("subquery must return only one column, found {}", plan.columns.len());
-            return Err(SqlError::at(SqlState::SyntaxError, span, message));
-        }
-        self.resolve_unknown_types(&plan);
-        Ok(push_down_filters(plan, /* extra conditions */ Vec::new()).into())
+        self.bind_row_subquery(query, 1, span, scope, ctes).map(Box::new)
     }
 
     /// Binds a row comparison, such as `(a, b) < (1, 2)`, after its expansion into scalar ones.

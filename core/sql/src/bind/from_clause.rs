@@ -220,20 +220,14 @@ impl Binder<'_> {
         let alias = source.alias.as_ref().map(|it| it.text.clone());
         let (bound, name) = match &source.kind {
             TableRefKind::NestedJoin(from) => {
-                if let Some(alias) = &source.alias {
-                    return Err(SqlError::at(
-                        SqlState::FeatureNotSupported,
-                        alias.span,
-                        "aliases on parenthesized joins are not supported",
-                    ));
-                }
-                return self.bind_table_with_joins(
+                let (plan, relations) = self.bind_table_with_joins(
                     from,
                     &mut Vec::new(),
                     lateral_scope,
                     outer_scope,
                     ctes,
-                );
+                )?;
+                return Ok((plan, apply_join_alias(relations, source)?));
             }
             TableRefKind::Subquery(query) => {
                 // Without LATERAL, only enclosing queries are in scope.
@@ -359,6 +353,21 @@ pub(super) fn apply_column_aliases(bound: &mut BoundQuery, names: &[Ident]) -> S
         name.clone_from(&alias.text);
     }
     Ok(())
+}
+
+/// An alias on a parenthesized join hides the relations inside.
+fn apply_join_alias(
+    relations: Vec<ScopeRelation>,
+    source: &TableRef,
+) -> SqlResult<Vec<ScopeRelation>> {
+    let Some(alias) = &source.alias else { return Ok(relations) };
+    let columns = relations
+        .iter()
+        .flat_map(|it| &it.columns)
+        .filter(|it| it.visibility == ColumnVisibility::Normal);
+    let names = aliased_names(columns.clone().map(|it| it.name.as_str()), source)?;
+    let ids: Vec<_> = columns.map(|it| it.id).collect();
+    Ok(vec![ScopeRelation::new(Some(alias.text.clone()), names.iter().map(String::as_str), &ids)])
 }
 
 fn aliased_names<'n>(

@@ -34,10 +34,16 @@ impl Binder<'_> {
     pub(super) fn bind_group_by(
         &mut self,
         input: LogicalPlan,
-        keys: Vec<PlanExpr>,
+        listed_keys: &[PlanExpr],
         aggregates: Vec<(AggregateCall, ColumnId)>,
         outputs: &mut [(PlanExpr, Span)],
     ) -> SqlResult<LogicalPlan> {
+        let mut keys = Vec::new();
+        for key in listed_keys {
+            if !keys.contains(key) {
+                keys.push(key.clone());
+            }
+        }
         let mut columns = Vec::with_capacity(keys.len() + aggregates.len());
         let mut computed_keys = Vec::new();
         for key in &keys {
@@ -95,7 +101,7 @@ impl Binder<'_> {
     }
 
     /// Whether `keys` include the primary key of the column's table.
-    fn is_functionally_dependent(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
+    pub(super) fn is_functionally_dependent(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
         let Some((table, _, first_column_id)) = &self.columns[id as usize].source else {
             return false;
         };

@@ -8,6 +8,7 @@ mod dml;
 mod expression;
 mod from_clause;
 mod group;
+mod grouping_sets;
 mod key_list;
 mod limit;
 mod locking;

@@ -50,6 +50,14 @@ impl<'s> Scope<'s> {
         Self { relations: vec![relation], parent: None }
     }
 
+    /// The innermost scope that has the relation, or else this one.
+    pub(super) fn level_of(&self, table: &Ident) -> &Self {
+        let mut levels = core::iter::successors(Some(self), |it| it.parent);
+        levels
+            .find(|level| level.relations.iter().any(|it| it.name.as_ref() == Some(&table.text)))
+            .unwrap_or(self)
+    }
+
     /// Resolves a column in the innermost scope that has it.
     pub(super) fn resolve(&self, table: Option<&Ident>, name: &Ident) -> SqlResult<ColumnId> {
         let mut scope = Some(self);

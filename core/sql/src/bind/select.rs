@@ -25,6 +25,7 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundQuery> {
+        let earlier_table_refs = self.table_ref_count;
         let (mut plan, relations) = self.bind_from(&select.from, outer_scope, ctes)?;
         let scope = Scope { relations, parent: Some(outer_scope) };
         if let Some(filter) = &select.filter {
@@ -103,7 +104,12 @@ impl Binder<'_> {
             self.require_boolean(&bound, condition.span)?;
             having.push((bound, condition.span));
         }
-        if !group_keys.is_empty() || !calls.aggregates.is_empty() || !having.is_empty() {
+        if !group_keys.is_empty()
+            || !select.grouping_sets.is_empty()
+            || !calls.groupings.is_empty()
+            || !calls.aggregates.is_empty()
+            || !having.is_empty()
+        {
             // `bind_group_by` rewrites `outputs` in terms of the grouped columns. HAVING and window
             // expressions need the same rewrite, so they are appended temporarily.
             let having_start = outputs.len();
@@ -111,7 +117,19 @@ impl Binder<'_> {
             let having_end = outputs.len();
             let window_exprs = windows.iter().flat_map(|(call, _)| call.exprs());
             outputs.extend(window_exprs.map(|it| (it.clone(), select.span)));
-            plan = self.bind_group_by(plan, group_keys, calls.aggregates, &mut outputs)?;
+            plan = self.bind_group_by(plan, &group_keys, calls.aggregates, &mut outputs)?;
+            if !select.grouping_sets.is_empty() || !calls.groupings.is_empty() {
+                // Every set gets a copy of the input.
+                self.table_ref_count +=
+                    (1 + self.table_ref_count - earlier_table_refs) * select.grouping_sets.len();
+                self.count_table_ref()?;
+                plan = self.expand_grouping_sets(
+                    plan,
+                    &group_keys,
+                    &select.grouping_sets,
+                    &calls.groupings,
+                )?;
+            }
             // Put the rewritten window expressions back; their order is unchanged.
             let mut window_exprs = outputs.split_off(having_end).into_iter();
             for slot in windows.iter_mut().flat_map(|(call, _)| call.exprs_mut()) {
@@ -243,7 +261,8 @@ impl Binder<'_> {
             match item {
                 SelectItem::Star(table, span) => {
                     let previous_len = outputs.len();
-                    for relation in &scope.relations {
+                    for relation in &table.as_ref().map_or(scope, |it| scope.level_of(it)).relations
+                    {
                         let matches_table = table
                             .as_ref()
                             .is_none_or(|it| relation.name.as_ref() == Some(&it.text));
@@ -315,9 +334,7 @@ impl Binder<'_> {
                     &mut CallCollector::forbidden(ScalarContext::GroupBy),
                 )?,
             };
-            if !keys.contains(&key) {
-                keys.push(key);
-            }
+            keys.push(key);
         }
         Ok(keys)
     }
@@ -330,8 +347,13 @@ fn reject_aggregate_keys(
     group: &[ast::Expr],
 ) -> SqlResult<()> {
     let windows = calls.windows.iter().flatten().map(|(_, column)| *column);
-    let call_columns: Vec<ColumnId> =
-        calls.aggregates.iter().map(|(_, column)| *column).chain(windows).collect();
+    let call_columns: Vec<ColumnId> = calls
+        .aggregates
+        .iter()
+        .map(|(_, column)| *column)
+        .chain(windows)
+        .chain(calls.groupings.iter().map(|it| it.column))
+        .collect();
     if call_columns.is_empty()
         || !keys.iter().any(|key| ColumnSet::from_expr(key).contains_any(&call_columns))
     {

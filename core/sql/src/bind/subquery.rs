@@ -1,12 +1,16 @@
 //! Binds subqueries that yield a row of several values.
 
+use super::expression::CallCollector;
 use super::{Binder, CteScope, Scope};
 use crate::error::Span;
+use crate::functions::{Builtin, Param};
 use crate::optimizer::push_down_filters;
-use crate::parse::ast::Query;
-use crate::plan::{ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan};
+use crate::parse::ast::{self, ExprKind, Query};
+use crate::plan::{ColumnId, ColumnSet, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
+use crate::value::{Record, Type, Value};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Whether `plan`, whose own columns start at `first_column`, refers to an outer query.
@@ -22,7 +26,66 @@ pub(super) fn select_columns(plan: LogicalPlan, columns: Vec<ColumnId>) -> Logic
     LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns }
 }
 
+/// Packs the left side of a row-value IN. Only the executor's IN sees the record.
+static IN_OPERANDS: Builtin =
+    Builtin::scalar("ROW", &[Param::Any], Param::Of(Type::Record), |fields| {
+        Ok(Value::Record(Rc::new(Record { columns: Rc::default(), fields: fields.to_vec() })))
+    })
+    .variadic()
+    .non_strict();
+
+/// Splits a subquery into one value for each member of the row that it is compared with.
+pub(super) fn as_row(subquery: &ast::Expr, row: &ast::Expr) -> ast::Expr {
+    let (ExprKind::Subquery(query), ExprKind::Row(members)) = (&subquery.kind, &row.kind) else {
+        return subquery.clone();
+    };
+    let (query, width) = (Rc::new((**query).clone()), members.len());
+    let column = |position| ast::Expr {
+        kind: ExprKind::SubqueryColumn { query: Rc::clone(&query), position, width },
+        ..*subquery
+    };
+    ast::Expr { kind: ExprKind::Row((0..width).map(column).collect()), ..*subquery }
+}
+
 impl Binder<'_> {
+    /// With several operands, the result compares a record with each row of the subquery.
+    pub(super) fn bind_in_subquery(
+        &mut self,
+        operand: &ast::Expr,
+        query: &Query,
+        negated: bool,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let members = match &operand.kind {
+            ExprKind::Row(members) if !members.is_empty() => members,
+            _ => core::slice::from_ref(operand),
+        };
+        let values = members.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
+        let (mut values, span) = (values.collect::<SqlResult<Vec<_>>>()?, operand.span);
+        let mut plan = self.bind_row_subquery(query, values.len(), span, scope, ctes)?;
+        if !self.dialect.is_sqlite() {
+            // If the comparison casts a column, the subquery must apply that cast.
+            let mut casts = Vec::new();
+            for (value, id) in values.iter_mut().zip(&plan.columns) {
+                let mut column = Expr::Column(*id);
+                self.coerce_comparison(value, &mut column, span)?;
+                casts.push(if let Expr::Cast(_, data_type) = column {
+                    Some(data_type)
+                } else {
+                    None
+                });
+            }
+            plan = self.coerce_columns(plan, &casts, span)?;
+        }
+        let operand = match <[_; 1]>::try_from(values) {
+            Ok([value]) => value,
+            Err(values) => Expr::Call(Function::Builtin(&IN_OPERANDS), values),
+        };
+        Ok(Expr::InSubquery { operand: operand.into(), query: plan.into(), negated })
+    }
+
     pub(super) fn bind_row_subquery(
         &mut self,
         query: &Query,
@@ -33,8 +96,9 @@ impl Binder<'_> {
     ) -> SqlResult<LogicalPlan> {
         let plan = self.bind_query(query, scope, ctes)?.plan;
         if plan.columns.len() != width {
-            let message =
-                format!("subquery must return {width} columns, found {}", plan.columns.len());
+            let expected =
+                if width == 1 { "only one column".into() } else { format!("{width} columns") };
+            let message = format!("subquery must return {expected}, found {}", plan.columns.len());
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         self.resolve_unknown_types(&plan);

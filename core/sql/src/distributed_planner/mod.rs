@@ -54,7 +54,7 @@ pub struct DistributedPlan {
 #[derive(Clone, Debug)]
 pub struct Stage {
     pub kind: StageKind,
-    /// Whether the first output column is collected into a hash set, for `IN (subquery)` lookups.
+    /// Whether the output is collected into a hash set, for `IN (subquery)` lookups.
     pub builds_hash_set: bool,
 }
 

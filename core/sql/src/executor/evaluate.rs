@@ -236,20 +236,21 @@ impl Executor<'_> {
         row: &[Value],
     ) -> SqlResult<Option<bool>> {
         let plan = match query {
-            SubPlan::Materialized(stage) => return Ok(self.stage_output(*stage)?.contains(value)),
+            SubPlan::Materialized(stage) => {
+                let (found, compared) = self.stage_output(*stage)?.contains(value);
+                self.charge_rows(compared)?;
+                return Ok(found);
+            }
             SubPlan::Correlated { plan, .. } => plan,
         };
         let mut found = Some(false);
         let outer = OuterRow { row, parent: self.outer };
         Executor { outer: Some(&outer), ..*self }.execute(plan, &mut |row| {
-            let candidate = row.values.first().unwrap_or(&Value::Null);
-            if candidate.is_null() || value.is_null() {
-                found = None;
-            } else if candidate == value {
-                found = Some(true);
-                return Ok(RowFlow::Stop);
+            let matches = super::stage_output::matches_in_row(value, row.values);
+            if matches != Some(false) {
+                found = matches;
             }
-            Ok(RowFlow::Continue)
+            Ok(if matches == Some(true) { RowFlow::Stop } else { RowFlow::Continue })
         })?;
         Ok(found)
     }

@@ -89,6 +89,7 @@ fn select_for_key_share(
         from: vec![TableWithJoins { first: source, joins: Vec::new() }],
         filter: Some(key_predicate(table, columns, keys)),
         group_by: Vec::new(),
+        grouping_sets: Vec::new(),
         having: None,
         windows: Vec::new(),
         span,

@@ -58,6 +58,7 @@ impl<'q> PointLookup<'q> {
             && !select.distinct
             && select.distinct_on.is_empty()
             && select.group_by.is_empty()
+            && select.grouping_sets.is_empty()
             && select.having.is_none()
             && select.windows.is_empty();
         let is_column = |item: &SelectItem| match item {

@@ -318,6 +318,8 @@ pub struct Select {
     /// WHERE.
     pub filter: Option<Expr>,
     pub group_by: Vec<Expr>,
+    /// Each set lists positions in `group_by`. Empty for a plain GROUP BY.
+    pub grouping_sets: Vec<Vec<usize>>,
     pub having: Option<Expr>,
     /// The WINDOW clause.
     pub windows: Vec<(Ident, WindowSpec)>,

@@ -143,7 +143,7 @@ impl Parser<'_> {
             parser.expect_symbol("=")?;
             parser.eat_keyword("row");
             let start = parser.peek().span;
-            if ["select", "values", "with"].iter().any(|it| parser.is_keyword_at(1, it)) {
+            if parser.at_parenthesized_query() {
                 return parser.parse_subquery_assignment(columns);
             }
             parser.expect_symbol("(")?;
@@ -196,6 +196,7 @@ impl Parser<'_> {
         if self.dialect.is_sqlite() && self.eat_keyword("or") {
             conflict_resolution = self.parse_conflict_resolution()?;
         }
+        self.reject_only()?;
         let table = self.parse_table_name()?;
         let alias = self.parse_target_alias()?;
         self.expect_keyword("set")?;
@@ -223,6 +224,7 @@ impl Parser<'_> {
     pub(super) fn parse_delete(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("delete")?;
         self.expect_keyword("from")?;
+        self.reject_only()?;
         let table = self.parse_table_name()?;
         let alias = self.parse_target_alias()?;
         let using = if self.eat_keyword("using") { self.parse_from_list()? } else { Vec::new() };

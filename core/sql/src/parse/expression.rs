@@ -444,8 +444,9 @@ impl Parser<'_> {
                 height,
             );
         }
+        let is_query = self.at_parenthesized_query();
         self.expect_symbol("(")?;
-        if self.at_query() {
+        if is_query {
             let (query, child_height) = self.parse_subquery()?;
             self.expect_symbol(")")?;
             let kind = ExprKind::InSubquery { operand: left.into(), query, negated };

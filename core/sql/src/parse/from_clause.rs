@@ -30,13 +30,15 @@ impl Parser<'_> {
         let first = self.parse_table_ref()?;
         let mut joins = Vec::new();
         while let Some((kind, natural, is_cross)) = self.parse_join_type()? {
-            let source = self.parse_table_ref()?;
+            let source = self.parse_join_operand(!natural && !is_cross)?;
             let on = if natural {
                 JoinConstraint::Natural
             } else if !is_cross && self.eat_keyword("on") {
                 JoinConstraint::On(self.parse_expr()?)
             } else if !is_cross && self.eat_keyword("using") {
-                JoinConstraint::Using(self.parse_ident_list("a column")?)
+                let columns = self.parse_ident_list("a column")?;
+                self.reject_keywords(&["as"], "an alias for USING")?;
+                JoinConstraint::Using(columns)
             } else if is_cross || self.dialect.is_sqlite() && kind == JoinKind::Inner {
                 JoinConstraint::Cross
             } else {
@@ -83,8 +85,48 @@ impl Parser<'_> {
         Ok(Some((kind, natural, false)))
     }
 
+    /// Distinguishes a parenthesized query from a join or expression that starts with a subquery.
+    pub(super) fn at_parenthesized_query(&self) -> bool {
+        if !self.at_symbol("(") || !self.at_query() {
+            return false;
+        }
+        let is_symbol = |offset, symbol| self.peek_nth(offset).kind == TokenKind::Symbol(symbol);
+        let leading = (0..).take_while(|offset| is_symbol(*offset, "(")).count();
+        // In `((SELECT ...) x`, the outer parentheses hold a query if `x` closes them or continues
+        // the query.
+        let keywords = ["union", "except", "intersect", "order", "limit", "offset", "fetch", "for"];
+        let (mut offset, mut depth) = (leading, leading);
+        (1..leading).rev().all(|level| {
+            while depth > level && self.peek_nth(offset).kind != TokenKind::Eof {
+                depth = depth + usize::from(is_symbol(offset, "("))
+                    - usize::from(is_symbol(offset, ")"));
+                offset += 1;
+            }
+            is_symbol(offset, ")") || keywords.iter().any(|it| self.is_keyword_at(offset, it))
+        })
+    }
+
+    pub(super) fn reject_only(&mut self) -> SqlResult<()> {
+        if self.dialect.is_sqlite() { Ok(()) } else { self.reject_keywords(&["only"], "ONLY") }
+    }
+
+    /// In `a JOIN b JOIN c ON x ON y`, the first join's right operand is `b JOIN c ON x`.
+    fn parse_join_operand(&mut self, needs_condition: bool) -> SqlResult<TableRef> {
+        if !needs_condition || self.dialect.is_sqlite() {
+            return self.parse_table_ref();
+        }
+        let inner = self.parse_table_with_joins()?;
+        if inner.joins.is_empty() {
+            return Ok(inner.first);
+        }
+        let (span, kind) =
+            (inner.first.span.through(self.prev_span()), TableRefKind::NestedJoin(inner.into()));
+        Ok(TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span })
+    }
+
     fn parse_table_ref(&mut self) -> SqlResult<TableRef> {
         let span = self.peek().span;
+        self.reject_only()?;
         let lateral = !self.dialect.is_sqlite() && self.eat_keyword("lateral");
         // LATERAL must precede a subquery, `(`, or a function call, `name(`.
         if lateral
@@ -94,7 +136,7 @@ impl Parser<'_> {
             return Err(self.unexpected("a parenthesized subquery"));
         }
         let kind = if self.at_symbol("(") {
-            let is_query = self.at_derived_table();
+            let is_query = self.at_parenthesized_query();
             self.pos += 1;
             if is_query {
                 let (query, _expr_height) = self.parse_subquery()?;
@@ -125,6 +167,7 @@ impl Parser<'_> {
             || self.at_keyword("not")
             || self.at_window_clause()
             || self.at_mysql_clause()
+            || self.at_keyword("tablesample")
         {
             // These words begin an index hint or a WINDOW clause, not an alias.
             None
@@ -135,6 +178,7 @@ impl Parser<'_> {
         let column_aliases =
             if has_column_aliases { self.parse_ident_list("a column")? } else { Vec::new() };
         self.skip_index_hints()?;
+        self.reject_keywords(&["tablesample"], "TABLESAMPLE")?;
         // SQLite's index hints are ignored.
         if self.dialect.is_sqlite()
             && !self.eat_keywords(&["not", "indexed"])
@@ -144,33 +188,5 @@ impl Parser<'_> {
             self.parse_ident("an index")?;
         }
         Ok(TableRef { kind, alias, column_aliases, lateral, span: span.through(self.prev_span()) })
-    }
-
-    /// Distinguishes a parenthesized query from a parenthesized join that starts with a subquery.
-    fn at_derived_table(&self) -> bool {
-        if !self.at_query() {
-            return false;
-        }
-        if !matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
-            return true;
-        }
-        // In `((SELECT ...) x`, the outer parentheses hold a query if `x` closes them or continues
-        // the query. Any other `x` is an alias or a join keyword.
-        let (mut depth, mut offset) = (0_usize, 1);
-        loop {
-            match self.peek_nth(offset).kind {
-                TokenKind::Symbol("(") => depth += 1,
-                TokenKind::Symbol(")") => depth -= 1,
-                TokenKind::Eof => return true,
-                _ => {}
-            }
-            offset += 1;
-            if depth == 0 {
-                break;
-            }
-        }
-        let keywords = ["union", "except", "intersect", "order", "limit", "offset"];
-        matches!(self.peek_nth(offset).kind, TokenKind::Symbol(")"))
-            || keywords.iter().any(|it| self.is_keyword_at(offset, it))
     }
 }

@@ -10,6 +10,7 @@ mod ddl;
 mod dml;
 mod expression;
 mod from_clause;
+mod group_by;
 mod lexer;
 mod mysql;
 mod primary;
@@ -334,6 +335,12 @@ impl<'t> Parser<'t> {
         RESERVED_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
     }
 
+    /// Whether the next word is a keyword that PostgreSQL also allows as a name.
+    fn at_unreserved_keyword(&self) -> bool {
+        !self.dialect.is_sqlite()
+            && ["between", "by", "exists", "set", "values"].iter().any(|it| self.at_keyword(it))
+    }
+
     fn eat_ident(&mut self) -> Option<Ident> {
         let token = self.peek();
         let span = token.span;
@@ -351,6 +358,9 @@ impl<'t> Parser<'t> {
     }
 
     fn parse_ident(&mut self, description: &str) -> SqlResult<Ident> {
+        if self.at_unreserved_keyword() {
+            return self.parse_label(description);
+        }
         self.eat_ident().ok_or_else(|| self.unexpected(&format!("the name of {description}")))
     }
 

@@ -85,8 +85,11 @@ impl Parser<'_> {
         while matches!(self.peek_nth(offset).kind, TokenKind::Symbol("(")) {
             offset += 1;
         }
-        let word = self.nth_word(offset);
-        ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word))
+        // `values` may also be a column, or MySQL's function.
+        let is_values = self.is_keyword_at(offset, "values")
+            && self.peek_nth(offset + 1).kind == TokenKind::Symbol("(")
+            && self.new_row_name.is_none();
+        is_values || ["select", "with", "table"].iter().any(|it| self.is_keyword_at(offset, it))
     }
 
     pub(super) fn parse_expr_or_default(&mut self) -> SqlResult<Expr> {
@@ -108,12 +111,9 @@ impl Parser<'_> {
 
     fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
+        let is_query = self.at_parenthesized_query();
         self.pos += 1;
-        // `at_query` would skip further parentheses and mistake `((SELECT 1) + 2)` for a query.
-        let word = self.peek_word();
-        if ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word))
-            && !(self.new_row_name.is_some() && self.at_keyword("values"))
-        {
+        if is_query {
             let (query, child_height) = self.parse_subquery()?;
             self.expect_symbol(")")?;
             return self.make_expr(ExprKind::Subquery(query), start, child_height);
@@ -210,7 +210,9 @@ impl Parser<'_> {
             _ if is_call && !Self::is_reserved(&word) => self.parse_call(),
             // Reserved keywords that are also function names.
             "left" | "right" | "values" if is_call => self.parse_call(),
-            _ if Self::is_reserved(&word) => Err(self.unexpected("an expression")),
+            _ if Self::is_reserved(&word) && !self.at_unreserved_keyword() => {
+                Err(self.unexpected("an expression"))
+            }
             _ => self.parse_column_ref(),
         }
     }
@@ -272,10 +274,11 @@ impl Parser<'_> {
     }
 
     fn parse_column_ref(&mut self) -> SqlResult<Expr> {
+        self.skip_column_schema();
         let name = self.parse_ident("a column")?;
         let start = name.span;
         let kind = if self.eat_symbol(".") {
-            ExprKind::Column { table: Some(name), name: self.parse_ident("a column")? }
+            ExprKind::Column { table: Some(name), name: self.parse_label("the name of a column")? }
         } else {
             ExprKind::Column { table: None, name }
         };

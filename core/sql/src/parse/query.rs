@@ -4,8 +4,11 @@
 //! `"a column"` describe the expected name in syntax errors.
 
 use super::Parser;
-use super::ast::{Cte, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator};
+use super::ast::{
+    Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator,
+};
 use super::lexer::TokenKind;
+use crate::value::Value;
 
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
@@ -79,14 +82,7 @@ impl Parser<'_> {
                     self.eat_keyword("row");
                 }
             } else if limit.is_none() && self.eat_keyword("fetch") {
-                if !self.eat_keyword("first") {
-                    self.expect_keyword("next")?;
-                }
-                limit = Some(self.parse_expr()?);
-                if !self.eat_keyword("rows") {
-                    self.expect_keyword("row")?;
-                }
-                self.expect_keyword("only")?;
+                limit = Some(self.parse_fetch_count()?);
             } else {
                 break;
             }
@@ -95,6 +91,57 @@ impl Parser<'_> {
         self.lock_count += locks.len();
         let takes_locks = self.lock_count > earlier_locks;
         Ok(Query { with, first, set_operations, order_by, limit, offset, locks, takes_locks })
+    }
+
+    /// Fails if `keywords` follow, because they introduce an unsupported feature.
+    pub(super) fn reject_keywords(&mut self, keywords: &[&str], feature: &str) -> SqlResult<()> {
+        if !self.eat_keywords(keywords) {
+            return Ok(());
+        }
+        Err(crate::functions::unsupported(feature).with_span(self.prev_span()))
+    }
+
+    fn parse_fetch_count(&mut self) -> SqlResult<Expr> {
+        if !self.eat_keyword("first") {
+            self.expect_keyword("next")?;
+        }
+        let count = match self.at_keyword("row") || self.at_keyword("rows") {
+            true => self.make_expr(ExprKind::Literal(Value::Integer(1)), self.prev_span(), 0)?,
+            false => self.parse_expr()?,
+        };
+        if !self.eat_keyword("rows") {
+            self.expect_keyword("row")?;
+        }
+        self.reject_keywords(&["with", "ties"], "FETCH FIRST ... WITH TIES")?;
+        self.expect_keyword("only").map(|()| count)
+    }
+
+    fn at_empty_select_list(&self) -> bool {
+        let is_end = matches!(self.peek().kind, TokenKind::Eof | TokenKind::Symbol(")" | ";"));
+        let clauses = ["from", "where", "union", "except", "intersect", "limit", "offset"];
+        !self.dialect.is_sqlite() && (is_end || clauses.iter().any(|it| self.at_keyword(it)))
+    }
+
+    /// Skips the schema in `public.table.column`.
+    pub(super) fn skip_column_schema(&mut self) {
+        if self.at_keyword("public")
+            && [1, 3].iter().all(|it| self.peek_nth(*it).kind == TokenKind::Symbol("."))
+        {
+            self.pos += 2;
+        }
+    }
+
+    /// Returns whether the order is descending.
+    fn parse_sort_direction(&mut self) -> SqlResult<bool> {
+        if !self.eat_keyword("using") {
+            return Ok(!self.eat_keyword("asc") && self.eat_keyword("desc"));
+        }
+        let descending = self.eat_symbol(">");
+        if descending || self.eat_symbol("<") {
+            return Ok(descending);
+        }
+        let feature = "ORDER BY USING an operator other than < or >";
+        Err(crate::functions::unsupported(feature).with_span(self.peek().span))
     }
 
     fn parse_set_operator(&mut self) -> Option<SetOperator> {
@@ -154,14 +201,14 @@ impl Parser<'_> {
         } else if !distinct {
             self.eat_keyword("all");
         }
-        let items = self.parse_comma_separated(Self::parse_select_item)?;
+        let items = match !distinct && distinct_on.is_empty() && self.at_empty_select_list() {
+            true => Vec::new(),
+            false => self.parse_comma_separated(Self::parse_select_item)?,
+        };
+        self.reject_keywords(&["into"], "SELECT INTO")?;
         let from = if self.eat_keyword("from") { self.parse_from_list()? } else { Vec::new() };
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
-        let group_by = if self.eat_keywords(&["group", "by"]) {
-            self.parse_comma_separated(Self::parse_expr)?
-        } else {
-            Vec::new()
-        };
+        let (group_by, grouping_sets) = self.parse_group_by()?;
         let having = if self.eat_keyword("having") { Some(self.parse_expr()?) } else { None };
         let windows = self.parse_window_clause()?;
         Ok(Box::new(Select {
@@ -171,6 +218,7 @@ impl Parser<'_> {
             from,
             filter,
             group_by,
+            grouping_sets,
             having,
             windows,
             span,
@@ -183,6 +231,7 @@ impl Parser<'_> {
         if self.eat_symbol("*") {
             return Ok(SelectItem::Star(None, span));
         }
+        self.skip_column_schema();
         let is_dotted = matches!(self.peek_nth(1).kind, TokenKind::Symbol("."));
         if is_dotted && matches!(self.peek_nth(2).kind, TokenKind::Symbol("*")) {
             let table = self.parse_table_name()?;
@@ -191,18 +240,18 @@ impl Parser<'_> {
         }
         let expr = self.parse_expr()?;
         let name = if self.eat_keyword("as") {
-            match self.eat_ident() {
-                Some(name) => Some(name),
-                None => Some(self.parse_label("a column alias")?),
-            }
+            Some(self.parse_label("a column alias")?)
         } else {
             self.eat_ident()
         };
         Ok(SelectItem::Expr(expr, name))
     }
 
-    /// Parses an alias after AS, where reserved keywords are allowed.
-    fn parse_label(&mut self, expected: &str) -> SqlResult<super::ast::Ident> {
+    /// Parses a name after AS or a dot, where reserved keywords are allowed.
+    pub(super) fn parse_label(&mut self, expected: &str) -> SqlResult<super::ast::Ident> {
+        if let Some(name) = self.eat_ident() {
+            return Ok(name);
+        }
         let (span, text) = (self.peek().span, self.peek_word().to_lowercase());
         if text.is_empty() {
             return Err(self.unexpected(expected));
@@ -213,10 +262,7 @@ impl Parser<'_> {
 
     pub(super) fn parse_order_by_expr(&mut self) -> SqlResult<OrderByExpr> {
         let expr = self.parse_expr()?;
-        let descending = self.eat_keyword("desc");
-        if !descending {
-            self.eat_keyword("asc");
-        }
+        let descending = self.parse_sort_direction()?;
         let mut nulls_first = None;
         if self.eat_keyword("nulls") {
             nulls_first = Some(self.eat_keyword("first"));

@@ -4,6 +4,8 @@ mod clock;
 mod errors;
 mod foreign_keys;
 mod limits;
+mod locking;
+mod mysql_dml;
 mod plan_cache;
 mod plans;
 mod postgres_fixtures;

@@ -138,6 +138,16 @@ fn integer_overflow() {
 }
 
 #[test]
+fn substatements() {
+    check_fixture("substatements", include_str!("postgres_fixtures/substatements.sql"));
+}
+
+#[test]
+fn query_forms() {
+    check_fixture("query_forms", include_str!("postgres_fixtures/query_forms.sql"));
+}
+
+#[test]
 fn ctes_in_dml() {
     check_fixture("with", include_str!("postgres_fixtures/with.sql"));
 }

@@ -49,7 +49,7 @@ const SETUP: &str = "CREATE TABLE test (id INT PRIMARY KEY, value INT, code TEXT
     INSERT INTO test VALUES (1, 10, 'a'), (2, 20, 'b'), (3, 30, 'c');";
 
 /// Runs the script for several shard counts and each way to shard a table without `SHARD BY`.
-fn assert_on_all_layouts(script: &str, expected: &[&str]) {
+pub(super) fn assert_on_all_layouts(script: &str, expected: &[&str]) {
     for shards in [1, 2, 3, 8] {
         for (label, default_sharding) in DefaultSharding::ALL {
             let mut cluster =
