@@ -17,6 +17,17 @@ pub const MAX_FROM_ITEMS: usize = 100;
 /// Operands of UNION, EXCEPT and INTERSECT per query.
 pub const MAX_SET_OPERANDS: usize = 500;
 
+/// Nesting depth of a JSON document.
+pub const MAX_JSON_DEPTH: usize = 128;
+
+pub const MAX_JSON_BYTES: u64 = 16 << 20;
+
+/// Per containment test, which is quadratic in the length of arrays.
+pub const MAX_JSON_COMPARISONS: u32 = 50_000_000;
+
+/// Length of a format of `to_char`, `to_date` or `to_timestamp`.
+pub const MAX_TEMPLATE_BYTES: usize = 4_096;
+
 /// Per table or result.
 pub const MAX_COLUMNS: usize = 2_000;
 

@@ -71,8 +71,7 @@ impl Binder<'_> {
 
     /// Whether `operand` has a type, such as an array, whose operators are in the registry.
     fn has_builtin_operators(&self, operand: &PlanExpr) -> bool {
-        self.infer_type(operand)
-            .is_some_and(|it| matches!(it, Type::Jsonb | Type::Time) || it.element().is_some())
+        self.infer_type(operand).is_some_and(|it| it == Type::Jsonb || it.element().is_some())
     }
 
     /// Binds a chain such as `a || b || c`, in which any step may be an overload from the registry.

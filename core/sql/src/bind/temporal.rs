@@ -36,7 +36,7 @@ impl Binder<'_> {
             // A string literal is an interval if added to a timestamp, and a real number if used as
             // a factor. Otherwise it takes the other operand's type.
             let literal_type = |data_type: Type| match (op, data_type) {
-                (BinaryOp::Add, Type::Timestamp | Type::TimestampTz) => Type::Interval,
+                (BinaryOp::Add, Type::Time | Type::Timestamp | Type::TimestampTz) => Type::Interval,
                 (BinaryOp::Multiply | BinaryOp::Divide, _) => Type::Real,
                 _ => data_type,
             };

@@ -32,6 +32,7 @@ impl Binder<'_> {
                 Value::Interval(_) => Some(Type::Interval),
                 Value::Float4(_) => Some(Type::Float4),
                 Value::Time(_) => Some(Type::Time),
+                Value::Json(_) => Some(Type::Json),
                 Value::Jsonb(_) => Some(Type::Jsonb),
                 Value::Enum(value) => Some(Type::Enum(value.type_id)),
                 Value::Record(_) => Some(Type::Record),
@@ -84,8 +85,6 @@ impl Binder<'_> {
                 | Function::Concat
                 | Function::TypeOf => Some(Type::Text),
                 Function::Length | Function::Position => Some(Type::Integer),
-                Function::DatePart => Some(Type::Real),
-                Function::Extract => Some(Type::Decimal(None)),
                 Function::Abs
                 | Function::Round
                 | Function::Floor
@@ -93,15 +92,10 @@ impl Binder<'_> {
                 | Function::Trunc
                 | Function::Sign
                 | Function::Mod => self.numeric_function_type(*function, args),
-                Function::DateTrunc => match args.get(1).and_then(|it| self.infer_type(it)) {
-                    Some(Type::Date | Type::TimestampTz) => Some(Type::TimestampTz),
-                    _ => Some(Type::Timestamp),
-                },
                 // These draw random values for data generation. The first argument, a seed, has no
                 // say in the type.
                 Function::Uniform => self.common_type(args.iter().skip(1)),
                 Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
-                Function::MakeDate => Some(Type::Date),
                 Function::NullIf => args.first().and_then(|it| self.infer_type(it)),
                 _ => self.common_type(args.iter()),
             },

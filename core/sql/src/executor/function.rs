@@ -5,10 +5,7 @@ use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use crate::plan::Function;
-use crate::value::{
-    RoundingMode, Type, Value, binary_op, cast, coerce_to_number, date_trunc, extract_field,
-    negate, rounded,
-};
+use crate::value::{RoundingMode, Type, Value, binary_op, cast, coerce_to_number, negate, rounded};
 use alloc::format;
 use alloc::string::String;
 
@@ -146,20 +143,6 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
                 }
             }
             Value::Text(result.into())
-        }
-        Function::DatePart => {
-            Value::Real(extract_field(&text_arg(0), second.unwrap_or(&Value::Null))?.to_f64())
-        }
-        Function::Extract => {
-            Value::Numeric(extract_field(&text_arg(0), second.unwrap_or(&Value::Null))?)
-        }
-        Function::DateTrunc => date_trunc(&text_arg(0), second.unwrap_or(&Value::Null))?,
-        Function::MakeDate => {
-            let integer_arg = |pos: usize| cast(&args[pos], Type::BigInt, dialect);
-            let (year, month, day) = (integer_arg(0)?, integer_arg(1)?, integer_arg(2)?);
-            let (year, month, day) =
-                (year.to_text(dialect), month.to_text(dialect), day.to_text(dialect));
-            cast(&Value::Text(format!("{year:0>4}-{month}-{day}").into()), Type::Date, dialect)?
         }
         Function::TypeOf => Value::text(match first {
             Value::Null => "null",

@@ -144,7 +144,16 @@ impl fmt::Debug for Builtin {
 }
 
 pub(crate) fn builtins() -> impl Iterator<Item = &'static Builtin> {
-    [array::BUILTINS, datetime::BUILTINS, json::BUILTINS].into_iter().flatten()
+    [
+        array::BUILTINS,
+        datetime::BUILTINS,
+        datetime::construct::BUILTINS,
+        json::access::BUILTINS,
+        json::build::BUILTINS,
+        json::jsonb::BUILTINS,
+    ]
+    .into_iter()
+    .flatten()
 }
 
 pub(crate) fn overloads(name: &str) -> impl Iterator<Item = &'static Builtin> {

@@ -48,12 +48,6 @@ pub enum Function {
     Floor,
     Ceil,
     Trunc,
-    /// A date or time field as a double.
-    DatePart,
-    /// A date or time field as NUMERIC.
-    Extract,
-    DateTrunc,
-    MakeDate,
     /// A pseudo-random integer from an inclusive range, determined by a seed argument.
     Uniform,
     /// A pseudo-random rank from a Zipf distribution, determined by a seed argument.
@@ -61,7 +55,7 @@ pub enum Function {
 }
 
 /// Name, function, dialects, minimum and maximum arity.
-const FUNCTIONS: [(&str, Function, Dialects, usize, usize); 36] = [
+const FUNCTIONS: [(&str, Function, Dialects, usize, usize); 32] = [
     ("abs", Function::Abs, Dialects::All, 1, 1),
     ("coalesce", Function::Coalesce, Dialects::All, 1, usize::MAX),
     ("ifnull", Function::Coalesce, Dialects::Sqlite, 2, 2),
@@ -92,12 +86,8 @@ const FUNCTIONS: [(&str, Function, Dialects, usize, usize); 36] = [
     ("ceil", Function::Ceil, Dialects::All, 1, 1),
     ("ceiling", Function::Ceil, Dialects::All, 1, 1),
     ("trunc", Function::Trunc, Dialects::All, 1, 2),
-    ("extract", Function::Extract, Dialects::Postgres, 2, 2),
-    ("date_part", Function::DatePart, Dialects::Postgres, 2, 2),
-    ("date_trunc", Function::DateTrunc, Dialects::Postgres, 2, 2),
     ("uniform", Function::Uniform, Dialects::All, 3, 3),
     ("zipf", Function::Zipf, Dialects::All, 3, 3),
-    ("make_date", Function::MakeDate, Dialects::Postgres, 3, 3),
 ];
 
 impl Function {

@@ -1,7 +1,7 @@
 //! Operators on values.
 
 use super::cast::{coerce_to_number, format_real};
-use super::time;
+use super::datetime;
 use super::{Decimal, Value};
 use crate::SqlState;
 use crate::dialect::Dialect;
@@ -47,7 +47,7 @@ pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) ->
                 (integer_operand(op, left, dialect)?, integer_operand(op, right, dialect)?);
             Ok(Value::Integer(bitwise_op(op, left, right)))
         }
-        _ if left.is_temporal() || right.is_temporal() => time::binary_op(op, left, right),
+        _ if left.is_temporal() || right.is_temporal() => datetime::binary_op(op, left, right),
         _ => {
             let (left, right) =
                 (numeric_operand(op, left, dialect)?, numeric_operand(op, right, dialect)?);

@@ -1,7 +1,8 @@
 //! Casts and coercions.
 
-use super::calendar::{self, DateTimeError, MICROS_PER_DAY};
-use super::{Decimal, Interval, Json, Type, Value, string};
+use super::datetime::cast_to_temporal;
+use super::json::{cast_from_jsonb, cast_to_json};
+use super::{Decimal, Type, Value, string};
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
@@ -11,11 +12,14 @@ use alloc::vec::Vec;
 use core::fmt::Display;
 use core::num::IntErrorKind;
 
-const DATE_FORMAT_HINT: &str = "use the format 2024-01-31 or 2024-01-31 12:30:00";
-
 pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     if value.is_null() {
         return Ok(Value::Null);
+    }
+    if let Value::Jsonb(json) = value
+        && (target.is_number() || target == Type::Boolean)
+    {
+        return cast_from_jsonb(json, target);
     }
     match target {
         // `Any` is the type of an untyped SQLite column.
@@ -28,9 +32,9 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         Type::Varchar(_) | Type::Char(_) | Type::Name => {
             Ok(string::truncate(cast(value, Type::Text, dialect)?, target))
         }
-        Type::Json => cast(value, Type::Text, dialect),
-        Type::Jsonb => Ok(Value::Jsonb(Json(value.to_text(dialect)).into())),
-        Type::Time => Err(invalid_cast(value, target, dialect)),
+        Type::Json | Type::Jsonb => {
+            cast_to_json(value, target)?.ok_or_else(|| invalid_cast(value, target, dialect))
+        }
         // Converting a label needs the catalog, so the binder does that.
         Type::Enum(id) => match value {
             Value::Enum(it) if it.type_id == id => Ok(value.clone()),
@@ -90,38 +94,9 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             Value::Text(text) => Ok(Value::Bytes(string::parse_bytea(text)?.into())),
             _ => Err(invalid_cast(value, target, dialect)),
         },
-        Type::Date => match value {
-            Value::Date(_) => Ok(value.clone()),
-            Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
-                Ok(Value::Date(timestamp.div_euclid(MICROS_PER_DAY) as i32))
-            }
-            Value::Text(text) => calendar::parse_date_time(text)
-                .map(|parsed| Value::Date(parsed.day_number))
-                .map_err(|error| date_time_error(error, text, target)),
-            _ => Err(invalid_cast(value, target, dialect)),
-        },
-        Type::Timestamp | Type::TimestampTz => {
-            let timestamp = match value {
-                Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => *timestamp,
-                Value::Date(day) => i64::from(*day) * MICROS_PER_DAY,
-                Value::Text(text) => calendar::parse_timestamp(text, target == Type::TimestampTz)
-                    .map_err(|error| date_time_error(error, text, target))?,
-                _ => return Err(invalid_cast(value, target, dialect)),
-            };
-            Ok(if target == Type::TimestampTz {
-                Value::TimestampTz(timestamp)
-            } else {
-                Value::Timestamp(timestamp)
-            })
+        Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval => {
+            cast_to_temporal(value, target)?.ok_or_else(|| invalid_cast(value, target, dialect))
         }
-        Type::Interval => match value {
-            Value::Interval(_) => Ok(value.clone()),
-            Value::Text(text) => Interval::parse(text).map(Value::Interval).ok_or_else(|| {
-                invalid_cast(value, target, dialect)
-                    .hint("use the format '1 year 2 months 3 days 04:05:06'")
-            }),
-            _ => Err(invalid_cast(value, target, dialect)),
-        },
         // PostgreSQL's exact NUMERIC type, whose values are `Value::Numeric`.
         Type::Decimal(precision_and_scale) => {
             let number = match value {
@@ -182,31 +157,13 @@ fn invalid_cast(value: &Value, target: Type, dialect: Dialect) -> SqlError {
 }
 
 fn invalid_syntax(text: &str, target: Type) -> SqlError {
-    let state = if target.is_temporal() {
-        SqlState::InvalidDatetimeFormat
-    } else {
-        SqlState::InvalidTextRepresentation
-    };
+    let state = SqlState::InvalidTextRepresentation;
     SqlError::new(state, format!("invalid input syntax for type {}: \"{text}\"", target.name()))
 }
 
 fn out_of_range(value: impl Display, target: Type) -> SqlError {
     let message = format!("value \"{value}\" is out of range for type {}", target.name());
     SqlError::new(SqlState::NumericValueOutOfRange, message)
-}
-
-fn date_time_error(error: DateTimeError, text: &str, target: Type) -> SqlError {
-    match error {
-        DateTimeError::InvalidFormat => invalid_syntax(text, target).hint(DATE_FORMAT_HINT),
-        DateTimeError::OffsetOverflow => {
-            let message = format!("time zone displacement out of range: \"{text}\"");
-            SqlError::new(SqlState::InvalidTimeZoneDisplacementValue, message)
-        }
-        DateTimeError::FieldOverflow => {
-            let message = format!("date/time field value out of range: \"{text}\"");
-            SqlError::new(SqlState::DatetimeFieldOverflow, message)
-        }
-    }
 }
 
 fn cast_to_float4(value: &Value) -> SqlResult<Value> {

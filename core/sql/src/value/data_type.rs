@@ -278,7 +278,10 @@ impl Type {
 
     #[must_use]
     pub fn is_temporal(self) -> bool {
-        matches!(self, Self::Date | Self::Timestamp | Self::TimestampTz | Self::Interval)
+        matches!(
+            self,
+            Self::Date | Self::Timestamp | Self::TimestampTz | Self::Interval | Self::Time
+        )
     }
 
     #[must_use]

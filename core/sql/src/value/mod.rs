@@ -2,37 +2,34 @@
 
 mod arithmetic;
 pub mod array;
-mod calendar;
 mod cast;
 mod cast_context;
 mod data_type;
+pub(crate) mod datetime;
 mod decimal;
 mod enumeration;
-mod interval;
 pub mod json;
 mod like;
 pub mod record;
 mod round;
 mod string;
-mod time;
 
 pub use arithmetic::{binary_op, negate};
 pub use array::Array;
-pub(crate) use calendar::MICROS_PER_DAY;
 pub use cast::{
     apply_numeric_affinity, cast, check_integer_range, coerce_to_number, decode_hex, format_real,
 };
 pub use cast_context::CastContext;
 pub use data_type::{ElementType, EnumId, Type};
+pub(crate) use datetime::calendar::MICROS_PER_DAY;
+pub use datetime::{Interval, temporal_result_type};
 pub use decimal::{Decimal, RoundingMode};
 pub use enumeration::EnumValue;
-pub use interval::Interval;
 pub use json::Json;
 pub use like::like;
 pub use record::Record;
 pub use round::rounded;
 pub(crate) use string::check_length;
-pub use time::{date_trunc, extract_field, temporal_result_type};
 
 use super::dialect::Dialect;
 use alloc::format;
@@ -40,6 +37,7 @@ use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use core::cmp::Ordering;
 use core::hash::{Hash, Hasher};
+use datetime::calendar::{self, midnight_micros};
 
 #[derive(Clone, Debug)]
 pub enum Value {
@@ -61,6 +59,8 @@ pub enum Value {
     Interval(Interval),
     /// Microseconds since midnight.
     Time(i64),
+    /// Valid JSON, as it was written.
+    Json(Rc<str>),
     Jsonb(Rc<Json>),
     Enum(Rc<EnumValue>),
     Array(Rc<Array>),
@@ -92,7 +92,11 @@ impl Value {
     pub fn is_temporal(&self) -> bool {
         matches!(
             self,
-            Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) | Self::Interval(_)
+            Self::Date(_)
+                | Self::Timestamp(_)
+                | Self::TimestampTz(_)
+                | Self::Interval(_)
+                | Self::Time(_)
         )
     }
 
@@ -102,7 +106,7 @@ impl Value {
             Self::Null => 0,
             Self::Boolean(_) => 1,
             Self::Integer(_) | Self::Float4(_) | Self::Real(_) | Self::Numeric(_) => 2,
-            Self::Text(_) => 3,
+            Self::Text(_) | Self::Json(_) => 3,
             Self::Bytes(_) => 4,
             Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) => 5,
             Self::Interval(_) => 6,
@@ -125,20 +129,18 @@ impl Value {
             Self::Float4(number) => cast::format_float4(*number),
             Self::Real(number) => format_real(*number, dialect),
             Self::Numeric(number) => number.to_string(),
-            Self::Text(text) => text.to_string(),
+            Self::Text(text) | Self::Json(text) => text.to_string(),
             Self::Bytes(bytes) if dialect.is_sqlite() => String::from_utf8_lossy(bytes).into(),
             Self::Bytes(bytes) => {
                 let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
                 format!("\\x{}", digits.collect::<String>())
             }
             Self::Date(day) => calendar::format_date(*day),
-            Self::Timestamp(timestamp) => calendar::format_timestamp(*timestamp),
-            Self::TimestampTz(timestamp) => calendar::format_timestamp(*timestamp) + "+00",
+            Self::Timestamp(timestamp) => calendar::format_timestamp(*timestamp, ""),
+            Self::TimestampTz(timestamp) => calendar::format_timestamp(*timestamp, "+00"),
             Self::Interval(interval) => interval.to_text(),
-            Self::Time(micros) => {
-                calendar::format_timestamp(*micros).split_off("2000-01-01 ".len())
-            }
-            Self::Jsonb(json) => json.to_text(),
+            Self::Time(micros) => calendar::format_time(*micros),
+            Self::Jsonb(json) => json.to_string(),
             Self::Enum(value) => value.label.to_string(),
             Self::Array(array) => array.to_text(),
             Self::Record(record) => record.to_text(),
@@ -158,17 +160,13 @@ impl Value {
             | Self::Time(_) => 8,
             Self::Interval(_) => 16,
             Self::Numeric(number) => number.size_bytes(),
-            Self::Text(text) => text.len() as u64 + 4,
+            Self::Text(text) | Self::Json(text) => text.len() as u64 + 4,
             Self::Bytes(bytes) => bytes.len() as u64 + 4,
             Self::Jsonb(json) => json.size_bytes(),
             Self::Array(array) => array.size_bytes(),
             Self::Record(record) => record.size_bytes(),
         }
     }
-}
-
-fn midnight_micros(day: i32) -> i64 {
-    i64::from(day) * calendar::MICROS_PER_DAY
 }
 
 /// Compares without loss of precision. NaN sorts last.
@@ -214,7 +212,9 @@ impl Value {
     /// The slow path of `cmp`. Two integers must not be passed; `cmp` handles them inline.
     fn cmp_slow(&self, other: &Self) -> Ordering {
         match (self, other) {
-            (Self::Text(left), Self::Text(right)) => left.as_bytes().cmp(right.as_bytes()),
+            (Self::Text(left) | Self::Json(left), Self::Text(right) | Self::Json(right)) => {
+                left.as_bytes().cmp(right.as_bytes())
+            }
             (Self::Real(left), Self::Real(right)) => compare_reals(*left, *right),
             (Self::Bytes(left), Self::Bytes(right)) => left.cmp(right),
             (Self::Integer(left), Self::Real(right)) => compare_int_real(*left, *right),
@@ -287,7 +287,7 @@ impl Hash for Value {
                     state.write_u64(number.to_bits());
                 }
             }
-            Self::Text(text) => state.write(text.as_bytes()),
+            Self::Text(text) | Self::Json(text) => state.write(text.as_bytes()),
             Self::Bytes(bytes) => state.write(bytes),
             Self::Date(day) => state.write_u64(midnight_micros(*day) as u64),
             Self::Timestamp(timestamp) | Self::TimestampTz(timestamp) => {

@@ -1,5 +1,0 @@
-//! Date and time functions and operators.
-
-use super::Builtin;
-
-pub(super) static BUILTINS: &[Builtin] = &[];

@@ -1,5 +1,0 @@
-//! JSON functions and operators.
-
-use super::Builtin;
-
-pub(super) static BUILTINS: &[Builtin] = &[];

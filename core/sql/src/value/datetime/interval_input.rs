@@ -1,0 +1,196 @@
+//! Interval input in PostgreSQL's, the SQL standard's and ISO 8601's formats.
+
+use super::InputError::{FieldOverflow, InvalidFormat};
+use super::calendar::MICROS_PER_DAY;
+use super::lexer::{Field, parse_integer, parse_time, skip, split_fields, split_fraction};
+use super::{InputResult, Interval, Unit};
+use core::ops::RangeInclusive;
+
+/// The sum of the quantities read so far.
+#[derive(Default)]
+pub(super) struct Sum {
+    years: i32,
+    months: i32,
+    days: i32,
+    micros: i64,
+    /// One bit for each `Unit`, which may appear only once.
+    seen_units: u16,
+}
+
+/// `fields` holds the largest and the smallest unit of a qualifier such as DAY TO MINUTE.
+pub(super) fn parse(text: &str, fields: (Unit, Unit)) -> InputResult<Sum> {
+    let mut sum = Sum::default();
+    match text.strip_prefix('P').filter(|it| !it.is_empty()) {
+        Some(text) => {
+            let (date, time) = text.split_once('T').unwrap_or((text, ""));
+            sum.read_iso(date, [Unit::Year, Unit::Month, Unit::Day])?;
+            sum.read_iso(time, [Unit::Hour, Unit::Minute, Unit::Second])?;
+        }
+        None => sum.read_fields(&split_fields(&text.to_ascii_lowercase())?, fields)?,
+    }
+    Ok(sum)
+}
+
+fn add_to<T: Copy + Into<i128> + TryFrom<i128>>(total: &mut T, amount: i128) -> InputResult<()> {
+    T::try_from(amount).map_err(|_| FieldOverflow)?;
+    *total = T::try_from((*total).into() + amount).map_err(|_| FieldOverflow)?;
+    Ok(())
+}
+
+impl Sum {
+    pub(super) fn to_interval(&self) -> Option<Interval> {
+        let months = i64::from(self.years) * 12 + i64::from(self.months);
+        Interval::from_parts(months, self.days.into(), self.micros)
+    }
+
+    /// Reads from right to left, so that each unit precedes its number.
+    fn read_fields(&mut self, fields: &[Field<'_>], qualifier: (Unit, Unit)) -> InputResult<()> {
+        let mut unit = Some(qualifier.1);
+        for field in fields.iter().rev() {
+            let (sign, text) = match *field {
+                Field::Word("ago") => {
+                    unit = None;
+                    continue;
+                }
+                Field::Word(word) => {
+                    unit = Some(Unit::from_name(word).ok_or(InvalidFormat)?);
+                    continue;
+                }
+                Field::Signed(sign, text) => (sign, text),
+                Field::Number(text) | Field::Time(text) | Field::Compound(text) => (1, text),
+            };
+            unit = Some(if text.contains(':') {
+                self.claim(Unit::Microsecond..=Unit::Hour)?;
+                self.micros = sign * parse_time(text, qualifier == (Unit::Minute, Unit::Second))?;
+                Unit::Day
+            } else {
+                self.read_number(sign, text, unit.ok_or(InvalidFormat)?)?
+            });
+        }
+        if fields.contains(&Field::Word("ago")) {
+            self.negate().ok_or(FieldOverflow)?;
+        }
+        if self.seen_units == 0 { Err(InvalidFormat) } else { Ok(()) }
+    }
+
+    /// Returns the unit of a bare number to the left of this one.
+    fn read_number(&mut self, sign: i64, text: &str, unit: Unit) -> InputResult<Unit> {
+        let (whole, fraction, unit) = if let Some((years, months)) = text.split_once('-') {
+            let months @ 0..12 = parse_integer(months)? else { return Err(FieldOverflow) };
+            (i128::from(parse_integer(years)?) * 12 + i128::from(months), 0.0, Unit::Month)
+        } else {
+            let (digits, fraction) = split_fraction(text)?;
+            // The magnitude of the smallest value exceeds `i64::MAX`.
+            let whole = digits.parse::<u64>().map(i128::from);
+            (whole.or_else(|_| parse_integer(digits).map(i128::from))?, fraction, unit)
+        };
+        let has_subseconds = unit == Unit::Second && fraction != 0.0;
+        self.add(i128::from(sign) * whole, sign as f64 * fraction, unit)?;
+        self.claim(if has_subseconds { Unit::Microsecond..=unit } else { unit..=unit })?;
+        Ok(if unit == Unit::Hour { Unit::Day } else { unit })
+    }
+
+    fn claim(&mut self, units: RangeInclusive<Unit>) -> InputResult<()> {
+        let bits = (2 << *units.end() as u16) - (1 << *units.start() as u16);
+        let is_repeated = self.seen_units & bits != 0;
+        self.seen_units |= bits;
+        if is_repeated { Err(InvalidFormat) } else { Ok(()) }
+    }
+
+    fn negate(&mut self) -> Option<()> {
+        for field in [&mut self.years, &mut self.months, &mut self.days] {
+            *field = field.checked_neg()?;
+        }
+        self.micros = self.micros.checked_neg()?;
+        Some(())
+    }
+
+    /// Fractional years round to months; other fractions spill into smaller units.
+    fn add(&mut self, whole: i128, fraction: f64, unit: Unit) -> InputResult<()> {
+        let length = i128::from(unit.length());
+        match unit {
+            Unit::Quarter => Err(InvalidFormat),
+            Unit::Year | Unit::Decade | Unit::Century | Unit::Millennium => {
+                add_to(&mut self.years, whole * length / 12)?;
+                add_to(&mut self.months, libm::rint(fraction * length as f64) as i128)
+            }
+            Unit::Month => {
+                add_to(&mut self.months, whole)?;
+                self.add_real(fraction * 30.0, Unit::Day)
+            }
+            Unit::Week => {
+                add_to(&mut self.days, whole * 7)?;
+                self.add_real(fraction * 7.0, Unit::Day)
+            }
+            Unit::Day => {
+                add_to(&mut self.days, whole)?;
+                self.add_micros(fraction * MICROS_PER_DAY as f64)
+            }
+            _ => {
+                add_to(&mut self.micros, whole * length)?;
+                self.add_micros(fraction * length as f64)
+            }
+        }
+    }
+
+    /// Rounds ties toward zero, as PostgreSQL does here.
+    fn add_micros(&mut self, micros: f64) -> InputResult<()> {
+        add_to(&mut self.micros, micros as i128 + libm::rint(micros % 1.0) as i128)
+    }
+
+    fn add_real(&mut self, number: f64, unit: Unit) -> InputResult<()> {
+        self.add(number as i128, number % 1.0, unit)
+    }
+
+    /// Reads the date or the time of an ISO 8601 duration, such as `1Y2M` or `04:05:06`.
+    fn read_iso(&mut self, mut text: &str, units: [Unit; 3]) -> InputResult<()> {
+        if text.ends_with(|it: char| !it.is_ascii_alphabetic()) {
+            return self.read_iso_positional(text, units);
+        }
+        while !text.is_empty() {
+            let (number, rest) = split_iso_number(text)?;
+            let unit = match (rest.bytes().next(), units[0]) {
+                (Some(b'Y'), Unit::Year) | (Some(b'H'), Unit::Hour) => units[0],
+                (Some(b'M'), _) => units[1],
+                (Some(b'D'), Unit::Year) | (Some(b'S'), Unit::Hour) => units[2],
+                (Some(b'W'), Unit::Year) => Unit::Week,
+                _ => return Err(InvalidFormat),
+            };
+            self.add_real(number, unit)?;
+            text = &rest[1..];
+        }
+        Ok(())
+    }
+
+    fn read_iso_positional(&mut self, mut text: &str, units: [Unit; 3]) -> InputResult<()> {
+        let (separator, compact_width, fraction_unit) =
+            if units[0] == Unit::Year { ('-', 8, Unit::Day) } else { (':', 6, Unit::Microsecond) };
+        if let (number, "") = split_iso_number(text)?
+            && skip(text.trim_start_matches('-'), 0, u8::is_ascii_digit, "") == compact_width
+        {
+            let digits = number as i128;
+            let parts = [digits / 10_000, digits / 100 % 100, digits % 100];
+            parts.into_iter().zip(units).try_for_each(|(it, unit)| self.add(it, 0.0, unit))?;
+            return self.add(0, number % 1.0, fraction_unit);
+        }
+        for unit in units {
+            let (number, rest) = split_iso_number(text)?;
+            self.add_real(number, unit)?;
+            if rest.is_empty() {
+                return Ok(());
+            }
+            text = rest.strip_prefix(separator).ok_or(InvalidFormat)?;
+        }
+        Err(InvalidFormat)
+    }
+}
+
+fn split_iso_number(text: &str) -> InputResult<(f64, &str)> {
+    let mut end = skip(text, usize::from(text.starts_with('-')), u8::is_ascii_digit, ".");
+    if text[end..].starts_with(['e', 'E']) {
+        end = skip(text, end + 1, u8::is_ascii_digit, "+-");
+    }
+    let number: f64 = text[..end].parse().map_err(|_| InvalidFormat)?;
+    // Beyond this magnitude, a double no longer holds every integer digit.
+    if number.abs() > 1e15 { Err(FieldOverflow) } else { Ok((number, &text[end..])) }
+}

@@ -1,0 +1,161 @@
+//! Splits date and interval input into fields, by the rules in appendix B of PostgreSQL's manual.
+
+use super::InputError::{FieldOverflow, InvalidFormat};
+use super::InputResult;
+use super::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, MONTHS, WEEKDAYS};
+use alloc::vec::Vec;
+use core::num::IntErrorKind;
+
+const MAX_FIELDS: usize = 25;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Field<'t> {
+    /// Digits with an optional fraction.
+    Number(&'t str),
+    /// Digits with colons.
+    Time(&'t str),
+    /// A date with separators, or a zone such as `utc+3`.
+    Compound(&'t str),
+    /// A sign, 1 or -1, and the text after it.
+    Signed(i64, &'t str),
+    Word(&'t str),
+}
+
+/// `text` must be lower case.
+pub(super) fn split_fields(mut text: &str) -> InputResult<Vec<Field<'_>>> {
+    let mut fields = Vec::new();
+    while let Some(first) = text.chars().next() {
+        let (field, rest) = match first {
+            '0'..='9' => scan_numeric(text),
+            '.' => take(text, skip(text, 1, u8::is_ascii_digit, ""), Field::Number),
+            'a'..='z' => scan_word(text),
+            '+' | '-' => scan_signed(if first == '-' { -1 } else { 1 }, text[1..].trim_start())?,
+            _ if first.is_ascii_whitespace() || first.is_ascii_punctuation() => {
+                text = &text[1..];
+                continue;
+            }
+            _ => return Err(InvalidFormat),
+        };
+        if fields.len() == MAX_FIELDS {
+            return Err(InvalidFormat);
+        }
+        fields.push(field);
+        text = rest;
+    }
+    Ok(fields)
+}
+
+/// The end of the run, beginning at `start`, of characters in `class` or `extra`.
+pub(super) fn skip(text: &str, start: usize, class: fn(&u8) -> bool, extra: &str) -> usize {
+    let rest = text.bytes().skip(start);
+    start + rest.take_while(|it| class(it) || extra.as_bytes().contains(it)).count()
+}
+
+fn take<'t>(text: &'t str, end: usize, kind: fn(&'t str) -> Field<'t>) -> (Field<'t>, &'t str) {
+    (kind(&text[..end]), &text[end..])
+}
+
+fn scan_numeric(text: &str) -> (Field<'_>, &str) {
+    let digits = |start, extra| skip(text, start, u8::is_ascii_digit, extra);
+    let end = digits(0, "");
+    let separator = match text.get(end..=end) {
+        Some(":") => return take(text, digits(end, ":."), Field::Time),
+        Some(separator @ ("-" | "/" | ".")) => separator,
+        _ => return take(text, end, Field::Number),
+    };
+    let second_end = digits(end + 1, "");
+    if second_end == end + 1 {
+        take(text, skip(text, end, u8::is_ascii_alphanumeric, separator), Field::Compound)
+    } else if separator == "." && !text[second_end..].starts_with('.') {
+        take(text, second_end, Field::Number)
+    } else {
+        take(text, digits(end, separator), Field::Compound)
+    }
+}
+
+fn scan_word(text: &str) -> (Field<'_>, &str) {
+    let end = skip(text, 0, u8::is_ascii_alphabetic, "");
+    let is_compound = match text.as_bytes().get(end) {
+        Some(b'-' | b'/' | b'.') => true,
+        Some(b'+' | b'0'..=b'9') => !is_keyword(&text[..end]),
+        _ => false,
+    };
+    if is_compound {
+        take(text, skip(text, end, u8::is_ascii_alphanumeric, "+-/_.:"), Field::Compound)
+    } else {
+        take(text, end, Field::Word)
+    }
+}
+
+fn scan_signed(sign: i64, text: &str) -> InputResult<(Field<'_>, &str)> {
+    let end = match text.bytes().next() {
+        Some(b'0'..=b'9') => skip(text, 0, u8::is_ascii_digit, ":.-"),
+        Some(b'a'..=b'z') => skip(text, 0, u8::is_ascii_alphabetic, ""),
+        _ => return Err(InvalidFormat),
+    };
+    Ok((Field::Signed(sign, &text[..end]), &text[end..]))
+}
+
+fn is_keyword(word: &str) -> bool {
+    "t j jd julian y m d h mm s am pm ad bc".split(' ').any(|it| it == word)
+        || month_number(word).is_some()
+        || is_weekday(word)
+}
+
+fn is_name_or_abbreviation(word: &str, name: &str) -> bool {
+    word.eq_ignore_ascii_case(name) || word.eq_ignore_ascii_case(&name[..3])
+}
+
+pub(super) fn month_number(word: &str) -> Option<i64> {
+    let word = if word == "sept" { "sep" } else { word };
+    MONTHS.iter().position(|it| is_name_or_abbreviation(word, it)).map(|pos| pos as i64 + 1)
+}
+
+pub(super) fn is_weekday(word: &str) -> bool {
+    matches!(word, "tues" | "weds" | "thur" | "thurs")
+        || WEEKDAYS.iter().any(|it| is_name_or_abbreviation(word, it))
+}
+
+/// Like C's `strtol`, reads no digits as 0.
+pub(super) fn parse_integer(text: &str) -> InputResult<i64> {
+    text.parse::<i64>().or_else(|error| match error.kind() {
+        IntErrorKind::Empty => Ok(0),
+        IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => Err(FieldOverflow),
+        _ => Err(InvalidFormat),
+    })
+}
+
+/// Splits a number into its leading digits and the value of its fraction.
+pub(super) fn split_fraction(text: &str) -> InputResult<(&str, f64)> {
+    match text.split_at(text.find('.').unwrap_or(text.len())) {
+        (whole, "" | ".") => Ok((whole, 0.0)),
+        (whole, fraction) => Ok((whole, fraction.parse().map_err(|_| InvalidFormat)?)),
+    }
+}
+
+/// Parses `h:m`, `h:m:s.f` or `m:s.f` into microseconds. The hours are unbounded.
+pub(super) fn parse_time(text: &str, prefers_minutes: bool) -> InputResult<i64> {
+    let (whole, fraction) = split_fraction(text)?;
+    let parts = whole.split(':').map(parse_integer).collect::<InputResult<Vec<_>>>()?;
+    match parts[..] {
+        [minutes, seconds] if prefers_minutes || whole != text => {
+            time_from_parts(0, minutes, seconds, fraction)
+        }
+        [hours, minutes] => time_from_parts(hours, minutes, 0, fraction),
+        [hours, minutes, seconds] => time_from_parts(hours, minutes, seconds, fraction),
+        _ => Err(InvalidFormat),
+    }
+}
+
+fn time_from_parts(hours: i64, minutes: i64, seconds: i64, fraction: f64) -> InputResult<i64> {
+    // Second 60 is a leap second.
+    if !(0..60).contains(&minutes) || !(0..=60).contains(&seconds) {
+        return Err(FieldOverflow);
+    }
+    let micros = minutes * MICROS_PER_MINUTE + seconds * MICROS_PER_SECOND + to_micros(fraction);
+    hours.checked_mul(MICROS_PER_HOUR).and_then(|it| it.checked_add(micros)).ok_or(FieldOverflow)
+}
+
+pub(super) fn to_micros(seconds: f64) -> i64 {
+    libm::rint(seconds * 1e6) as i64
+}

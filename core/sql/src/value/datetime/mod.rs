@@ -1,0 +1,73 @@
+//! Dates, times, timestamps and intervals. Every session uses UTC and the `ISO, MDY` date style.
+
+mod arithmetic;
+pub(crate) mod calendar;
+mod cast;
+mod extract;
+mod from_char;
+mod input;
+mod interval;
+mod interval_input;
+mod lexer;
+mod template;
+mod to_char;
+mod unit;
+mod zone;
+
+pub use arithmetic::temporal_result_type;
+pub(crate) use arithmetic::{age, binary_op};
+pub(crate) use cast::{cast_to_temporal, parse_interval};
+pub(crate) use extract::{date_trunc, extract_field};
+pub(crate) use from_char::from_char;
+pub use interval::Interval;
+pub(crate) use to_char::to_char;
+pub(crate) use unit::Unit;
+pub(crate) use zone::{iso_zone_offset, zone_offset};
+
+use crate::value::Type;
+use crate::{SqlError, SqlState};
+use alloc::format;
+
+#[derive(Clone, Copy, Debug)]
+enum InputError {
+    InvalidFormat,
+    /// The input is well-formed, but a field is out of range, as in `2023-02-29`.
+    FieldOverflow,
+    OffsetOverflow,
+    Unsupported(&'static str),
+}
+
+type InputResult<T> = Result<T, InputError>;
+
+impl InputError {
+    fn describe(self, text: &str, target: Type) -> SqlError {
+        let error = |state, problem: &str| SqlError::new(state, format!("{problem}: \"{text}\""));
+        match self {
+            Self::InvalidFormat => {
+                let problem = format!("invalid input syntax for type {}", target.name());
+                error(SqlState::InvalidDatetimeFormat, &problem).hint(match target {
+                    Type::Interval => "use the format '1 year 2 months 3 days 04:05:06'",
+                    Type::Time => "use the format 12:30:00",
+                    _ => "use the format 2024-01-31 or 2024-01-31 12:30:00",
+                })
+            }
+            Self::FieldOverflow if target == Type::Interval => {
+                error(SqlState::IntervalFieldOverflow, "interval field value out of range")
+            }
+            Self::FieldOverflow => {
+                error(SqlState::DatetimeFieldOverflow, "date/time field value out of range")
+            }
+            Self::OffsetOverflow => error(
+                SqlState::InvalidTimeZoneDisplacementValue,
+                "time zone displacement out of range",
+            ),
+            Self::Unsupported(feature) => {
+                error(SqlState::FeatureNotSupported, &format!("{feature} are not supported"))
+            }
+        }
+    }
+}
+
+pub(crate) fn out_of_range() -> SqlError {
+    SqlError::new(SqlState::DatetimeFieldOverflow, "date/time value out of range")
+}

@@ -1,0 +1,91 @@
+//! The templates of `to_char`, `to_date` and `to_timestamp`.
+
+use crate::{SqlError, SqlResult, SqlState, limits};
+use alloc::format;
+use alloc::vec::Vec;
+
+/// A pattern precedes those that are a prefix of it.
+const PATTERNS: &str = "A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 FF2 FF3 FF4 FF5 FF6 FX HH24 \
+    HH12 HH IDDD ID IW IYYY IYY IY I J MI MM MONTH MON MS OF P.M. PM Q RM SSSSS SSSS SS TZH TZM TZ \
+    US WW W Y,YYY YYYY YYY YY Y";
+
+pub(super) const ROMAN_MONTHS: [&str; 12] =
+    ["I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Case {
+    Upper,
+    Lower,
+    Title,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Pattern {
+    /// In upper case.
+    pub(super) name: &'static str,
+    pub(super) case: Case,
+    /// False after the `FM` prefix.
+    pub(super) is_padded: bool,
+    /// The case of the `TH` suffix.
+    pub(super) ordinal: Option<Case>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Item {
+    Pattern(Pattern),
+    /// Unquoted punctuation or whitespace.
+    Separator(char),
+    Literal(char),
+}
+
+pub(super) fn parse_template(mut text: &str) -> SqlResult<Vec<Item>> {
+    if text.len() > limits::MAX_TEMPLATE_BYTES {
+        let message = format!("format is longer than {} bytes", limits::MAX_TEMPLATE_BYTES);
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+    }
+    let (mut items, mut is_quoted) = (Vec::new(), false);
+    loop {
+        if !is_quoted && let Some(pattern) = eat_pattern(&mut text) {
+            items.push(Item::Pattern(pattern));
+            continue;
+        }
+        let mut chars = text.chars();
+        match chars.next() {
+            None => return Ok(items),
+            Some('"') => is_quoted = !is_quoted,
+            Some('\\') if is_quoted => items.push(Item::Literal(chars.next().unwrap_or('\\'))),
+            Some('\\') if text.starts_with("\\\"") => {
+                items.extend(chars.next().map(Item::Separator))
+            }
+            Some(ch) if is_separator(ch) && !is_quoted => items.push(Item::Separator(ch)),
+            Some(ch) => items.push(Item::Literal(ch)),
+        }
+        text = chars.as_str();
+    }
+}
+
+pub(super) fn is_separator(ch: char) -> bool {
+    ch.is_ascii_punctuation() || ch.is_ascii_whitespace()
+}
+
+fn eat_pattern(text: &mut &str) -> Option<Pattern> {
+    let is_fill_mode = eat(text, "FM").is_some();
+    // Translated names are English, without padding.
+    let is_translated = !is_fill_mode && eat(text, "TM").is_some();
+    let (name, case) = PATTERNS.split(' ').find_map(|name| Some((name, eat(text, name)?)))?;
+    let is_padded = !(is_fill_mode || is_translated && matches!(name, "DAY" | "MONTH"));
+    Some(Pattern { name, case, is_padded, ordinal: eat(text, "TH") })
+}
+
+fn eat(text: &mut &str, keyword: &str) -> Option<Case> {
+    let (word, rest) = text.split_at_checked(keyword.len())?;
+    let case = match word {
+        _ if !word.eq_ignore_ascii_case(keyword) => return None,
+        _ if word == keyword => Case::Upper,
+        _ if !word.contains(char::is_uppercase) => Case::Lower,
+        "Day" | "Dy" | "Month" | "Mon" => Case::Title,
+        _ => return None,
+    };
+    *text = rest;
+    Some(case)
+}

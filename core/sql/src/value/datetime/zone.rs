@@ -1,0 +1,84 @@
+//! Time zones with a fixed offset, in microseconds east of UTC. There is no time zone database.
+
+use super::InputError::{InvalidFormat, OffsetOverflow, Unsupported};
+use super::InputResult;
+use super::calendar::{MICROS_PER_MINUTE, MICROS_PER_SECOND};
+use super::lexer::{parse_integer, skip};
+use crate::value::Type;
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::format;
+use alloc::vec::Vec;
+
+/// Offsets in minutes, with the common abbreviations that PostgreSQL gives that fixed meaning.
+const ABBREVIATIONS: [(i64, &str); 22] = [
+    (0, "utc z gmt ut uct zulu wet etc/utc etc/gmt universal"),
+    (-600, "hst"),
+    (-540, "akst"),
+    (-480, "pst akdt"),
+    (-420, "mst pdt"),
+    (-360, "cst mdt"),
+    (-300, "est cdt"),
+    (-240, "ast edt"),
+    (-210, "nst"),
+    (-180, "adt brt"),
+    (60, "cet bst met mez wat"),
+    (120, "cest eet ist mest mesz sast"),
+    (180, "eest eat idt"),
+    (300, "pkt"),
+    (420, "ict"),
+    (480, "awst hkt myt pht"),
+    (540, "jst kst"),
+    (570, "acst"),
+    (600, "aest"),
+    (660, "aedt"),
+    (720, "nzst"),
+    (780, "nzdt"),
+];
+
+/// Parses the `h`, `hmm`, `h:m` or `h:m:s` that follows the sign of an ISO 8601 offset.
+pub(super) fn parse_offset(text: &str) -> InputResult<i64> {
+    let parts = text.split(':').map(parse_integer).collect::<InputResult<Vec<_>>>()?;
+    let parts = match parts[..] {
+        [digits] if text.len() > 2 => (digits / 100, digits % 100, 0),
+        [hours] => (hours, 0, 0),
+        [hours, minutes] => (hours, minutes, 0),
+        [hours, minutes, seconds] => (hours, minutes, seconds),
+        _ => return Err(InvalidFormat),
+    };
+    let (hours @ 0..16, minutes @ 0..60, seconds @ 0..60) = parts else {
+        return Err(OffsetOverflow);
+    };
+    Ok((hours * 3_600 + minutes * 60 + seconds) * MICROS_PER_SECOND)
+}
+
+/// Resolves a lower-case abbreviation or POSIX zone. POSIX offsets, as in `utc+3`, count westward.
+pub(super) fn parse_zone(name: &str) -> InputResult<i64> {
+    let known = ABBREVIATIONS.iter().find(|(_, names)| names.split(' ').any(|it| it == name));
+    if let Some((minutes, _)) = known {
+        return Ok(minutes * MICROS_PER_MINUTE);
+    }
+    let name = name.strip_prefix("etc/").unwrap_or(name);
+    let offset = &name[skip(name, 0, u8::is_ascii_alphabetic, "")..];
+    let digits = offset.strip_prefix(['+', '-']).unwrap_or(offset);
+    match (skip(digits, 0, u8::is_ascii_digit, ""), parse_offset(digits)) {
+        (1 | 2, Ok(micros)) => Ok(if offset.starts_with('-') { micros } else { -micros }),
+        _ => Err(Unsupported("time zones other than fixed offsets and common abbreviations")),
+    }
+}
+
+pub(crate) fn zone_offset(name: &str) -> SqlResult<i64> {
+    parse_zone(&name.to_ascii_lowercase()).map_err(|it| it.describe(name, Type::TimestampTz))
+}
+
+/// Like `zone_offset`, except that a bare offset needs a sign and counts eastward.
+pub(crate) fn iso_zone_offset(name: &str) -> SqlResult<i64> {
+    let offset = match name.split_at_checked(1) {
+        Some(("+", digits)) => parse_offset(digits),
+        Some(("-", digits)) => parse_offset(digits).map(|it| -it),
+        _ if name.starts_with(char::is_numeric) => Err(InvalidFormat),
+        _ => return zone_offset(name),
+    };
+    offset.map_err(|_| {
+        SqlError::new(SqlState::InvalidParameterValue, format!("invalid time zone \"{name}\""))
+    })
+}
