@@ -36,6 +36,8 @@ pub struct Catalog {
     pub statement_ctes: Vec<Cte>,
     /// Set only while the gateway plans a statement.
     pub(crate) substatements: crate::bind::Substatements,
+    /// The variables of the session whose statement is being planned, unless it is DDL.
+    pub variables: Option<Rc<crate::variables::Variables>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

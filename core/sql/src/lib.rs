@@ -63,6 +63,7 @@ pub mod time_partitions;
 pub mod txn;
 pub mod types;
 pub mod value;
+pub mod variables;
 
 #[cfg(test)]
 mod tests;

@@ -39,6 +39,7 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let target = self.catalog.resolve_type(type_name)?;
+        self.coerce_placeholder(&mut operand, target.data_type);
         match self.infer_type(&operand) {
             _ if self.dialect.is_sqlite() => {}
             Some(source) if !source.can_cast_to(target.data_type, CastContext::Explicit) => {

@@ -13,7 +13,7 @@ use crate::parse::ast::{Expr, Ident, SelectItem, TableWithJoins};
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr as BoundExpr, LogicalOp, LogicalPlan, PlanExpr,
 };
-use crate::value::Row;
+use crate::value::{Row, Type};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -28,6 +28,8 @@ pub struct RowProjection {
     output_columns: Vec<ColumnId>,
     /// Output column names.
     pub output_names: Vec<String>,
+    /// Set only for RETURNING.
+    pub output_types: Vec<Type>,
     /// Indexed by `ColumnId`.
     pub column_info: Vec<ColumnInfo>,
 }
@@ -70,7 +72,14 @@ impl RowProjection {
                 column_info.len() as ColumnId - 1
             });
         }
-        Self { input_columns, exprs, output_columns, output_names, column_info }
+        Self {
+            input_columns,
+            exprs,
+            output_columns,
+            output_names,
+            output_types: Vec::new(),
+            column_info,
+        }
     }
 }
 
@@ -113,13 +122,12 @@ impl Binder<'_> {
             &mut calls,
             Span::default(),
         )?;
+        let output_types =
+            outputs.iter().map(|(expr, _)| self.infer_type(expr).unwrap_or(Type::Text)).collect();
         let exprs = outputs.into_iter().map(|(expr, _)| expr).collect();
-        Ok(Some(Rc::new(RowProjection::new(
-            self.columns.clone(),
-            input_columns.to_vec(),
-            exprs,
-            names,
-        ))))
+        let projection =
+            RowProjection::new(self.columns.clone(), input_columns.to_vec(), exprs, names);
+        Ok(Some(Rc::new(RowProjection { output_types, ..projection })))
     }
 
     /// The input is the existing row, its row ID, then the `excluded` row. The output is the

@@ -101,7 +101,11 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
+        let placeholder_count = self.placeholders.len();
         let bound = self.bind_unfolded(expr, scope, ctes, calls)?;
+        if self.placeholders.len() > placeholder_count {
+            return Ok(bound);
+        }
         Ok(fold_constants(bound, self.dialect))
     }
 
@@ -125,6 +129,7 @@ impl Binder<'_> {
         let span = expr.span;
         match &expr.kind {
             ExprKind::Literal(value) => Ok(Expr::Literal(value.clone())),
+            ExprKind::Parameter(parameter) => self.bind_parameter(parameter, span),
             ExprKind::Clock(function) => Ok(self.bind_clock(*function)),
             ExprKind::Column { table, name } => {
                 scope.resolve(table.as_ref(), name).map(|id| self.bind_named_column(id))
@@ -431,6 +436,9 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         let name = &call.name;
+        if let Some(value) = self.bind_session_function(call)? {
+            return Ok(value);
+        }
         if let Some(over) = &call.over {
             return self.bind_window_call(call, over, span, scope, ctes, calls);
         }

@@ -13,11 +13,13 @@ mod key_list;
 mod limit;
 mod locking;
 mod numeric;
+mod parameter;
 mod query;
 mod recursive;
 mod row_comparison;
 mod scope;
 mod select;
+mod session_info;
 mod subquery;
 mod substatement;
 mod temporal;
@@ -63,6 +65,7 @@ pub struct Binder<'c> {
     pub columns: Vec<ColumnInfo>,
     /// The table columns that expressions refer to by name, as opposed to through `*`.
     pub(crate) named_columns: Vec<TableColumn>,
+    placeholders: Vec<parameter::Placeholder>,
     table_ref_count: usize,
     /// The columns that each FROM item has defined. Nested items precede their parents.
     from_items: Vec<(Span, Range<ColumnId>)>,
@@ -113,6 +116,7 @@ impl<'c> Binder<'c> {
             reads_clock: false,
             columns: Vec::new(),
             named_columns: Vec::new(),
+            placeholders: Vec::new(),
             table_ref_count: 0,
             from_items: Vec::new(),
             cte_columns: Vec::new(),
@@ -180,7 +184,11 @@ impl<'c> Binder<'c> {
 
     /// Binds and evaluates an expression without column references.
     pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
+        let placeholder_count = self.placeholders.len();
         let bound = self.bind_scalar(expr, &Scope::default())?;
+        if self.placeholders.len() > placeholder_count {
+            return Ok(Value::Null);
+        }
         let input_columns = &[];
         let value = compile_scalar(&bound, input_columns)
             .and_then(|compiled| evaluate_constant(&compiled, self.dialect));

@@ -112,6 +112,7 @@ impl Binder<'_> {
     /// Casts `expr` if it is a string literal, or has a compatible type with a different
     /// representation.
     pub(super) fn coerce(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
+        self.coerce_placeholder(expr, data_type);
         let data_type = data_type.without_precision();
         let is_noop = match self.infer_type(expr) {
             Some(actual) => {

@@ -187,7 +187,7 @@ impl Binder<'_> {
         }
         // Strip casts from integer and NULL literals. Integer width does not affect comparison, and
         // shard pruning needs bare literals.
-        for side in [&mut *lhs, &mut *rhs] {
+        for side in [&mut *lhs, &mut *rhs].into_iter().filter(|_| !self.has_placeholders()) {
             if let Expr::Cast(inner, data_type) = side
                 && let (Expr::Literal(value @ Value::Integer(_)), true)
                 | (Expr::Literal(value @ Value::Null), _) = (&**inner, data_type.is_integer())
@@ -247,6 +247,7 @@ impl Binder<'_> {
         data_type: Type,
         span: Span,
     ) -> SqlResult<()> {
+        self.coerce_placeholder(expr, data_type);
         if let Expr::Literal(value @ Value::Text(_)) = expr {
             let converted = self.cast_value(value, data_type.without_precision());
             *value = converted.map_err(|it| it.with_span(span))?;
@@ -293,6 +294,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn require_boolean(&self, expr: &PlanExpr, span: Span) -> SqlResult<()> {
+        self.infer_placeholder(expr, Type::Boolean);
         match self.infer_type(expr) {
             Some(data_type) if !self.dialect.is_sqlite() && data_type != Type::Boolean => {
                 let message =

@@ -27,7 +27,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
 
-const FETCH_COLUMNS: [&str; 5] = ["commit_ts", "shard", "operation", "before", "after"];
+pub(super) const FETCH_COLUMNS: [&str; 5] = ["commit_ts", "shard", "operation", "before", "after"];
 
 #[derive(Clone, Debug)]
 pub(super) struct FeedRead {

@@ -200,7 +200,7 @@ impl Cluster {
         }
     }
 
-    fn run_background_jobs(&mut self) {
+    pub(super) fn run_background_jobs(&mut self) {
         while let Some(job) = self.gateway.take_background_job() {
             self.drive(&mut Task { job, round: None });
         }

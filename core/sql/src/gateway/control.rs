@@ -135,7 +135,7 @@ fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
     Ok(())
 }
 
-fn in_transaction_error(command: &str) -> SqlError {
+pub(super) fn in_transaction_error(command: &str) -> SqlError {
     SqlError::new(
         SqlState::ActiveSqlTransaction,
         format!("{command} cannot run inside a transaction block"),

@@ -130,6 +130,7 @@ impl Gateway {
         planner.target_shard = self.target_shard;
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings);
+        read.column_types = super::describe::column_types(&plan.columns, column_info);
         if self.is_serializable() {
             read.predicate_locks = predicate_locks(&plan);
         }

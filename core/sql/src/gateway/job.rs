@@ -11,6 +11,7 @@ use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
 use crate::parse::statement::Statement;
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnContext, protocol_error, restart_error};
+use crate::value::Type;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -32,6 +33,7 @@ pub struct Job {
     row_count_check: Option<(usize, SqlError)>,
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
+    column_types: Vec<Type>,
     traffic: Traffic,
     rows_processed: u64,
     plan: Option<Rc<ExplainNode>>,
@@ -116,6 +118,7 @@ impl Job {
             foreign_key_actions: Vec::new(),
             row_count_check: None,
             pending_reply: None,
+            column_types: Vec::new(),
             traffic: Traffic::default(),
             rows_processed: 0,
             plan: None,
@@ -297,7 +300,13 @@ impl Job {
                 }
                 JobState::Done(reply) => match self.after_result(gateway, reply)? {
                     JobState::Done(reply) => {
-                        return Ok(JobStep::Done(Reply { traffic: self.traffic, ..reply }));
+                        let mut column_types = core::mem::take(&mut self.column_types);
+                        column_types.resize(reply.columns.len(), Type::Text);
+                        return Ok(JobStep::Done(Reply {
+                            traffic: self.traffic,
+                            column_types,
+                            ..reply
+                        }));
                     }
                     next => next,
                 },
@@ -321,6 +330,7 @@ impl Job {
             }
         }
         txn.enlist(&shards);
+        gateway.session.footprint.record(&shards);
         let metadata = core::mem::take(&mut txn.notifications);
         self.state = next;
         self.awaited_shards = shards.iter().map(|(shard, _)| *shard).collect();
@@ -343,7 +353,11 @@ impl Job {
                 ..TxnTrace::default()
             };
         }
-        let (mut read, next) = match gateway.plan_next_part(statement)? {
+        let state = gateway.plan_next_part(statement)?;
+        if !is_foreign_key_action && !gateway.session.txn.is_in_substatement() {
+            self.column_types = state.result_columns().1.to_vec();
+        }
+        let (mut read, next) = match state {
             JobState::Read(read, next) => (read, next),
             state => return Ok(state),
         };

@@ -1,9 +1,9 @@
 //! Session options, such as `SET scatter = off`. Unlike in PostgreSQL, ROLLBACK does not undo them.
 
 use super::Gateway;
-use super::ddl::{command_complete, parse_choice};
+use super::ddl::parse_choice;
 use super::read::QueryExecution;
-use super::state::JobState;
+use super::session_commands::on_off;
 use crate::SqlState;
 use crate::distributed_planner::{JoinStrategy, Rewrites};
 use crate::error::{SqlError, SqlResult};
@@ -23,37 +23,42 @@ pub(super) struct SessionOptions {
     pub(super) rewrites: Rewrites,
 }
 
-impl Gateway {
-    /// SET; without a value, RESET.
-    pub(super) fn set_option(
-        &mut self,
-        name: &Ident,
-        value: Option<&Ident>,
-    ) -> SqlResult<JobState> {
-        let options = &mut self.session.options;
+pub(crate) const OPTION_NAMES: [&str; 5] =
+    ["scatter", "join_strategy", "semi_join", "eager_aggregate", "follower_reads"];
+
+impl SessionOptions {
+    pub(super) fn get(&self, name: &str) -> Option<&'static str> {
+        Some(match name {
+            "scatter" => on_off(!self.rejects_scatter),
+            "follower_reads" => on_off(!self.leader_reads),
+            "semi_join" => on_off(self.rewrites.semi_join),
+            "eager_aggregate" => on_off(self.rewrites.eager_aggregate),
+            "join_strategy" => JoinStrategy::ALL.iter().find(|it| it.1 == self.forced_join)?.0,
+            _ => return None,
+        })
+    }
+
+    /// Sets one of `OPTION_NAMES`; without a value, to its default.
+    pub(super) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<()> {
         let parse_on_off_or = |default| {
             value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
         };
-        // Rejects unknown option names; the parsed value is unused.
-        parse_choice(
-            name,
-            &["scatter", "join_strategy", "semi_join", "eager_aggregate", "follower_reads"]
-                .map(|it| (it, true)),
-        )?;
         match name.text.as_str() {
-            "scatter" => options.rejects_scatter = !parse_on_off_or(true)?,
-            "follower_reads" => options.leader_reads = !parse_on_off_or(true)?,
-            "semi_join" => options.rewrites.semi_join = parse_on_off_or(false)?,
-            "eager_aggregate" => options.rewrites.eager_aggregate = parse_on_off_or(false)?,
+            "scatter" => self.rejects_scatter = !parse_on_off_or(true)?,
+            "follower_reads" => self.leader_reads = !parse_on_off_or(true)?,
+            "semi_join" => self.rewrites.semi_join = parse_on_off_or(false)?,
+            "eager_aggregate" => self.rewrites.eager_aggregate = parse_on_off_or(false)?,
             // `join_strategy`
             _ => {
-                options.forced_join =
+                self.forced_join =
                     value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;
             }
         }
-        Ok(command_complete("SET"))
+        Ok(())
     }
+}
 
+impl Gateway {
     /// Enforces `SET scatter = off` before any request is sent. Returns whether the plan scatters.
     pub(super) fn check_scatter(&self, read: &QueryExecution) -> SqlResult<bool> {
         let scatters = read.distributed_plan().scatters(self.settings.shards);

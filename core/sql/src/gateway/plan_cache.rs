@@ -20,7 +20,7 @@ use crate::parse::ast::{
 };
 use crate::plan::Expr;
 use crate::shard::{AccessPath, ShardingRule, TableColumn};
-use crate::value::Value;
+use crate::value::{Type, Value};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
@@ -35,6 +35,7 @@ pub(super) struct CachedPlan {
     table: Rc<Table>,
     plan: DistributedPlan,
     column_names: Vec<String>,
+    column_types: Vec<Type>,
     named_columns: Vec<TableColumn>,
 }
 
@@ -108,11 +109,19 @@ impl<'q> PointLookup<'q> {
 fn equality(filter: &AstExpr) -> Option<(&Ident, i32)> {
     let ExprKind::Chain(first, rest) = &filter.kind else { return None };
     let [(BinaryOp::Compare(Comparison::Equal), value)] = &rest[..] else { return None };
-    match (&first.kind, &value.kind) {
-        (
-            ExprKind::Column { table: None, name: column },
-            ExprKind::Literal(Value::Integer(parameter)),
-        ) => Some((column, i32::try_from(*parameter).ok()?)),
+    let value = match &value.kind {
+        ExprKind::Literal(value) => value,
+        ExprKind::Parameter(it)
+            if matches!(it.data_type.get(), None | Some(Type::Integer | Type::BigInt)) =>
+        {
+            it.value.as_ref()?
+        }
+        _ => return None,
+    };
+    match (&first.kind, value) {
+        (ExprKind::Column { table: None, name: column }, Value::Integer(parameter)) => {
+            Some((column, i32::try_from(*parameter).ok()?))
+        }
         _ => None,
     }
 }
@@ -213,7 +222,8 @@ impl Gateway {
         }
         cached.rebind(lookup.parameter, self.settings.shards)?;
         self.session.txn.named_columns.clone_from(&cached.named_columns);
-        let read = QueryExecution::new(cached.plan.clone(), self.settings);
+        let mut read = QueryExecution::new(cached.plan.clone(), self.settings);
+        read.column_types.clone_from(&cached.column_types);
         Some(JobState::Read(read.into(), Continuation::Return(cached.column_names.clone())))
     }
 
@@ -238,6 +248,7 @@ impl Gateway {
             table: Rc::clone(table),
             plan: read.distributed_plan().clone(),
             column_names: column_names.to_vec(),
+            column_types: read.column_types.clone(),
             named_columns: self.session.txn.named_columns.clone(),
         };
         if cached.rebind(lookup.parameter, self.settings.shards).is_some() {

@@ -1,23 +1,21 @@
 //! Prepared point lookups. Like Citus's fast path, they skip the planner: the parameter selects the
 //! shard and probes an index there.
 
-use super::Cluster;
+use super::{Cluster, PreparedStatement};
 use crate::SqlState;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::{ExprKind, SelectItem};
-use crate::parse::parse;
 use crate::parse::statement::Statement;
 use crate::shard::ShardingRule;
 use crate::value::{Row, Value};
 use alloc::rc::Rc;
-use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 /// A query with one integer parameter, `$1`.
 #[derive(Clone, Debug)]
 pub struct PreparedQuery {
-    text: String,
+    statement: PreparedStatement,
     fast_path: Option<FastPath>,
 }
 
@@ -35,56 +33,49 @@ struct FastPath {
 impl Cluster {
     /// Prepares a query, which `execute` runs in the cluster's default SQL session.
     pub fn prepare(&mut self, text: &str) -> SqlResult<PreparedQuery> {
-        // Parse with a dummy value for the parameter. The fast path requires the text to end in
-        // `= $1`, so that the looked-up value is the parameter and not some other literal.
-        let mut statements = parse(&text.replace("$1", "0"), self.gateway.settings.dialect)?;
-        let (Some((Statement::Query(query), _)), true) = (statements.pop(), statements.is_empty())
-        else {
+        let statement = self.describe(0, text, &[])?;
+        let Statement::Query(query) = statement.bind(&[Value::Integer(0)])? else {
             return Err(SqlError::new(
                 SqlState::FeatureNotSupported,
                 "only a single query can be prepared",
             ));
         };
-        let ends_with_parameter =
-            text.trim_end().strip_suffix("$1").is_some_and(|it| it.trim_end().ends_with('='));
-        let fast_path = super::plan_cache::PointLookup::from_query(&query)
-            .filter(|_| ends_with_parameter)
-            .and_then(|lookup| {
-                let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
-                let column = table.column_position(&lookup.column.text)?;
-                // An index with a backing table is global: its entries may be on another shard.
-                let index_position = table.indexes.iter().position(|index| {
-                    index.columns.first() == Some(&column)
-                        && index.backing_table.is_none()
-                        && index.predicate.is_none()
-                })?;
-                let mut projection = Vec::new();
-                for item in &lookup.select.items {
-                    match item {
-                        // `*` without a table qualifier.
-                        SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
-                        SelectItem::Expr(expr, _) => match &expr.kind {
-                            ExprKind::Column { table: None, name } => {
-                                projection.push(table.column_position(&name.text)?);
-                            }
-                            _ => return None,
-                        },
-                        SelectItem::Star(..) => return None,
-                    }
+        // A point lookup has only one operand that can be the parameter.
+        let fast_path = super::plan_cache::PointLookup::from_query(&query).and_then(|lookup| {
+            let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
+            let column = table.column_position(&lookup.column.text)?;
+            // An index with a backing table is global: its entries may be on another shard.
+            let index_position = table.indexes.iter().position(|index| {
+                index.columns.first() == Some(&column)
+                    && index.backing_table.is_none()
+                    && index.predicate.is_none()
+            })?;
+            let mut projection = Vec::new();
+            for item in &lookup.select.items {
+                match item {
+                    // `*` without a table qualifier.
+                    SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
+                    SelectItem::Expr(expr, _) => match &expr.kind {
+                        ExprKind::Column { table: None, name } => {
+                            projection.push(table.column_position(&name.text)?);
+                        }
+                        _ => return None,
+                    },
+                    SelectItem::Star(..) => return None,
                 }
-                let is_shard_key = table.sharding.columns == [column];
-                // As in `FROM t AS u (a, b)`, which would change what the column names refer to.
-                let has_column_aliases = !lookup.select.from[0].first.column_aliases.is_empty();
-                let is_eligible =
-                    table.columns[column].data_type.is_integer() && !has_column_aliases;
-                is_eligible.then(|| FastPath {
-                    table: Rc::clone(table),
-                    index_position,
-                    is_shard_key,
-                    projection,
-                })
-            });
-        Ok(PreparedQuery { text: text.into(), fast_path })
+            }
+            let is_shard_key = table.sharding.columns == [column];
+            // As in `FROM t AS u (a, b)`, which would change what the column names refer to.
+            let has_column_aliases = !lookup.select.from[0].first.column_aliases.is_empty();
+            let is_eligible = table.columns[column].data_type.is_integer() && !has_column_aliases;
+            is_eligible.then(|| FastPath {
+                table: Rc::clone(table),
+                index_position,
+                is_shard_key,
+                projection,
+            })
+        });
+        Ok(PreparedQuery { statement, fast_path })
     }
 
     /// Runs a prepared query. Falls back to the planner inside a transaction block, if scatter is
@@ -100,8 +91,7 @@ impl Cluster {
                     .is_none_or(|it| !it.txn.in_block && !it.options.rejects_scatter)
         });
         let Some(FastPath { table, index_position, is_shard_key, projection }) = fast_path else {
-            let replies = self.run(&prepared.text.replace("$1", &parameter.to_string()))?;
-            return Ok(replies.into_iter().flat_map(|it| it.rows).collect());
+            return Ok(self.run_statement(prepared.statement.bind(&[value])?)?.rows);
         };
         let stores = match &table.sharding.rule {
             // Every shard has a full copy of a reference table.

@@ -13,7 +13,7 @@ use crate::error::SqlResult;
 use crate::executor::{Executor, PhysicalPlan, StageOutput};
 use crate::metadata::PredicateLock;
 use crate::shard::{ShardRequest, ShardResponse};
-use crate::value::Row;
+use crate::value::{Row, Type};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -27,6 +27,7 @@ const NO_HASH_SET: bool = false;
 #[derive(Clone, Debug)]
 pub(super) struct QueryExecution {
     distributed_plan: DistributedPlan,
+    pub(super) column_types: Vec<Type>,
     /// The output of each completed stage.
     stage_outputs: Vec<Option<Rc<StageOutput>>>,
     /// Half-open range of the stages awaiting responses.
@@ -55,6 +56,7 @@ impl QueryExecution {
         let stage_outputs = vec![None; distributed_plan.stages.len()];
         Self {
             distributed_plan,
+            column_types: Vec::new(),
             stage_outputs,
             pending_stages: 0..0,
             outstanding: SmallVec::new(),

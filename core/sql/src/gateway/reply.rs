@@ -1,7 +1,7 @@
 //! Statement results and network statistics.
 
 use crate::shard::{ShardRequest, ShardResponse, WireSize};
-use crate::value::Row;
+use crate::value::{Row, Type};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 pub struct Reply {
     /// Column names; empty if the statement has no result set.
     pub columns: Vec<String>,
+    pub column_types: Vec<Type>,
     pub rows: Vec<Row>,
     /// PostgreSQL-style command tag, such as `INSERT 3`.
     pub command_tag: String,

@@ -35,7 +35,7 @@ pub(super) struct PendingInsert {
     /// The target column of each source value.
     positions: Vec<usize>,
     source: InsertSource,
-    options: WriteOptions,
+    pub(super) options: WriteOptions,
     /// The sequence for which a block has been requested.
     awaited: Option<SequenceId>,
 }

@@ -1,20 +1,40 @@
-//! SHOW statements, which tell a change feed consumer how to decode rows and where to start.
+//! SHOW statements that describe the schema and the snapshot.
 
 use super::state::JobState;
 use super::{Gateway, Reply};
 use crate::SqlResult;
 use crate::parse::ast::Ident;
-use crate::value::{Row, Value};
+use crate::value::{Row, Type, Value};
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
 
-fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
+pub(super) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
+    let is_boolean =
+        |position: usize| rows.iter().any(|row| matches!(row[position], Value::Boolean(_)));
+    let column_types = (0..columns.len())
+        .map(|it| if is_boolean(it) { Type::Boolean } else { Type::Text })
+        .collect();
     let columns = columns.iter().copied().map(String::from).collect();
-    JobState::Done(Reply { columns, rows, command_tag: "SHOW".into(), ..Reply::default() })
+    JobState::Done(Reply {
+        columns,
+        column_types,
+        rows,
+        command_tag: "SHOW".into(),
+        ..Reply::default()
+    })
 }
 
 impl Gateway {
+    pub(super) fn show_tables(&self) -> JobState {
+        let rows = self
+            .catalog
+            .tables
+            .values()
+            .map(|it| Row::from([Value::text(&it.name), Value::text(&it.describe_sharding())]));
+        show(&["name", "sharding"], rows.collect())
+    }
+
     pub(super) fn show_columns(&self, name: &Ident) -> SqlResult<JobState> {
         let table = self.resolve_table(name)?;
         let rows = table.columns.iter().enumerate().map(|(position, column)| {

@@ -74,16 +74,23 @@ impl Gateway {
         statement: Rc<Statement>,
         may_skip_oracle: bool,
     ) -> SqlResult<JobState> {
+        self.session.expire_local_variables();
+        self.session.footprint.start_statement(self.session.txn.in_block);
         if !self.session.txn.in_block {
+            self.session.txn.modes.level = self.session.variables.default_isolation();
             self.session.txn_started_at = self.wall_clock;
             self.settings.txn_started_at = self.wall_clock;
         }
         if let Statement::Transaction(control) = &*statement {
-            return self.run_transaction_control(control);
+            return self.control_transaction(control);
         }
+        let statement = self.expand_execute(statement)?;
         self.check_allowed(&statement)?;
+        if statement.changes_schema() {
+            self.session.txn.modes.level = None;
+        }
         let next = match &*statement {
-            Statement::Set { .. } | Statement::CancelResharding => {
+            Statement::Session(_) | Statement::CancelResharding => {
                 return self.plan_statement(&statement);
             }
             Statement::Query(query)
@@ -106,12 +113,18 @@ impl Gateway {
             _ => (statement, None),
         };
         self.session.txn.named_columns.clear();
+        self.catalog.variables =
+            (!statement.changes_schema()).then(|| Rc::clone(&self.session.variables));
         let unsupported = |message| Err(SqlError::new(SqlState::FeatureNotSupported, message));
         match statement {
             _ if self.session.txn.compound.is_none()
                 && statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) =>
             {
                 unsupported("EXPLAIN and ON SHARD do not support data-modifying WITH queries")
+            }
+            Statement::Query(query) if explain.is_none() => {
+                let query = self.apply_set_config(query)?;
+                self.plan_query(&query, explain)
             }
             Statement::Query(query) => self.plan_query(query, explain),
             _ if explain.is_some_and(|it| it.analyze) => {
@@ -146,8 +159,11 @@ impl Gateway {
             Statement::ShowSnapshot => Ok(self.show_snapshot()),
             Statement::RefreshIndex(name) => self.refresh_index(name),
             Statement::FetchChanges { feed, after } => self.fetch_changes(feed, *after),
-            Statement::Set { name, value } => self.set_option(name, value.as_ref()),
-            Statement::Transaction(_) | Statement::Explain(..) => {
+            Statement::ShowTables => Ok(self.show_tables()),
+            Statement::Session(command) => self.run_session_command(command),
+            Statement::Prepare(prepare) => self.prepare_statement(prepare),
+            Statement::CopyIn(_) => unsupported("COPY FROM STDIN requires a client connection"),
+            Statement::Transaction(_) | Statement::Explain(..) | Statement::Execute(_) => {
                 Err(SqlError::new(SqlState::InternalError, "the statement cannot be planned"))
             }
         }

@@ -73,6 +73,10 @@ impl Transaction {
         })
     }
 
+    pub(super) fn is_in_substatement(&self) -> bool {
+        self.compound.as_ref().is_some_and(|it| !it.running.is_empty())
+    }
+
     /// Whether an earlier part of the running statement has written the row.
     pub(super) fn statement_wrote(&self, table: &Table, row_id: i64) -> bool {
         self.compound

@@ -3,15 +3,16 @@
 //! Locks and intents live on the shards, each under a sequence number. A partial rollback adds
 //! numbers to `rolled_back`, which every later request carries, so it need not wait for the shards.
 
-use super::Gateway;
 use super::options::SessionOptions;
 use super::state::JobState;
 use super::substatements::CompoundStatement;
+use super::{Footprint, Gateway, PreparedStatements};
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
 use crate::parse::statement::{IsolationLevel, TransactionModes};
 use crate::shard::{ShardRequest, TableColumn};
 use crate::txn::{RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
 use crate::value::Row;
+use crate::variables::Variables;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
 use alloc::format;
@@ -28,6 +29,11 @@ pub(super) const TXN_ABORTED_MESSAGE: &str =
 pub(super) struct Session {
     pub(super) client: Rc<str>,
     pub(super) options: SessionOptions,
+    pub(super) variables: Rc<Variables>,
+    /// The variables at BEGIN and at each savepoint.
+    pub(super) saved_variables: Vec<Rc<Variables>>,
+    pub(super) statements: PreparedStatements,
+    pub(super) footprint: Footprint,
     pub(super) txn: Transaction,
     /// Stale reads never go back before this, so that the session reads its own writes.
     pub(super) last_commit: Timestamp,

@@ -32,6 +32,7 @@ pub struct Expr {
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExprKind {
     Literal(Value),
+    Parameter(alloc::rc::Rc<Parameter>),
     Column {
         table: Option<Ident>,
         name: Ident,
@@ -256,6 +257,7 @@ pub struct LockingClause {
     pub wait_policy: LockWaitPolicy,
 }
 
+pub use super::parameter::Parameter;
 pub use shardlab_mvcc::LockMode;
 
 /// Behaviour when a row is locked by another transaction.

@@ -15,6 +15,8 @@ pub(super) enum TokenKind {
     QuotedIdent(String),
     StringLiteral(String),
     Number,
+    /// `$1`
+    Parameter,
     Symbol(&'static str),
     Eof,
 }
@@ -144,6 +146,15 @@ impl Lexer<'_> {
                 self.pos += 1;
                 self.scan_quoted('\'', /* escapes */ true).map(TokenKind::StringLiteral)
             }
+            b'$' if self.peek(1).is_ascii_digit() => {
+                self.pos += 1;
+                self.skip_digits();
+                Ok(TokenKind::Parameter)
+            }
+            b'?' if self.dialect.is_sqlite() => {
+                self.pos += 1;
+                Ok(TokenKind::Symbol("?"))
+            }
             b'$' => self.scan_dollar_quoted().map(TokenKind::StringLiteral),
             b'0'..=b'9' => self.scan_number(),
             b'.' if self.peek(1).is_ascii_digit() => self.scan_number(),
@@ -175,7 +186,7 @@ impl Lexer<'_> {
         })
     }
 
-    fn unexpected_char(&mut self) -> SqlResult<TokenKind> {
+    fn unexpected_char<T>(&mut self) -> SqlResult<T> {
         let start = self.pos;
         let ch = self.text[start..].chars().next().unwrap_or(' ');
         self.pos += ch.len_utf8();
@@ -236,14 +247,7 @@ impl Lexer<'_> {
         let tag = rest[1..].find('$').map(|end| &rest[..end + 2]);
         let is_tag =
             |tag: &&str| tag[1..tag.len() - 1].chars().all(|it| it == '_' || it.is_alphanumeric());
-        let Some(tag) = tag.filter(is_tag) else {
-            self.pos += 1;
-            return Err(SqlError::at(
-                SqlState::FeatureNotSupported,
-                self.span_from(start),
-                "parameters such as $1 are not supported",
-            ));
-        };
+        let Some(tag) = tag.filter(is_tag) else { return self.unexpected_char() };
         let Some(end) = rest[tag.len()..].find(tag) else {
             self.pos += tag.len();
             return Err(SqlError::at(

@@ -5,6 +5,7 @@
 //! not. Nesting is bounded, so no input overflows the stack.
 
 pub mod ast;
+mod copy;
 mod cte;
 mod ddl;
 mod dml;
@@ -13,10 +14,13 @@ mod from_clause;
 mod group_by;
 mod lexer;
 mod mysql;
+mod normalize;
+mod parameter;
 mod primary;
 mod query;
 mod requote;
 mod reshard;
+mod session;
 pub mod statement;
 mod time_partitions;
 mod transaction;
@@ -35,6 +39,8 @@ use alloc::vec::Vec;
 use ast::Ident;
 pub use lexer::lexemes;
 use lexer::{Token, TokenKind};
+pub use normalize::normalize;
+pub(crate) use parameter::parse_with_parameters;
 pub use requote::{find_identifier, without_double_quotes};
 use shardlab_base::text::nearest;
 use statement::Statement;
@@ -45,20 +51,7 @@ const MAX_EXCERPT_CHARS: usize = 40;
 
 /// Parses semicolon-separated statements.
 pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> {
-    let mut parser = Parser::new(text, dialect)?;
-    let mut statements = Vec::new();
-    loop {
-        while parser.eat_symbol(";") {}
-        if parser.peek().kind == TokenKind::Eof {
-            return Ok(statements);
-        }
-        let start = parser.peek().span;
-        let statement = parser.parse_statement()?;
-        statements.push((statement, start.through(parser.prev_span())));
-        if parser.peek().kind != TokenKind::Eof && !parser.at_symbol(";") {
-            return Err(parser.unexpected("the end of the statement"));
-        }
-    }
+    Parser::new(text, dialect)?.parse_script()
 }
 
 struct Parser<'t> {
@@ -78,6 +71,8 @@ struct Parser<'t> {
     /// Height of the tallest expression tree so far in the current query. A subquery's height
     /// counts toward that of the expression that contains it.
     max_expr_height: u16,
+    /// `None` where parameters are not allowed.
+    parameters: Option<parameter::Parameters>,
 }
 
 /// Keywords that must be quoted to serve as identifiers.
@@ -181,7 +176,24 @@ impl<'t> Parser<'t> {
             lock_count: 0,
             new_row_name: None,
             max_expr_height: 0,
+            parameters: None,
         })
+    }
+
+    fn parse_script(&mut self) -> SqlResult<Vec<(Statement, Span)>> {
+        let mut statements = Vec::new();
+        loop {
+            while self.eat_symbol(";") {}
+            if self.peek().kind == TokenKind::Eof {
+                return Ok(statements);
+            }
+            let start = self.peek().span;
+            let statement = self.parse_statement()?;
+            statements.push((statement, start.through(self.prev_span())));
+            if self.peek().kind != TokenKind::Eof && !self.at_symbol(";") {
+                return Err(self.unexpected("the end of the statement"));
+            }
+        }
     }
 
     fn parse_statement(&mut self) -> SqlResult<Statement> {
@@ -209,8 +221,12 @@ impl<'t> Parser<'t> {
             "drop" => self.parse_drop(),
             "alter" => self.parse_alter_table(),
             "copy" => self.parse_copy(),
-            "set" | "reset" if !self.is_keyword_at(1, "transaction") => self.parse_set_option(),
             "analyze" | "analyse" => self.parse_analyze(),
+            "show" if self.eat_keywords(&["show", "tables"]) => Ok(Statement::ShowTables),
+            "set" if !self.is_keyword_at(1, "transaction") => self.parse_session_command(&word),
+            "reset" | "show" | "discard" | "deallocate" => self.parse_session_command(&word),
+            "prepare" if !self.is_keyword_at(1, "transaction") => self.parse_prepare(),
+            "execute" => self.parse_execute(),
             "refresh" => {
                 // REFRESH INDEX brings an asynchronously maintained global index up to date.
                 self.pos += 1;

@@ -31,6 +31,7 @@ impl Parser<'_> {
                 self.pos += 1;
                 self.make_expr(ExprKind::Literal(value), start, 0)
             }
+            TokenKind::Parameter | TokenKind::Symbol("?") => self.parse_parameter(),
             TokenKind::Symbol("(") => self.parse_parenthesized(),
             TokenKind::QuotedIdent(_)
                 if matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_))
@@ -150,6 +151,21 @@ impl Parser<'_> {
             }
             "case" => self.parse_case(),
             "values" if is_call && self.new_row_name.is_some() => self.parse_new_row_value(),
+            "current_user" | "current_role" | "session_user" | "current_catalog"
+            | "current_schema"
+                if !is_call && !self.dialect.is_sqlite() =>
+            {
+                self.pos += 1;
+                let call = FunctionCall {
+                    name: Ident { text: word, span: start },
+                    arguments: Vec::new(),
+                    star: false,
+                    distinct: false,
+                    filter: None,
+                    over: None,
+                };
+                self.make_expr(ExprKind::Call(call.into()), start, 0)
+            }
             "cast" if is_call => {
                 self.pos += 2;
                 let operand = self.parse_expr()?;

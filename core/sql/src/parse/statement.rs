@@ -2,6 +2,8 @@
 
 use super::TypeName;
 use super::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
+pub use super::copy::{CopyIn, CopyOptions};
+pub use super::session::{Execute, Prepare, SessionCommand};
 use super::type_ddl::TypeStatement;
 use crate::error::Span;
 use crate::txn::Timestamp;
@@ -51,11 +53,11 @@ pub enum Statement {
     ShowColumns(Ident),
     /// SHOW SNAPSHOT returns the statement's read timestamp, which is a change feed cursor.
     ShowSnapshot,
-    /// SET of a session option, or RESET if there is no value.
-    Set {
-        name: Ident,
-        value: Option<Ident>,
-    },
+    ShowTables,
+    Session(SessionCommand),
+    Prepare(Prepare),
+    Execute(Execute),
+    CopyIn(CopyIn),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -193,6 +195,17 @@ pub enum IsolationLevel {
     /// One snapshot per transaction, taken by its first statement.
     RepeatableRead,
     Serializable,
+}
+
+impl IsolationLevel {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::ReadCommitted => "read committed",
+            Self::RepeatableRead => "repeatable read",
+            Self::Serializable => "serializable",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -75,7 +75,7 @@ impl Parser<'_> {
         }
     }
 
-    fn parse_transaction_modes(&mut self) -> SqlResult<TransactionModes> {
+    pub(super) fn parse_transaction_modes(&mut self) -> SqlResult<TransactionModes> {
         let mut modes = TransactionModes::default();
         loop {
             if self.eat_keywords(&["isolation", "level"]) {

@@ -1,9 +1,8 @@
-//! SET, COPY, and the options of EXPLAIN.
+//! ANALYZE, and the options of EXPLAIN.
 
 use super::Parser;
-use super::ast::Ident;
 use super::lexer::TokenKind;
-use super::statement::{CopyData, ExplainOptions, Insert, Statement};
+use super::statement::{ExplainOptions, Statement};
 use crate::error::SqlResult;
 use alloc::vec::Vec;
 
@@ -48,46 +47,5 @@ impl Parser<'_> {
             self.expect_symbol(")")?;
         }
         Ok(options)
-    }
-
-    /// SET or RESET of a session's option.
-    pub(super) fn parse_set_option(&mut self) -> SqlResult<Statement> {
-        let is_reset = self.at_keyword("reset");
-        self.pos += 1;
-        let name = self.parse_ident("an option")?;
-        if !is_reset && !self.eat_keyword("to") {
-            self.expect_symbol("=")?;
-        }
-        if is_reset || self.eat_keyword("default") {
-            return Ok(Statement::Set { name, value: None });
-        }
-        let text = match &self.peek().kind {
-            TokenKind::Word => self.peek_word().to_ascii_lowercase(),
-            TokenKind::StringLiteral(text) => text.to_ascii_lowercase(),
-            _ => return Err(self.unexpected("an option value")),
-        };
-        self.pos += 1;
-        Ok(Statement::Set { name, value: Some(Ident { text, span: self.prev_span() }) })
-    }
-
-    /// Parses `COPY t (a, b) FROM CSV HEADER '…'`. The data is inline because the engine has no
-    /// files.
-    pub(super) fn parse_copy(&mut self) -> SqlResult<Statement> {
-        self.expect_keyword("copy")?;
-        let table = self.parse_table_name()?;
-        let columns =
-            if self.at_symbol("(") { self.parse_ident_list("a column")? } else { Vec::new() };
-        self.expect_keyword("from")?;
-        self.expect_keyword("csv").map_err(|it| {
-            it.hint("COPY only reads inline data, as in COPY t FROM CSV $$1,ann$$")
-        })?;
-        let has_header = self.eat_keyword("header");
-        let TokenKind::StringLiteral(text) = &self.peek().kind else {
-            return Err(self.unexpected("a string literal containing CSV data"));
-        };
-        // Ignore a newline after the opening quote.
-        let text = text.strip_prefix('\n').unwrap_or(text).into();
-        self.pos += 1;
-        Ok(Statement::Insert(Insert::from_copy(table, columns, CopyData { text, has_header })))
     }
 }

@@ -61,7 +61,7 @@ pub(super) fn may_commit(text: &str, in_block: bool) -> bool {
                 matches!(control, Commit | Prepare(_) | FinishPrepared { .. })
             }
             Statement::Query(query) => query.has_writing_cte() && !in_block,
-            Statement::Explain(..) | Statement::Set { .. } => false,
+            Statement::Explain(..) | Statement::Session(_) => false,
             _ => !in_block,
         },
     )

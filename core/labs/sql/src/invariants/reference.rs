@@ -127,6 +127,9 @@ impl Reference {
         };
         match &*step.statement {
             Statement::Transaction(_) => true,
+            // The reference has neither the session's prepared statements nor its variables.
+            Statement::Execute(_) => false,
+            _ if text.contains("current_setting") => false,
             // Any part of a compound statement may generate values or depend on row order.
             statement if statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) => {
                 false

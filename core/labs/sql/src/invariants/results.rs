@@ -158,7 +158,8 @@ impl ResultChecker {
                 Statement::Query(_)
                 | Statement::Insert(_)
                 | Statement::Update(_)
-                | Statement::Delete(_),
+                | Statement::Delete(_)
+                | Statement::Execute(_),
                 _,
             ) => self.add_data_step(session, step, commits),
             _ => {}

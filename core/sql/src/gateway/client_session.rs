@@ -1,0 +1,85 @@
+//! The session interface of `Cluster`, for drivers that serve clients.
+
+use super::transaction::{Session, TxnStatus};
+use super::{Cluster, Footprint, PreparedStatement, PreparedStatements};
+use crate::SqlResult;
+use crate::parse::statement::TransactionModes;
+use crate::value::Type;
+use crate::variables::Variables;
+use alloc::rc::Rc;
+
+/// The state of an open transaction block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BlockStatus {
+    pub has_failed: bool,
+    pub has_savepoints: bool,
+    pub modes: TransactionModes,
+}
+
+impl Cluster {
+    fn session(&mut self, session: u32) -> &mut Session {
+        self.gateway.sessions.entry(session).or_default()
+    }
+
+    /// Infers the parameter and result types of one statement without running it. `declared` gives
+    /// the types of any leading parameters.
+    pub fn describe(
+        &mut self,
+        session: u32,
+        text: &str,
+        declared: &[Option<Type>],
+    ) -> SqlResult<PreparedStatement> {
+        self.gateway.with_session(session, |gateway| gateway.describe(text, declared))
+    }
+
+    /// Looks up a prepared statement, and checks it against the current schema.
+    pub fn revalidate(&mut self, session: u32, name: &str) -> SqlResult<Rc<PreparedStatement>> {
+        self.gateway.with_session(session, |gateway| gateway.revalidate(name))
+    }
+
+    pub fn prepared_statements(&mut self, session: u32) -> &mut PreparedStatements {
+        &mut self.session(session).statements
+    }
+
+    /// The variables that the session's next statement will see.
+    pub fn variables(&mut self, session: u32) -> &mut Rc<Variables> {
+        let session = self.session(session);
+        session.expire_local_variables();
+        &mut session.variables
+    }
+
+    pub fn footprint(&mut self, session: u32) -> &Footprint {
+        &self.session(session).footprint
+    }
+
+    #[must_use]
+    pub fn block_status(&self, session: u32) -> Option<BlockStatus> {
+        let txn = &self.gateway.sessions.get(&session)?.txn;
+        txn.in_block.then_some(BlockStatus {
+            has_failed: txn.status == TxnStatus::Failed,
+            has_savepoints: !txn.savepoints.is_empty(),
+            modes: txn.modes,
+        })
+    }
+
+    /// Aborts the session's transaction after an error outside the engine, such as a syntax error.
+    pub fn fail_session(&mut self, session: u32) {
+        self.gateway.fail_session(session);
+        self.run_background_jobs();
+    }
+
+    /// Cancels the session's statement, rolls back its transaction and forgets its state.
+    pub fn close_session(&mut self, session: u32) {
+        self.cancel(session);
+        self.gateway.close_session(session);
+        self.run_background_jobs();
+    }
+}
+
+impl Session {
+    pub(super) fn expire_local_variables(&mut self) {
+        if !self.txn.in_block && self.variables.has_local_values() {
+            Rc::make_mut(&mut self.variables).end_transaction();
+        }
+    }
+}

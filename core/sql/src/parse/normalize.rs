@@ -1,0 +1,72 @@
+//! Statement normalization, as in `pg_stat_statements`.
+
+use super::lexer::{Token, TokenKind, tokenize};
+use crate::{Dialect, SqlResult};
+use alloc::format;
+use alloc::string::String;
+
+/// Replaces numbers and strings with `$n`, numbered after the existing parameters. Drops comments
+/// and a final semicolon, and collapses white space. Positions in ORDER BY and GROUP BY and the
+/// modifiers of types are kept. The text need not be a supported statement.
+pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
+    let mut tokens = tokenize(text, dialect)?;
+    while tokens.pop_if(|it| matches!(it.kind, TokenKind::Eof | TokenKind::Symbol(";"))).is_some() {
+    }
+    let lexeme = |token: &Token| &text[token.span.start as usize..token.span.end as usize];
+    let numbers = tokens.iter().filter_map(|it| lexeme(it).strip_prefix('$')?.parse::<u16>().ok());
+    let mut last_number = u32::from(numbers.max().unwrap_or(0));
+    let (mut output, mut context) = (String::new(), Context::default());
+    let (mut tokens, mut end) = (tokens.iter().peekable(), u32::MAX);
+    while let Some(mut token) = tokens.next() {
+        if token.span.start > end {
+            output.push(' ');
+        }
+        if lexeme(token) == "-" && !context.follows_operand {
+            token = tokens.next_if(|it| it.kind == TokenKind::Number).unwrap_or(token);
+        }
+        let is_number = token.kind == TokenKind::Number && !context.keeps_number();
+        if is_number || matches!(token.kind, TokenKind::StringLiteral(_)) {
+            last_number += 1;
+            output += &format!("${last_number}");
+        } else {
+            output += lexeme(token);
+        }
+        context.advance(&token.kind, lexeme(token));
+        end = token.span.end;
+    }
+    Ok(output)
+}
+
+#[derive(Default)]
+struct Context {
+    /// The previous lexeme, in lower case.
+    previous: String,
+    follows_operand: bool,
+    depth: i32,
+    /// The parenthesis depth of the open list of sort keys, group keys or type modifiers.
+    list_depth: Option<i32>,
+}
+
+impl Context {
+    fn keeps_number(&self) -> bool {
+        self.list_depth == Some(self.depth) && matches!(&*self.previous, "by" | "," | "(")
+    }
+
+    fn advance(&mut self, kind: &TokenKind, lexeme: &str) {
+        let lexeme = lexeme.to_ascii_lowercase();
+        self.depth += i32::from(lexeme == "(") - i32::from(lexeme == ")");
+        self.list_depth = match (&*self.previous, &*lexeme) {
+            ("order" | "group", "by")
+            | ("numeric" | "decimal" | "char" | "character" | "varchar" | "varying", "(")
+            | ("time" | "timestamp" | "timestamptz", "(") => Some(self.depth),
+            (_, "select" | "limit" | "returning" | ";") => None,
+            _ => self.list_depth.filter(|depth| *depth <= self.depth),
+        };
+        self.follows_operand = match kind {
+            TokenKind::Word => lexeme == "end" || !super::Parser::is_reserved(&lexeme),
+            TokenKind::Symbol(symbol) => matches!(*symbol, ")" | "]"),
+            _ => true,
+        };
+        self.previous = lexeme;
+    }
+}

@@ -1,0 +1,106 @@
+//! A session's configuration parameters, called variables here to tell them from `$1`.
+//!
+//! SET refuses any value under which PostgreSQL would return different results than this engine.
+
+mod definitions;
+
+use crate::parse::statement::IsolationLevel;
+use crate::{SqlError, SqlResult, SqlState, limits};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use definitions::{DEFINITIONS, ISOLATION_LEVELS, find, parse_millis};
+
+/// The keys are names in lower case.
+#[derive(Clone, Debug, Default)]
+pub struct Variables {
+    /// The values that RESET restores, where they differ from the built-in defaults.
+    defaults: BTreeMap<String, String>,
+    session: BTreeMap<String, String>,
+    /// Values that last until the end of the transaction.
+    local: BTreeMap<String, String>,
+    database: Option<String>,
+}
+
+impl Variables {
+    /// The variables of a client that connects with these names and settings.
+    pub fn for_client(user: &str, database: &str, settings: &[(&str, &str)]) -> SqlResult<Self> {
+        let mut variables = Self { database: Some(database.into()), ..Self::default() };
+        for (name, value) in settings {
+            variables.set(name, Some(value), /* is_local */ false)?;
+        }
+        variables.defaults = core::mem::take(&mut variables.session);
+        variables.defaults.insert("session_authorization".into(), user.into());
+        Ok(variables)
+    }
+
+    pub fn get(&self, name: &str) -> SqlResult<&str> {
+        let name = name.to_lowercase();
+        match [&self.local, &self.session, &self.defaults].iter().find_map(|it| it.get(&name)) {
+            Some(value) => Ok(value),
+            None if name == "transaction_isolation" => self.get("default_transaction_isolation"),
+            None => find(&name).map(|it| it.default),
+        }
+    }
+
+    /// The value of a variable such as `lock_timeout`; `None` if the timeout is disabled.
+    #[must_use]
+    pub fn timeout_millis(&self, name: &str) -> Option<u64> {
+        parse_millis(self.get(name).ok()?).filter(|it| *it > 0)
+    }
+
+    pub(crate) fn database(&self) -> &str {
+        self.database.as_deref().unwrap_or("postgres")
+    }
+
+    pub(crate) fn default_isolation(&self) -> Option<IsolationLevel> {
+        let name = "default_transaction_isolation";
+        let value = self.session.get(name).or_else(|| self.defaults.get(name))?;
+        ISOLATION_LEVELS.into_iter().find(|it| it.name() == value)
+    }
+
+    /// Without a value, restores the default.
+    pub(crate) fn set(&mut self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<()> {
+        let name = name.to_lowercase();
+        if name.contains('.') && !self.defaults.contains_key(&name) {
+            if self.defaults.len() >= limits::MAX_SESSION_OBJECTS {
+                let message = format!("session has {} variables", self.defaults.len());
+                return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+            }
+            self.defaults.insert(name.clone(), String::new());
+        }
+        let value = match (value, self.defaults.get(&name)) {
+            (Some(value), _) if name.contains('.') => value.into(),
+            (Some(value), _) => find(&name)?.canonical_value(value)?,
+            (None, Some(default)) => default.clone(),
+            (None, None) => find(&name)?.default.into(),
+        };
+        self.local.remove(&name);
+        if is_local { &mut self.local } else { &mut self.session }.insert(name, value);
+        Ok(())
+    }
+
+    /// Publishes a mode of the current transaction.
+    pub(crate) fn set_transaction_mode(&mut self, name: &str, value: &str) {
+        self.local.insert(name.into(), value.into());
+    }
+
+    /// Restores earlier values. As in PostgreSQL, custom variables remain defined.
+    pub(crate) fn restore(&mut self, saved: &Self) {
+        self.session.clone_from(&saved.session);
+        self.local.clone_from(&saved.local);
+    }
+
+    pub(crate) fn has_local_values(&self) -> bool {
+        !self.local.is_empty()
+    }
+
+    pub(crate) fn end_transaction(&mut self) {
+        self.local.clear();
+    }
+}
+
+/// The name as PostgreSQL capitalizes it, such as `TimeZone`.
+pub(crate) fn display_name(name: &str) -> &str {
+    DEFINITIONS.iter().map(|it| it.name).find(|it| it.eq_ignore_ascii_case(name)).unwrap_or(name)
+}
