@@ -17,7 +17,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn is_builtin(&self, name: &str) -> bool {
-        !self.dialect.is_sqlite()
+        (!self.dialect.is_sqlite() || name == "generate_series")
             && (functions::is_operator(name) || functions::overloads(name).next().is_some())
     }
 
@@ -54,7 +54,15 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let builtin = self.resolve_builtin(name, &mut args, span)?;
-        Ok(Expr::Call(Function::Builtin(builtin), args))
+        let call = Expr::Call(Function::Builtin(builtin), args);
+        // Given a NULL array, the body cannot know the element type of its result.
+        if builtin.result == Param::AnyArray
+            && !builtin.is_strict
+            && let Some(result) = self.infer_type(&call)
+        {
+            return Ok(Expr::Cast(fold_constants(call, self.dialect).into(), result));
+        }
+        Ok(call)
     }
 
     /// The concrete type of a result or output column that `builtin` declares.

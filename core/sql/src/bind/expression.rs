@@ -2,24 +2,22 @@
 //!
 //! SMALLINT and INTEGER are computed in 64 bits, so `range_checked` adds their overflow check.
 
+use super::set_function::SetCall;
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::SqlState;
-use crate::dialect::Dialect;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
 use crate::operator::BinaryOp;
 use crate::optimizer::{fold_constants, push_down_filters};
 use crate::parse::ast::{self, ExprKind, FunctionCall, Ident, Query, WindowSpec};
 use crate::plan::{
-    Aggregate, AggregateCall, ColumnId, ColumnInfo, ColumnSet, Expr, Function, LogicalPlan,
-    PlanExpr, WindowCall, WindowFunction,
+    Aggregate, AggregateCall, ColumnId, Expr, Function, LogicalPlan, PlanExpr, WindowCall,
+    WindowFunction,
 };
-use crate::value::{Type, Value};
+use crate::value::Type;
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem::{Discriminant, discriminant};
 use shardlab_base::text::nearest;
 
 /// A context in which aggregates and window functions are not allowed.
@@ -66,6 +64,8 @@ pub(super) struct CallCollector {
     pub(super) aggregates: Vec<(AggregateCall, ColumnId)>,
     /// `None` where window functions are forbidden.
     pub(super) windows: Option<Vec<(WindowCall, ColumnId)>>,
+    /// `None` where set-returning functions are forbidden.
+    pub(super) set_calls: Option<Vec<SetCall>>,
     pub(super) named_windows: Vec<(Ident, WindowSpec)>,
 }
 
@@ -77,6 +77,7 @@ impl CallCollector {
             aggregates: Vec::new(),
             groupings: Vec::new(),
             windows: Some(Vec::new()),
+            set_calls: Some(Vec::new()),
             named_windows,
         }
     }
@@ -87,6 +88,7 @@ impl CallCollector {
             aggregates: Vec::new(),
             groupings: Vec::new(),
             windows: None,
+            set_calls: None,
             named_windows: Vec::new(),
         }
     }
@@ -103,6 +105,7 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         let placeholder_count = self.placeholders.len();
         let bound = self.bind_unfolded(expr, scope, ctes, calls)?;
+        let bound = self.extract_set_call(bound, expr.span, calls)?;
         if self.placeholders.len() > placeholder_count {
             return Ok(bound);
         }
@@ -132,7 +135,7 @@ impl Binder<'_> {
             ExprKind::Parameter(parameter) => self.bind_parameter(parameter, span),
             ExprKind::Clock(function) => Ok(self.bind_clock(*function)),
             ExprKind::Column { table, name } => {
-                scope.resolve(table.as_ref(), name).map(|id| self.bind_named_column(id))
+                self.bind_column_or_row(table.as_ref(), name, scope)
             }
             ExprKind::Chain(first, rest)
                 if matches!(
@@ -164,10 +167,10 @@ impl Binder<'_> {
             ExprKind::BitNot(operand) => {
                 self.bind_boxed(operand, scope, ctes, calls).map(Expr::BitNot)
             }
-            ExprKind::IsNull { operand, negated } => Ok(Expr::IsNull {
-                operand: self.bind_boxed(operand, scope, ctes, calls)?,
-                negated: *negated,
-            }),
+            ExprKind::IsNull { operand, negated } => {
+                let operand = self.bind_expr(operand, scope, ctes, calls)?;
+                Ok(self.bind_null_test(operand, *negated))
+            }
             ExprKind::IsTruth { operand, truth, negated } => Ok(Expr::IsTruth {
                 operand: self.bind_boxed(operand, scope, ctes, calls)?,
                 truth: *truth,
@@ -186,6 +189,10 @@ impl Binder<'_> {
                 self.coerce_comparison(&mut value, &mut low, span)?;
                 self.coerce_comparison(&mut value, &mut high, span)?;
                 Ok(Expr::Between { operands: (value, low, high).into(), negated: *negated })
+            }
+            ExprKind::Composite(expr) => self.bind_composite(expr, span, scope, ctes, calls),
+            ExprKind::Row(items) if !self.dialect.is_sqlite() => {
+                self.bind_row(items, scope, ctes, calls)
             }
             ExprKind::Row(_) => Err(SqlError::at(
                 SqlState::FeatureNotSupported,
@@ -239,7 +246,7 @@ impl Binder<'_> {
                 self.bind_case(operand.as_deref(), arms, else_result.as_deref(), scope, ctes, calls)
             }
             ExprKind::Cast(operand, data_type) => {
-                let operand = self.bind_expr(operand, scope, ctes, calls)?;
+                let operand = self.bind_cast_operand(operand, data_type, scope, ctes, calls)?;
                 self.bind_cast(operand, data_type, span)
             }
             ExprKind::Call(call) if self.is_type_function(call) => {
@@ -265,7 +272,7 @@ impl Binder<'_> {
         }
     }
 
-    fn bind_single_column_query(
+    pub(super) fn bind_single_column_query(
         &mut self,
         query: &Query,
         span: Span,
@@ -445,9 +452,9 @@ impl Binder<'_> {
         let arg_count = call.arguments.len();
         let native = Function::from_name(&name.text, arg_count, self.dialect);
         if native.is_some() || self.is_builtin(&name.text) {
-            if call.distinct || call.filter.is_some() {
+            if call.distinct || call.filter.is_some() || !call.order_by.is_empty() {
                 let message = format!(
-                    "DISTINCT or FILTER specified, but {} is not an aggregate function",
+                    "DISTINCT, ORDER BY or FILTER specified, but {} is not an aggregate function",
                     name.text
                 );
                 return Err(SqlError::at(SqlState::WrongObjectType, span, message));
@@ -494,6 +501,10 @@ impl Binder<'_> {
         }
         let Some(function) = Aggregate::from_name(&name.text, self.dialect) else {
             if WindowFunction::from_name(&name.text).is_some() {
+                if call.within_group {
+                    return Err(crate::functions::unsupported("a hypothetical-set aggregate")
+                        .with_span(span));
+                }
                 let message = format!("window function {} requires an OVER clause", name.text);
                 return Err(SqlError::at(SqlState::WrongObjectType, span, message));
             }
@@ -508,77 +519,6 @@ impl Binder<'_> {
             return Err(context.aggregate_error(span));
         }
         self.bind_aggregate(function, call, span, scope, ctes, calls)
-    }
-
-    fn bind_aggregate(
-        &mut self,
-        function: Aggregate,
-        call: &FunctionCall,
-        span: Span,
-        scope: &Scope<'_>,
-        ctes: Option<&CteScope<'_>>,
-        calls: &mut CallCollector,
-    ) -> SqlResult<PlanExpr> {
-        let name = &call.name.text;
-        let max_args = if function == Aggregate::StringAgg { 2 } else { 1 };
-        let is_count_star =
-            function == Aggregate::Count && (call.star || call.arguments.is_empty());
-        if !is_count_star
-            && (call.star || call.arguments.is_empty() || call.arguments.len() > max_args)
-        {
-            return Err(argument_count_error(name, 1, max_args, call.arguments.len(), span));
-        }
-        if call.distinct && call.arguments.len() == 2 && self.dialect.is_sqlite() {
-            return Err(SqlError::at(
-                SqlState::SyntaxError,
-                span,
-                "DISTINCT aggregates must have exactly one argument",
-            ));
-        }
-        let mut inner = CallCollector::forbidden(ScalarContext::AggregateArgument);
-        let mut args = Vec::new();
-        for argument in call.arguments.iter().chain(&call.filter) {
-            args.push(self.bind_expr(argument, scope, ctes, &mut inner)?);
-        }
-        let mut referenced = ColumnSet::default();
-        args.iter().for_each(|it| referenced.add_expr(it));
-        if !self.dialect.is_sqlite() && scope.has_only_outer_references(&referenced) {
-            let message =
-                format!("aggregate {name} over only outer query columns is not supported");
-            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message)
-                .hint("compute the aggregate in the outer query and refer to it by an alias"));
-        }
-        // `args` is [argument, separator of `string_agg`, FILTER condition], each one optional.
-        let filter = if call.filter.is_some() { args.pop() } else { None };
-        let separator = if args.len() == 2 { args.pop() } else { None };
-        let argument = args.pop();
-        if let (Some(data_type), false) =
-            (argument.as_ref().and_then(|it| self.infer_type(it)), self.dialect.is_sqlite())
-        {
-            let is_sum_or_avg = matches!(function, Aggregate::Sum | Aggregate::Avg);
-            if is_sum_or_avg && !data_type.is_number() && data_type != Type::Interval {
-                return Err(SqlError::at(
-                    SqlState::UndefinedFunction,
-                    span,
-                    format!("function {name}({}) does not exist", data_type.name()),
-                ));
-            }
-        }
-        let function = self.resolve_sum_overload(function, argument.as_ref());
-        let bound_call =
-            AggregateCall { function, argument, separator, distinct: call.distinct, filter };
-        // Deduplicate identical aggregates. Literals must match exactly: 1.0 equals 1.00, but the
-        // results differ in scale.
-        let is_same = |existing: &AggregateCall| {
-            *existing == bound_call && literals(existing) == literals(&bound_call)
-        };
-        if let Some((_, id)) = calls.aggregates.iter().find(|(existing, _)| is_same(existing)) {
-            return Ok(Expr::Column(*id));
-        }
-        let data_type = self.aggregate_type(function, bound_call.argument.as_ref());
-        let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
-        calls.aggregates.push((bound_call, id));
-        Ok(Expr::Column(id))
     }
 }
 
@@ -600,26 +540,4 @@ pub(super) fn argument_count_error(
     let message =
         format!("function {function} expects {qualifier}{expected} {noun}, found {found}");
     SqlError::at(SqlState::UndefinedFunction, span, message)
-}
-
-/// The type and formatted value of each literal in `call`.
-fn literals(call: &AggregateCall) -> Vec<(Discriminant<Value>, String)> {
-    fn visit_plan(plan: &LogicalPlan, out: &mut Vec<(Discriminant<Value>, String)>) {
-        plan.for_each_expr(&mut |it| visit_expr(it, out));
-        plan.for_each_input(&mut |it| visit_plan(it, out));
-    }
-    fn visit_expr(expr: &PlanExpr, out: &mut Vec<(Discriminant<Value>, String)>) {
-        if let Some(value) = expr.literal() {
-            out.push((discriminant(value), value.to_text(Dialect::Postgres)));
-        }
-        if let Some(query) = expr.subquery() {
-            visit_plan(query, out);
-        }
-        expr.for_each_child(&mut |it| visit_expr(it, out));
-    }
-    let mut out = Vec::new();
-    for expr in [&call.argument, &call.separator, &call.filter].into_iter().flatten() {
-        visit_expr(expr, &mut out);
-    }
-    out
 }

@@ -8,12 +8,11 @@ use crate::error::{Span, SqlError, SqlResult};
 
 use crate::operator::Comparison;
 use crate::parse::ast::{
-    self, Ident, Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins,
+    Ident, Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins,
 };
 use crate::plan::{
     ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp, LogicalPlan, OuterJoin, PlanExpr,
 };
-use crate::value::{Type, Value};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -151,6 +150,11 @@ impl Binder<'_> {
             relations = scope.relations;
             split_conjuncts(bound, &mut on);
         }
+        for (side, padded_by) in [(&left, JoinKind::Right), (&right, JoinKind::Left)] {
+            if join.kind == padded_by || join.kind == JoinKind::Full {
+                side.columns.iter().for_each(|id| self.null_extended_columns.insert(*id));
+            }
+        }
         let mut plan = match join.kind {
             kind if is_lateral => lateral_join(left, right, on, kind == JoinKind::Left),
             JoinKind::Inner => inner_join(vec![left, right], on),
@@ -240,10 +244,15 @@ impl Binder<'_> {
                     None,
                 )
             }
-            TableRefKind::Function(name, args) => (
-                self.bind_generate_series(name, args, lateral_scope, ctes)?,
-                Some(name.text.clone()),
-            ),
+            TableRefKind::Functions { calls, with_ordinality } => {
+                return self.bind_table_functions(
+                    source,
+                    calls,
+                    *with_ordinality,
+                    lateral_scope,
+                    ctes,
+                );
+            }
             TableRefKind::Named(name) => match self.bind_cte_or_view(name, ctes)? {
                 Some(bound) => (bound, Some(name.text.clone())),
                 None => {
@@ -275,69 +284,11 @@ impl Binder<'_> {
         };
         self.resolve_unknown_types(&bound.plan);
         let names = aliased_names(bound.output_names.iter().map(String::as_str), source)?;
-        // As in PostgreSQL, a function's alias also names its column.
-        let names = match (&source.kind, &alias) {
-            (TableRefKind::Function(..), Some(alias)) if source.column_aliases.is_empty() => {
-                vec![alias.clone()]
-            }
-            _ => names,
-        };
         let named_ids = names.into_iter().zip(&bound.plan.columns);
         let columns = named_ids
             .map(|(name, id)| ScopeColumn { name, id: *id, visibility: ColumnVisibility::Normal })
             .collect();
         Ok((bound.plan, vec![ScopeRelation { name: alias.or(name), columns }]))
-    }
-
-    fn bind_generate_series(
-        &mut self,
-        name: &Ident,
-        args: &[ast::Expr],
-        lateral_scope: &Scope<'_>,
-        ctes: Option<&CteScope<'_>>,
-    ) -> SqlResult<BoundQuery> {
-        if name.text != "generate_series" || !(2..=3).contains(&args.len()) {
-            let message = format!(
-                "set-returning function {} with {} argument(s) does not exist",
-                name.text,
-                args.len()
-            );
-            return Err(SqlError::at(SqlState::UndefinedFunction, name.span, message)
-                .hint("only generate_series(start, stop [, step]) is supported"));
-        }
-        // Start, stop and step; the step defaults to 1.
-        let mut series_args = [1; 3].map(|number| Expr::Literal(Value::Integer(number)));
-        for (series_arg, expr) in series_args.iter_mut().zip(args) {
-            *series_arg = self.bind_expr(
-                expr,
-                lateral_scope,
-                ctes,
-                &mut CallCollector::forbidden(ScalarContext::FromFunction),
-            )?;
-            let is_integer = match series_arg {
-                Expr::Literal(value) => matches!(value, Value::Integer(_) | Value::Null),
-                number => self.infer_type(number).is_none_or(Type::is_integer),
-            };
-            if !is_integer {
-                return Err(SqlError::at(
-                    SqlState::FeatureNotSupported,
-                    expr.span,
-                    "generate_series only supports integer arguments",
-                ));
-            }
-        }
-        if series_args[2] == Expr::Literal(Value::Integer(0)) {
-            return Err(SqlError::at(
-                SqlState::InvalidParameterValue,
-                args[2].span,
-                "step size cannot equal zero",
-            ));
-        }
-        let data_type = self.common_type(series_args.iter()).or(Some(Type::Integer));
-        let id = self.add_column(ColumnInfo { name: name.text.clone(), data_type, source: None });
-        let plan =
-            LogicalPlan { operation: LogicalOp::Series(series_args.into()), columns: vec![id] };
-        Ok(BoundQuery { plan, output_names: vec![name.text.clone()] })
     }
 }
 
@@ -370,7 +321,7 @@ fn apply_join_alias(
     Ok(vec![ScopeRelation::new(Some(alias.text.clone()), names.iter().map(String::as_str), &ids)])
 }
 
-fn aliased_names<'n>(
+pub(super) fn aliased_names<'n>(
     names: impl Iterator<Item = &'n str>,
     source: &TableRef,
 ) -> SqlResult<Vec<String>> {
@@ -460,7 +411,7 @@ fn outer_join(left: LogicalPlan, right: LogicalPlan, full: bool, on: Vec<PlanExp
 /// Functions in FROM are implicitly lateral.
 fn may_be_lateral(source: &TableRef) -> bool {
     match &source.kind {
-        TableRefKind::Function(..) => true,
+        TableRefKind::Functions { .. } => true,
         TableRefKind::NestedJoin(from) => {
             may_be_lateral(&from.first) || from.joins.iter().any(|it| may_be_lateral(&it.source))
         }
@@ -483,7 +434,7 @@ fn lateral_join_error(join: &Join) -> SqlError {
 }
 
 /// Builds a join that evaluates `right`, filtered by `on`, for each row of `left`.
-fn lateral_join(
+pub(super) fn lateral_join(
     left: LogicalPlan,
     right: LogicalPlan,
     on: Vec<PlanExpr>,

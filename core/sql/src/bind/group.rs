@@ -85,13 +85,7 @@ impl Binder<'_> {
                 // Take an ungrouped column from the group's first row.
                 available.insert(id);
                 columns.push(id);
-                calls.push(AggregateCall {
-                    function: Aggregate::First,
-                    argument: Some(Expr::Column(id)),
-                    separator: None,
-                    distinct: false,
-                    filter: None,
-                });
+                calls.push(AggregateCall::new(Aggregate::First, Expr::Column(id)));
             }
         }
         Ok(LogicalPlan {

@@ -1,5 +1,7 @@
 //! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
 
+mod aggregate;
+mod array;
 mod builtin;
 mod cast;
 mod clock;
@@ -14,12 +16,15 @@ mod limit;
 mod locking;
 mod numeric;
 mod parameter;
+mod quantified;
 mod query;
+mod record;
 mod recursive;
 mod row_comparison;
 mod scope;
 mod select;
 mod session_info;
+mod set_function;
 mod subquery;
 mod substatement;
 mod temporal;
@@ -38,7 +43,7 @@ use super::executor::evaluate_constant;
 use super::limits;
 use super::optimizer::compile_scalar;
 use super::parse::ast::{Cte, Expr, Ident, Query};
-use super::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
+use super::plan::{ColumnId, ColumnInfo, ColumnSet, LogicalOp, LogicalPlan, PlanExpr};
 use super::value::{Type, Value};
 use crate::clock::timestamp_at;
 use crate::shard::TableColumn;
@@ -66,6 +71,8 @@ pub struct Binder<'c> {
     /// The table columns that expressions refer to by name, as opposed to through `*`.
     pub(crate) named_columns: Vec<TableColumn>,
     placeholders: Vec<parameter::Placeholder>,
+    /// The columns that an outer join may pad with NULLs.
+    null_extended_columns: ColumnSet,
     table_ref_count: usize,
     /// The columns that each FROM item has defined. Nested items precede their parents.
     from_items: Vec<(Span, Range<ColumnId>)>,
@@ -117,6 +124,7 @@ impl<'c> Binder<'c> {
             columns: Vec::new(),
             named_columns: Vec::new(),
             placeholders: Vec::new(),
+            null_extended_columns: ColumnSet::default(),
             table_ref_count: 0,
             from_items: Vec::new(),
             cte_columns: Vec::new(),

@@ -70,6 +70,20 @@ impl<'s> Scope<'s> {
         Err(self.unresolved_error(table, name))
     }
 
+    /// Resolves a column of the table that a statement modifies, which is the first relation.
+    pub(super) fn resolve_target_column(&self, name: &Ident) -> SqlResult<ColumnId> {
+        let mut columns = self.relations.iter().take(1).flat_map(|it| &it.columns);
+        columns
+            .find(|it| it.name == name.text)
+            .map(|it| it.id)
+            .ok_or_else(|| self.unresolved_error(None, name))
+    }
+
+    pub(super) fn relation(&self, name: &Ident) -> Option<&ScopeRelation> {
+        let local = self.relations.iter().find(|it| it.name.as_ref() == Some(&name.text));
+        local.or_else(|| self.parent?.relation(name))
+    }
+
     pub(super) fn resolve_local(
         &self,
         table: Option<&Ident>,

@@ -3,11 +3,12 @@
 use super::expression::{CallCollector, ScalarContext};
 use super::from_clause::split_conjuncts;
 use super::scope::ColumnVisibility;
+use super::set_function::{expand_set_calls, reject_set_calls, take_grouped_calls};
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
-use crate::parse::ast::{self, ExprKind, Ident, OrderByExpr, Select, SelectItem};
+use crate::parse::ast::{self, CompositeExpr, ExprKind, Ident, OrderByExpr, Select, SelectItem};
 use crate::plan::{ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey};
 use crate::value::Value;
 use alloc::format;
@@ -98,6 +99,11 @@ impl Binder<'_> {
         }
         // Leaving `calls.windows` as `None` makes the collector reject window calls in HAVING.
         let mut windows = calls.windows.take().unwrap_or_default();
+        let mut set_calls = calls.set_calls.take().unwrap_or_default();
+        plan = expand_set_calls(plan, take_grouped_calls(&mut set_calls, &group_keys));
+        for expr in windows.iter().flat_map(|(call, _)| call.exprs()) {
+            reject_set_calls(expr, &set_calls, "a window function", select.span)?;
+        }
         let mut having = Vec::new();
         if let Some(condition) = &select.having {
             let bound = self.bind_expr(condition, &scope, ctes, &mut calls)?;
@@ -116,6 +122,7 @@ impl Binder<'_> {
             outputs.append(&mut having);
             let having_end = outputs.len();
             let window_exprs = windows.iter().flat_map(|(call, _)| call.exprs());
+            let window_exprs = window_exprs.chain(set_calls.iter().map(|it| &it.expr));
             outputs.extend(window_exprs.map(|it| (it.clone(), select.span)));
             plan = self.bind_group_by(plan, &group_keys, calls.aggregates, &mut outputs)?;
             if !select.grouping_sets.is_empty() || !calls.groupings.is_empty() {
@@ -132,7 +139,8 @@ impl Binder<'_> {
             }
             // Put the rewritten window expressions back; their order is unchanged.
             let mut window_exprs = outputs.split_off(having_end).into_iter();
-            for slot in windows.iter_mut().flat_map(|(call, _)| call.exprs_mut()) {
+            let slots = windows.iter_mut().flat_map(|(call, _)| call.exprs_mut());
+            for slot in slots.chain(set_calls.iter_mut().map(|it| &mut it.expr)) {
                 if let Some((expr, _)) = window_exprs.next() {
                     *slot = expr;
                 }
@@ -152,6 +160,7 @@ impl Binder<'_> {
             let columns = plan.columns.iter().copied().chain(ids).collect();
             plan = LogicalPlan { operation: LogicalOp::Window(plan.into(), calls), columns };
         }
+        plan = expand_set_calls(plan, set_calls);
         // The extra outputs get a placeholder name.
         output_names.resize(outputs.len(), "order".to_string());
         let (exprs, columns) = self.assign_output_columns(outputs, &output_names, &plan.columns);
@@ -286,6 +295,13 @@ impl Binder<'_> {
                     }
                 }
                 SelectItem::Expr(expr, name) => {
+                    if let Some(fields) = self.expand_record_star(expr, scope, ctes, calls)? {
+                        for (name, field) in fields {
+                            names.push(name);
+                            outputs.push((field, expr.span));
+                        }
+                        continue;
+                    }
                     let bound = self.bind_expr(expr, scope, ctes, calls)?;
                     names.push(
                         name.as_ref()
@@ -393,7 +409,7 @@ pub(super) fn resolve_output_ref(
     }
 }
 
-fn default_column_name(expr: &ast::Expr) -> String {
+pub(super) fn default_column_name(expr: &ast::Expr) -> String {
     match &expr.kind {
         ExprKind::Column { name, .. } => name.text.clone(),
         ExprKind::Call(call) if !crate::functions::is_operator(&call.name.text) => {
@@ -407,6 +423,15 @@ fn default_column_name(expr: &ast::Expr) -> String {
             let name = default_column_name(inner);
             if matches!(&*name, "?column?" | "case") { target.column_name().into() } else { name }
         }
+        ExprKind::Row(_) => "row".into(),
+        ExprKind::Composite(composite) => match &**composite {
+            CompositeExpr::Array(_) | CompositeExpr::ArraySubquery(_) => "array".into(),
+            CompositeExpr::Subscript(array, _) => default_column_name(array),
+            CompositeExpr::Field(_, Some(name)) | CompositeExpr::WholeRow(name) => {
+                name.text.clone()
+            }
+            _ => "?column?".into(),
+        },
         ExprKind::Clock(function) => function.name().into(),
         ExprKind::Case { .. } => "case".into(),
         ExprKind::Exists(_) => "exists".into(),
@@ -414,7 +439,11 @@ fn default_column_name(expr: &ast::Expr) -> String {
     }
 }
 
-fn empty_wildcard_error(table: Option<&Ident>, span: Span, scope: &Scope<'_>) -> SqlError {
+pub(super) fn empty_wildcard_error(
+    table: Option<&Ident>,
+    span: Span,
+    scope: &Scope<'_>,
+) -> SqlError {
     match table {
         Some(table) => {
             let names = scope.relations.iter().filter_map(|it| it.name.as_deref());

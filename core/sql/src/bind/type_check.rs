@@ -74,6 +74,7 @@ impl Binder<'_> {
                 self.common_type(results)
             }
             Expr::Call(function, args) => match function {
+                Function::Composite(op) => Some(op.result_type()),
                 Function::Builtin(builtin) => self.builtin_type(builtin, builtin.result, args),
                 Function::Lower
                 | Function::Upper

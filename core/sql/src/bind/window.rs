@@ -34,7 +34,7 @@ impl Binder<'_> {
                 .hint("compute the window function in a subquery"));
         };
         let arg_count = call.arguments.len();
-        let (function, aggregate) = match WindowFunction::from_name(name) {
+        let (function, mut aggregate) = match WindowFunction::from_name(name) {
             Some((function, min_args, max_args)) => {
                 if arg_count < min_args || arg_count > max_args || call.star {
                     return Err(argument_count_error(name, min_args, max_args, arg_count, span));
@@ -49,15 +49,14 @@ impl Binder<'_> {
                         format!("window function {name} does not exist"),
                     ));
                 };
-                let max_args = if function == Aggregate::StringAgg { 2 } else { 1 };
-                if arg_count > max_args || arg_count == 0 && function != Aggregate::Count {
-                    return Err(argument_count_error(
-                        name, /* min_args */ 1, max_args, arg_count, span,
-                    ));
-                }
+                self.check_aggregate_syntax(function, call, span)?;
                 (WindowFunction::Aggregate, Some((function, call.distinct)))
             }
         };
+        if !call.order_by.is_empty() {
+            let message = "aggregate ORDER BY is not implemented for window functions";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
+        }
         if call.distinct {
             return Err(SqlError::at(
                 SqlState::FeatureNotSupported,
@@ -103,10 +102,12 @@ impl Binder<'_> {
             Some(frame) => self.bind_frame(frame, &order_by)?,
             None => WindowFrame::default(),
         };
-        let aggregate =
-            aggregate.map(|(it, distinct)| (self.resolve_sum_overload(it, args.first()), distinct));
-        let data_type = match (function, aggregate) {
-            (_, Some((aggregate, _))) => self.aggregate_type(aggregate, args.first()),
+        let data_type = match (function, &mut aggregate) {
+            (_, Some((aggregate, _))) => {
+                let (overload, data_type) = self.resolve_aggregate(*aggregate, &mut args, span)?;
+                *aggregate = overload;
+                data_type
+            }
             (
                 WindowFunction::Lag
                 | WindowFunction::Lead

@@ -20,10 +20,6 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-fn call_exprs(call: &AggregateCall) -> impl Iterator<Item = &PlanExpr> {
-    call.argument.iter().chain(&call.separator).chain(&call.filter)
-}
-
 /// If `plan` is a scan, possibly under filters, its last column, which is the hidden row ID.
 fn row_id_column(plan: &LogicalPlan) -> Option<u32> {
     match &plan.operation {
@@ -39,12 +35,14 @@ impl Planner<'_> {
         plan: &LogicalPlan,
         aggregation: &Aggregation,
     ) -> SqlResult<Fragment> {
-        let exprs = || aggregation.keys.iter().chain(aggregation.calls.iter().flat_map(call_exprs));
+        let exprs = || {
+            aggregation.keys.iter().chain(aggregation.calls.iter().flat_map(AggregateCall::exprs))
+        };
         let mut required = Self::required_columns(&ColumnSet::default(), exprs());
-        // `string_agg` must concatenate in insertion order. Gathering from several shards loses
+        // Buffered aggregates default to insertion order. Gathering from several shards loses
         // that order, so keep the row ID to sort by.
-        let has_string_agg = aggregation.calls.iter().any(|it| it.function == Aggregate::StringAgg);
-        let row_id = if has_string_agg { row_id_column(&aggregation.input) } else { None };
+        let needs_order = aggregation.calls.iter().any(|it| it.function.is_buffered());
+        let row_id = if needs_order { row_id_column(&aggregation.input) } else { None };
         row_id.into_iter().for_each(|id| required.insert(id));
         let keys: Vec<String> =
             aggregation.keys.iter().map(|it| format_expr(it, self.column_info)).collect();
@@ -102,7 +100,7 @@ impl Planner<'_> {
         if !input.is_single_node() && !groups_are_shard_local && !is_decomposable {
             // Not decomposable: gather the input, deduplicated first if the aggregates allow it.
             let ignores_duplicates = |call: &AggregateCall| {
-                call.distinct && !has_string_agg
+                call.distinct && !needs_order
                     || matches!(call.function, Aggregate::Min | Aggregate::Max)
             };
             if aggregation.calls.iter().all(ignores_duplicates) {
@@ -170,7 +168,8 @@ impl Planner<'_> {
         let to_merge_call = |logical: &AggregateCall| PhysicalAggregate {
             function: logical.function,
             argument: None,
-            separator: None,
+            order_by: Vec::new(),
+            second_argument: None,
             distinct: false,
             filter: None,
         };
@@ -207,13 +206,22 @@ impl Planner<'_> {
         }
         let mut calls = Vec::with_capacity(aggregates.len());
         for call in aggregates {
+            let mut order_by = Vec::new();
+            for (key, descending, nulls_first) in &call.order_by {
+                order_by.push((
+                    self.compile_for_fragment(key, &mut input)?,
+                    *descending,
+                    *nulls_first,
+                ));
+            }
             let mut compile = |expr: &Option<PlanExpr>| {
                 expr.as_ref().map(|it| self.compile_for_fragment(it, &mut input)).transpose()
             };
             calls.push(PhysicalAggregate {
                 function: call.function,
                 argument: compile(&call.argument)?,
-                separator: compile(&call.separator)?,
+                order_by,
+                second_argument: compile(&call.second_argument)?,
                 distinct: call.distinct,
                 filter: compile(&call.filter)?,
             });

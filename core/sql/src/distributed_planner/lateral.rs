@@ -1,4 +1,4 @@
-//! Planning of LATERAL, DISTINCT ON and `generate_series`.
+//! Planning of LATERAL, DISTINCT ON and function scans.
 //!
 //! A `Fragment` is a physical subplan with the location of its output. `gather` moves that output
 //! to the gateway, the coordinating node. `needed` holds the columns that the parent operator
@@ -7,11 +7,10 @@
 use super::{Fragment, Location, Planner};
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
-use crate::executor::PhysicalPlan;
+use crate::executor::{Executor, PhysicalPlan, ResourceMeter};
 use crate::plan::{
     ColumnId, ColumnSet, Expr, LateralJoin, LogicalOp, LogicalPlan, PlanExpr, format_expr,
 };
-use crate::value::Value;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec;
@@ -19,8 +18,8 @@ use alloc::vec::Vec;
 
 /// Rows that a lateral subquery is assumed to return for each outer row.
 const LATERAL_FANOUT: u64 = 4;
-/// Assumed length of a series whose bounds are not constant.
-const DEFAULT_SERIES_ROWS: u64 = 100;
+/// Rows that a function is assumed to return if its arguments do not tell.
+const DEFAULT_FUNCTION_ROWS: u64 = 100;
 
 impl Planner<'_> {
     /// Runs where the left input is if `can_evaluate_at` allows it, else at the gateway. On shards,
@@ -98,43 +97,37 @@ impl Planner<'_> {
         Ok(fragment)
     }
 
-    pub(super) fn plan_series(
+    pub(super) fn plan_function_scan(
         &mut self,
         plan: &LogicalPlan,
-        args: &[PlanExpr; 3],
+        calls: &[PlanExpr],
+        with_ordinality: bool,
     ) -> SqlResult<Fragment> {
-        let is_constant = args.iter().all(|it| it.literal().is_some());
-        let estimated_rows = match args {
-            [
-                Expr::Literal(Value::Integer(start)),
-                Expr::Literal(Value::Integer(stop)),
-                Expr::Literal(Value::Integer(increment)),
-            ] => start.abs_diff(*stop) / increment.unsigned_abs().max(1) + 1,
-            _ => DEFAULT_SERIES_ROWS,
-        };
+        let is_constant = !calls.iter().any(|it| self.has_subquery_or_outer_ref(it));
         let label = || {
-            let [start, stop, _] = args;
-            format!(
-                "Function Scan on generate_series({}, {})",
-                format_expr(start, self.column_info),
-                format_expr(stop, self.column_info)
-            )
+            let calls: Vec<_> = calls.iter().map(|it| format_expr(it, self.column_info)).collect();
+            format!("Function Scan on {}", calls.join(", "))
         };
         let explain = self.explain_node(label, Vec::new());
         let mut exchanges = Vec::new();
-        let compiled = self.compile_exprs(
-            args,
+        let calls = self.compile_exprs(
+            calls,
             /* input columns */ &[],
             self.in_shard_subquery,
             &mut exchanges,
         )?;
+        let meter = ResourceMeter::new(0);
+        let row_count = |call| Executor::scalar(self.dialect, &meter).known_row_count(call);
+        let estimated_rows =
+            calls.iter().filter_map(row_count).max().unwrap_or(DEFAULT_FUNCTION_ROWS);
         // `in_shard_subquery` is set while planning a subquery that the shards evaluate locally.
         let location = if is_constant || self.in_shard_subquery {
             Location::Anywhere
         } else {
             Location::Gateway
         };
-        let (physical_plan, columns) = (PhysicalPlan::Series(compiled), plan.columns.clone());
+        let (physical_plan, columns) =
+            (PhysicalPlan::FunctionScan { calls, with_ordinality }, plan.columns.clone());
         Ok(Fragment { physical_plan, columns, location, estimated_rows, exchanges, explain })
     }
 }

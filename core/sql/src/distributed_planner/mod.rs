@@ -218,7 +218,9 @@ impl<'p> Planner<'p> {
             LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, NO_ROW_LIMIT),
             LogicalOp::Aggregate(aggregation) => self.plan_aggregate(plan, aggregation),
             LogicalOp::Window(input, calls) => self.plan_window(plan, input, calls, needed),
-            LogicalOp::Series(args) => self.plan_series(plan, args),
+            LogicalOp::FunctionScan { calls, with_ordinality } => {
+                self.plan_function_scan(plan, calls, *with_ordinality)
+            }
             LogicalOp::DistinctOn(input, keys) => self.plan_distinct_on(input, keys, needed),
             LogicalOp::Lateral(lateral) => self.plan_lateral(lateral, needed),
             LogicalOp::Sort(input, keys) => self.plan_sort(input, keys, needed),

@@ -53,7 +53,8 @@ impl Planner<'_> {
             let aggregate = call.aggregate.map(|(function, distinct)| PhysicalAggregate {
                 function,
                 argument: args.first().cloned(),
-                separator: args.get(1).cloned(),
+                order_by: Vec::new(),
+                second_argument: args.get(1).cloned(),
                 distinct,
                 filter,
             });

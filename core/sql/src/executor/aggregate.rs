@@ -10,6 +10,7 @@
 //! The query's memory limit counts buffered `Value`s rather than bytes, and so does `charge_memory`.
 //! A key column or an accumulator counts as one, and a HyperLogLog sketch adds `MEMORY_CHARGE`.
 
+use super::buffered_aggregate::{self, BufferedInput};
 use super::sketch::{self, Sketch};
 use super::variance::Moments;
 use super::{
@@ -23,11 +24,8 @@ use crate::plan::Aggregate;
 use crate::value::{Decimal, Interval, Type, Value, cast, coerce_to_number};
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::ToString;
 use alloc::vec::Vec;
-
-/// Bytes of `string_agg` output that count as one value against the memory limit.
-const TEXT_BYTES_PER_VALUE: usize = 16;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct HashAggregate {
@@ -60,10 +58,18 @@ pub struct PhysicalAggregate {
     pub function: Aggregate,
     /// `None` for `count(*)`.
     pub argument: Option<PhysicalExpr>,
-    /// The delimiter of `string_agg`; a comma if `None`.
-    pub separator: Option<PhysicalExpr>,
+    pub second_argument: Option<PhysicalExpr>,
     pub distinct: bool,
     pub filter: Option<PhysicalExpr>,
+    /// Expression, descending, nulls first. Empty unless the aggregate is buffered.
+    pub order_by: Vec<(PhysicalExpr, bool, bool)>,
+}
+
+impl PhysicalAggregate {
+    pub(crate) fn exprs(&self) -> impl Iterator<Item = &PhysicalExpr> {
+        let order = self.order_by.iter().map(|(expr, ..)| expr);
+        self.argument.iter().chain(&self.second_argument).chain(&self.filter).chain(order)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -86,8 +92,8 @@ pub(super) enum Accumulator {
     },
     /// The minimum, maximum or first value so far.
     Selected(Option<Value>),
-    /// The output of `string_agg` so far. It is never computed in two phases.
-    Text(Option<String>),
+    /// The input so far. Such an aggregate is never computed in two phases.
+    Buffered(Vec<BufferedInput>),
     /// For the approximate distinct count.
     Sketch(Box<Sketch>),
     /// For the variance and standard deviation.
@@ -203,7 +209,7 @@ impl Executor<'_> {
             if aggregate.mode.is_partial() {
                 state.write_partial(call.function, row);
             } else {
-                row.push(state.result(call.function, self.dialect)?);
+                row.push(state.result(call, self.dialect)?);
             }
         }
         Ok(())
@@ -276,6 +282,10 @@ impl Executor<'_> {
             return Ok(());
         };
         let value = self.evaluate(argument, row)?;
+        if let Accumulator::Buffered(inputs) = state {
+            inputs.push(self.buffer_input(call, value, row)?);
+            return Ok(());
+        }
         if value.is_null() && call.function != Aggregate::First {
             return Ok(());
         }
@@ -284,19 +294,6 @@ impl Executor<'_> {
             && !distinct_values.intern(&[Value::Integer(group_id as i64), value.clone()]).1
         {
             return Ok(());
-        }
-        if let Accumulator::Text(text) = state {
-            let value = value.to_text(self.dialect);
-            let Some(text) = text else {
-                *text = Some(value);
-                return Ok(());
-            };
-            match &call.separator {
-                Some(separator) => *text += &self.evaluate(separator, row)?.to_text(self.dialect),
-                None => text.push(','),
-            }
-            *text += &value;
-            return self.charge_memory(1 + value.len() / TEXT_BYTES_PER_VALUE);
         }
         state.add(call.function, value, self.dialect)
     }
@@ -319,6 +316,7 @@ impl Executor<'_> {
             None => Value::Integer(1),
         };
         Ok(match (state, value) {
+            (Accumulator::Buffered(_), _) => false,
             (_, Value::Null) => true,
             (Accumulator::Count(count), _) => {
                 *count -= 1;
@@ -341,7 +339,7 @@ impl Accumulator {
             Aggregate::Sum | Aggregate::BigIntSum | Aggregate::Total | Aggregate::Avg => {
                 Self::Sum { count: 0, int_sum: 0, float_sum: None }
             }
-            Aggregate::StringAgg => Self::Text(None),
+            _ if function.is_buffered() => Self::Buffered(Vec::new()),
             Aggregate::ApproxDistinct => Self::Sketch(Sketch::new().into()),
             Aggregate::Variance { .. } => Self::Moments(Moments::new().into()),
             _ => Self::Selected(None),
@@ -402,6 +400,14 @@ impl Accumulator {
                     _ => {}
                 }
             }
+            Self::Selected(Some(Value::Integer(bits))) if function.is_bitwise() => {
+                match (function, value) {
+                    (Aggregate::BitAnd, Value::Integer(other)) => *bits &= other,
+                    (Aggregate::BitOr, Value::Integer(other)) => *bits |= other,
+                    (_, Value::Integer(other)) => *bits ^= other,
+                    _ => {}
+                }
+            }
             Self::Selected(current) => {
                 let is_better = match (function, current.as_ref()) {
                     (_, None) => true,
@@ -413,8 +419,8 @@ impl Accumulator {
                     *current = Some(value);
                 }
             }
-            // `accumulate` handles this, since it needs the separator.
-            Self::Text(_) => {}
+            // `accumulate` handles this, since it needs the other arguments.
+            Self::Buffered(_) => {}
         }
         Ok(())
     }
@@ -454,7 +460,7 @@ impl Accumulator {
                 }
                 row.push(current.clone().unwrap_or(Value::Null));
             }
-            Self::Text(_) => row.push(Value::Null),
+            Self::Buffered(_) => row.push(Value::Null),
             Self::Sketch(sketch) => row.push(sketch.partial_state()),
             Self::Moments(moments) => row.extend(moments.partial_state()),
         }
@@ -512,12 +518,13 @@ impl Accumulator {
                     return self.add(function, last.clone(), Dialect::Sqlite);
                 }
             }
-            Self::Text(_) => {}
+            Self::Buffered(_) => {}
         }
         Ok(())
     }
 
-    pub(super) fn result(&self, function: Aggregate, dialect: Dialect) -> SqlResult<Value> {
+    pub(super) fn result(&self, call: &PhysicalAggregate, dialect: Dialect) -> SqlResult<Value> {
+        let function = call.function;
         Ok(match self {
             Self::Count(count) => Value::Integer(*count),
             Self::Sketch(sketch) => sketch.result(),
@@ -556,9 +563,7 @@ impl Accumulator {
             }
             Self::IntervalSum { total, .. } => Value::Interval(*total),
             Self::Selected(current) => current.clone().unwrap_or(Value::Null),
-            Self::Text(text) => {
-                text.as_ref().map_or(Value::Null, |it| Value::Text(it.as_str().into()))
-            }
+            Self::Buffered(inputs) => buffered_aggregate::result(call, inputs, dialect)?,
         })
     }
 }

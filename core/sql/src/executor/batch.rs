@@ -177,7 +177,7 @@ fn with_referenced_columns(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<us
 pub(super) fn aggregate_columns(aggregate: &HashAggregate) -> Vec<usize> {
     let mut required = with_referenced_columns(&[], &aggregate.keys);
     for call in &aggregate.calls {
-        for expr in [&call.argument, &call.filter, &call.separator].into_iter().flatten() {
+        for expr in call.exprs() {
             collect_columns(expr, &mut required);
         }
     }

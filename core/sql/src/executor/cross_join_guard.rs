@@ -27,14 +27,10 @@ impl Executor<'_> {
             PhysicalPlan::Join(join) if join.keys.is_empty() && join.residual.is_empty() => {
                 return self.min_rows(&join.left).saturating_mul(self.min_rows(&join.right));
             }
-            PhysicalPlan::Series(args)
-                if !args.iter().any(super::batch::has_correlated_subquery) =>
+            PhysicalPlan::FunctionScan { calls, .. }
+                if !calls.iter().any(super::batch::has_correlated_subquery) =>
             {
-                // The bounds of `generate_series` are its start, stop and step.
-                match self.series_bounds(args) {
-                    Ok(Some([start, stop, 1])) if start <= stop => return stop.abs_diff(start),
-                    _ => None,
-                }
+                return calls.iter().filter_map(|it| self.known_row_count(it)).max().unwrap_or(0);
             }
             // The rows that an earlier stage of the distributed plan has already produced.
             PhysicalPlan::StageOutput(stage) => {

@@ -353,10 +353,13 @@ impl Executor<'_> {
     }
 
     /// Charges long strings against the memory limit.
-    fn charge_value(&self, value: Value) -> SqlResult<Value> {
+    pub(super) fn charge_value(&self, value: Value) -> SqlResult<Value> {
         match &value {
             Value::Text(text) if text.len() > LONG_STRING_BYTES => {
                 self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?;
+            }
+            Value::Array(array) if array.size_bytes() > LONG_STRING_BYTES as u64 => {
+                self.charge_memory(array.size_bytes() as usize / STRING_BYTES_PER_VALUE)?;
             }
             Value::Bytes(bytes) if bytes.len() > LONG_STRING_BYTES => {
                 self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?;

@@ -255,7 +255,10 @@ impl<'c> SlidingAggregate<'c> {
                 &mut self.distinct_values,
             )?;
         }
-        let value = self.state.result(self.call.function, executor.dialect)?;
+        if let Accumulator::Buffered(inputs) = &self.state {
+            executor.charge_rows(inputs.len())?;
+        }
+        let value = executor.charge_value(self.state.result(self.call, executor.dialect)?)?;
         (self.ranges, self.cached_result) = (ranges.clone(), Some(value.clone()));
         Ok(value)
     }

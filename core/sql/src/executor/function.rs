@@ -18,6 +18,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     let accepts_null = matches!(
         function,
         Function::Builtin(_)
+            | Function::Composite(_)
             | Function::Least
             | Function::Greatest
             | Function::Concat
@@ -43,6 +44,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         };
     }
     Ok(match function {
+        Function::Composite(op) => super::composite::call(op, args)?,
         Function::Builtin(builtin) => builtin.call(args)?,
         Function::Abs => match numeric_arg(function, first, dialect)? {
             Value::Integer(number) if number < 0 => negate(&Value::Integer(number), dialect)?,

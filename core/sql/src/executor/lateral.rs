@@ -1,8 +1,7 @@
-//! Lateral joins and `generate_series` arguments.
+//! Lateral joins.
 
-use super::{Executor, OuterRow, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink, SubPlan};
-use crate::SqlState;
-use crate::error::{SqlError, SqlResult};
+use super::{Executor, OuterRow, PhysicalPlan, RowFlow, RowRef, RowSink, SubPlan};
+use crate::error::SqlResult;
 use crate::value::Value;
 use alloc::vec::Vec;
 
@@ -53,31 +52,5 @@ impl Executor<'_> {
             joined.resize(left.values.len() + subquery_width, Value::Null);
             sink(RowRef::transient(&joined))
         })
-    }
-
-    /// Start, stop and step; `None` if any is NULL.
-    pub(super) fn series_bounds(&self, args: &[PhysicalExpr]) -> SqlResult<Option<[i64; 3]>> {
-        // The step defaults to 1.
-        let mut bounds = [1; 3];
-        for (number, arg) in bounds.iter_mut().zip(args) {
-            *number = match self.evaluate(arg, &[])? {
-                Value::Null => return Ok(None),
-                Value::Integer(number) => number,
-                _ => {
-                    return Err(SqlError::new(
-                        SqlState::UndefinedFunction,
-                        "arguments of generate_series must be integers",
-                    ));
-                }
-            };
-        }
-        let [_, _, step] = bounds;
-        if step == 0 {
-            return Err(SqlError::new(
-                SqlState::InvalidParameterValue,
-                "step size cannot equal zero",
-            ));
-        }
-        Ok(Some(bounds))
     }
 }

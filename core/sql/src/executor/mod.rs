@@ -9,16 +9,20 @@
 mod aggregate;
 mod batch;
 mod batch_interner;
+mod buffered_aggregate;
 mod column_vector;
+mod composite;
 mod cross_join_guard;
 mod evaluate;
 mod frame;
 mod function;
+mod function_scan;
 mod join;
 mod key_interner;
 mod lateral;
 mod probe;
 mod random;
+mod regression;
 mod scans;
 mod set;
 mod sketch;
@@ -90,8 +94,10 @@ pub enum PhysicalPlan {
     Join(Box<HashJoin>),
     Aggregate(Box<HashAggregate>),
     Window(Box<Self>, Vec<PhysicalWindow>),
-    /// `generate_series`: start, stop, step.
-    Series(Vec<PhysicalExpr>),
+    FunctionScan {
+        calls: Vec<PhysicalExpr>,
+        with_ordinality: bool,
+    },
     Sort {
         input: Box<Self>,
         keys: Vec<SortColumn>,
@@ -382,21 +388,8 @@ impl<'r> Executor<'r> {
             PhysicalPlan::Join(join) => self.join(join, sink),
             PhysicalPlan::Aggregate(aggregate) => self.execute_aggregate(aggregate, sink),
             PhysicalPlan::Window(input, windows) => self.execute_windows(input, windows, sink),
-            PhysicalPlan::Series(args) => {
-                let Some([start, stop, increment]) = self.series_bounds(args)? else {
-                    return Ok(RowFlow::Continue);
-                };
-                let mut next = Some(start);
-                while let Some(number) =
-                    next.filter(|it| if increment > 0 { *it <= stop } else { *it >= stop })
-                {
-                    self.charge_rows(1)?;
-                    if sink(RowRef::transient(&[Value::Integer(number)]))? == RowFlow::Stop {
-                        return Ok(RowFlow::Stop);
-                    }
-                    next = number.checked_add(increment);
-                }
-                Ok(RowFlow::Continue)
+            PhysicalPlan::FunctionScan { calls, with_ordinality } => {
+                self.scan_functions(calls, *with_ordinality, sink)
             }
             PhysicalPlan::Sort { input, keys, limit } => self.sort(input, keys, *limit, sink),
             PhysicalPlan::Limit { input, offset, count } => {

@@ -26,7 +26,7 @@ impl PhysicalPlan {
             }
             Self::StageOutput(_) => {}
             Self::Values(rows) => visit_exprs(rows.iter().flatten(), visit),
-            Self::Series(exprs) => visit_exprs(exprs, visit),
+            Self::FunctionScan { calls, .. } => visit_exprs(calls, visit),
             Self::Probe(probe) => probe.input.for_each_scan(visit),
             Self::Filter(input, conditions) => {
                 input.visit_scans(conditions, visit);
@@ -47,7 +47,11 @@ impl PhysicalPlan {
             Self::Aggregate(aggregate) => {
                 aggregate.input.for_each_scan(visit);
                 visit_exprs(
-                    aggregate.calls.iter().flat_map(aggregate_exprs).chain(&aggregate.keys),
+                    aggregate
+                        .calls
+                        .iter()
+                        .flat_map(PhysicalAggregate::exprs)
+                        .chain(&aggregate.keys),
                     visit,
                 );
             }
@@ -55,7 +59,11 @@ impl PhysicalPlan {
                 input.for_each_scan(visit);
                 for window in windows {
                     visit_exprs(
-                        window.aggregate.iter().flat_map(aggregate_exprs).chain(&window.args),
+                        window
+                            .aggregate
+                            .iter()
+                            .flat_map(PhysicalAggregate::exprs)
+                            .chain(&window.args),
                         visit,
                     );
                     visit_exprs(
@@ -75,10 +83,6 @@ impl PhysicalPlan {
             Self::Set(_, inputs) => inputs.iter().for_each(|input| input.for_each_scan(visit)),
         }
     }
-}
-
-fn aggregate_exprs(call: &PhysicalAggregate) -> impl Iterator<Item = &PhysicalExpr> {
-    [&call.argument, &call.separator, &call.filter].into_iter().flatten()
 }
 
 fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: ScanVisitor<'_>) {

@@ -1,7 +1,7 @@
 //! Mergeable variance and standard deviation.
 //!
 //! Decimals track the sum and sum of squares. That would cancel catastrophically for doubles, which
-//! track the mean and squared deviations instead (Chan, Golub and LeVeque, 1979).
+//! track the sum and squared deviations instead, as PostgreSQL does (Youngs and Cramer, 1971).
 
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
@@ -16,7 +16,7 @@ pub(super) struct Moments {
     count: i64,
     /// For exact (non-floating-point) inputs: their sum, and the sum of their squares.
     decimal_sums: (Decimal, Decimal),
-    /// For floating-point inputs: their mean, and the sum of their squared deviations from it.
+    /// For floating-point inputs: their sum, and that of their squared deviations from the mean.
     float_moments: Option<(f64, f64)>,
 }
 
@@ -33,18 +33,33 @@ impl Moments {
         let square = match &value {
             Value::Integer(number) => return self.add(Value::Numeric(Decimal::from(*number))),
             Value::Numeric(number) => Value::Numeric(multiply(number, number)?),
-            // A single double has no deviation from its mean. `merge` rejects other types.
-            _ => Value::Real(0.0),
+            Value::Float4(number) => return self.add(Value::Real((*number).into())),
+            Value::Real(number) => {
+                self.add_float(*number);
+                return Ok(());
+            }
+            // `merge` rejects other types.
+            _ => Value::Null,
         };
         self.merge(&[Value::Integer(1), value, square])
+    }
+
+    fn add_float(&mut self, number: f64) {
+        let (sum, squared_deviations) = self.float_moments.get_or_insert_default();
+        self.count += 1;
+        *sum += number;
+        let count = self.count as f64;
+        // For the first input, the deviation is zero, or NaN if the input is not finite.
+        let deviation = number * count - *sum;
+        *squared_deviations += deviation * deviation / (count * (count - 1.0)).max(1.0);
     }
 
     /// The input for `merge`: the count, followed by `float_moments` or `decimal_sums`.
     pub(super) fn partial_state(&self) -> [Value; 3] {
         let (count, (sum, squares)) = (Value::Integer(self.count), self.decimal_sums.clone());
         match self.float_moments {
-            Some((mean, squared_deviations)) => {
-                [count, Value::Real(mean), Value::Real(squared_deviations)]
+            Some((sum, squared_deviations)) => {
+                [count, Value::Real(sum), Value::Real(squared_deviations)]
             }
             None => [count, Value::Numeric(sum), Value::Numeric(squares)],
         }
@@ -57,14 +72,15 @@ impl Moments {
                     (self.decimal_sums.0.try_add(sum)?, self.decimal_sums.1.try_add(squares)?);
                 self.count += count;
             }
-            [Value::Integer(count), Value::Real(mean), Value::Real(partial_squared_deviations)] => {
-                let (running_mean, squared_deviations) =
-                    self.float_moments.get_or_insert((*mean, 0.0));
-                let (delta, weight) =
-                    (mean - *running_mean, *count as f64 / (self.count + count) as f64);
-                *running_mean += delta * weight;
-                *squared_deviations +=
-                    partial_squared_deviations + delta * delta * weight * self.count as f64;
+            [Value::Integer(count), Value::Real(sum), Value::Real(partial_squared_deviations)] => {
+                let (total, squared_deviations) = self.float_moments.get_or_insert_default();
+                let (ours, theirs) = (self.count as f64, *count as f64);
+                *squared_deviations += partial_squared_deviations;
+                if self.count > 0 {
+                    let delta = *total / ours - sum / theirs;
+                    *squared_deviations += ours * theirs * delta * delta / (ours + theirs);
+                }
+                *total += sum;
                 self.count += count;
             }
             _ => {
@@ -85,7 +101,7 @@ impl Moments {
         }
         if let Some((_, squared_deviations)) = self.float_moments {
             let variance = squared_deviations / degrees_of_freedom as f64;
-            return Ok(Value::Real(if stddev { sqrt_f64(variance) } else { variance }));
+            return Ok(Value::Real(if stddev { libm::sqrt(variance) } else { variance }));
         }
         let (count, (sum, squares)) = (Decimal::from(self.count), &self.decimal_sums);
         let numerator = multiply(&count, squares)?.try_add(&multiply(sum, sum)?.negated())?;
@@ -98,21 +114,6 @@ impl Moments {
             &multiply(&count, &degrees_of_freedom.into())?,
         )?;
         Ok(Value::Numeric(if stddev { sqrt_decimal(&variance)? } else { variance }))
-    }
-}
-
-/// Newton's method, converging from above.
-fn sqrt_f64(square: f64) -> f64 {
-    if square == 0.0 || !square.is_finite() {
-        return square;
-    }
-    let mut root = square.max(1.0);
-    loop {
-        let next = f64::midpoint(root, square / root);
-        if next >= root {
-            return root;
-        }
-        root = next;
     }
 }
 

@@ -68,7 +68,7 @@ fn top_k_range(values: &[i64], count: usize, descending: bool) -> Option<(i64, i
 
 impl Executor<'_> {
     pub(super) fn can_vectorize_aggregate(&self, aggregate: &HashAggregate) -> bool {
-        let call_exprs = aggregate.calls.iter().flat_map(|it| it.argument.iter().chain(&it.filter));
+        let call_exprs = aggregate.calls.iter().flat_map(PhysicalAggregate::exprs);
         aggregate.mode != AggregateMode::Final
             && self.is_vectorizable(&aggregate.input)
             && !aggregate.keys.iter().chain(call_exprs).any(has_correlated_subquery)
@@ -133,7 +133,7 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         // Shift the array, so that a group's state offset indexes the state of this call.
         let states = &mut groups.states[pos..];
-        if call.distinct || matches!(call.function, Aggregate::First | Aggregate::StringAgg) {
+        if call.distinct || call.function == Aggregate::First || call.function.is_buffered() {
             let mut scratch = Vec::new();
             for (row, state_offset) in state_offsets.iter().enumerate() {
                 let (row, state_offset) =

@@ -188,7 +188,11 @@ fn nth_in_frame(ranges: &[Range<usize>], mut skip: usize) -> Option<usize> {
     None
 }
 
-fn compare_keys(left: &[Value], right: &[Value], order: &[(PhysicalExpr, bool, bool)]) -> Ordering {
+pub(super) fn compare_keys(
+    left: &[Value],
+    right: &[Value],
+    order: &[(PhysicalExpr, bool, bool)],
+) -> Ordering {
     for ((left, right), (_, descending, nulls_first)) in left.iter().zip(right).zip(order) {
         let order = super::sort::compare_values(left, right, *descending, *nulls_first);
         if order.is_ne() {

@@ -9,11 +9,13 @@ mod array;
 mod datetime;
 mod json;
 mod resolve;
+mod series;
 
 pub(crate) use resolve::resolve;
 
 use crate::value::{Type, Value};
 use crate::{SqlError, SqlResult, SqlState};
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 use core::fmt;
@@ -44,6 +46,8 @@ pub const TEXT_ARRAY: Param = Param::ArrayOf(Type::Text);
 pub type ScalarFn = fn(&[Value]) -> SqlResult<Value>;
 /// Returns rows with one value per output column.
 pub type SetFn = fn(&[Value]) -> SqlResult<Vec<Vec<Value>>>;
+/// The values of a set of rows, row by row.
+pub type ValueStream = Box<dyn Iterator<Item = SqlResult<Value>>>;
 
 #[derive(Clone, Copy)]
 pub enum Body {
@@ -53,6 +57,8 @@ pub enum Body {
         columns: &'static [(&'static str, Param)],
         rows: SetFn,
     },
+    /// A set-returning function with one column, whose rows are computed on demand.
+    Stream(fn(&[Value]) -> SqlResult<ValueStream>),
 }
 
 /// One overload of a function or operator.
@@ -110,7 +116,7 @@ impl Builtin {
 
     pub fn call(&self, args: &[Value]) -> SqlResult<Value> {
         match self.body {
-            Body::Set { .. } => Err(unsupported(format_args!(
+            Body::Set { .. } | Body::Stream(_) => Err(unsupported(format_args!(
                 "set-returning function {} in this context",
                 self.name
             ))),
@@ -119,12 +125,26 @@ impl Builtin {
         }
     }
 
-    /// Calls the function as a table source. A scalar function yields one row.
-    pub fn call_set(&self, args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
+    #[must_use]
+    pub fn returns_set(&self) -> bool {
+        matches!(self.body, Body::Set { .. } | Body::Stream(_))
+    }
+
+    pub(crate) fn output_columns(&self) -> Vec<(&'static str, Param)> {
         match self.body {
-            Body::Set { .. } if self.skips_call(args) => Ok(Vec::new()),
-            Body::Set { rows, .. } => rows(args),
-            _ => Ok(alloc::vec![alloc::vec![self.call(args)?]]),
+            Body::Set { columns, .. } => columns.to_vec(),
+            _ => alloc::vec![(self.name, self.result)],
+        }
+    }
+
+    /// Calls a set-returning function.
+    pub(crate) fn call_set(&self, args: &[Value]) -> SqlResult<ValueStream> {
+        match (self.body, self.skips_call(args)) {
+            (Body::Set { rows, .. }, false) => {
+                Ok(Box::new(rows(args)?.into_iter().flatten().map(Ok)))
+            }
+            (Body::Stream(open), false) => open(args),
+            _ => Ok(Box::new(core::iter::empty())),
         }
     }
 }
@@ -146,6 +166,7 @@ impl fmt::Debug for Builtin {
 pub(crate) fn builtins() -> impl Iterator<Item = &'static Builtin> {
     [
         array::BUILTINS,
+        series::BUILTINS,
         datetime::BUILTINS,
         datetime::construct::BUILTINS,
         json::access::BUILTINS,

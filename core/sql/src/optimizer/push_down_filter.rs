@@ -110,7 +110,7 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         }
         operation @ (LogicalOp::Scan(_)
         | LogicalOp::Values(_)
-        | LogicalOp::Series(..)
+        | LogicalOp::FunctionScan { .. }
         | LogicalOp::WorkTable(_)) => (operation, conditions),
     };
     let plan = LogicalPlan { operation, columns };

@@ -7,7 +7,7 @@
 use super::TypeName;
 use super::statement::Statement;
 use crate::error::Span;
-use crate::operator::BinaryOp;
+use crate::operator::{BinaryOp, Comparison};
 use crate::value::Value;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -97,7 +97,8 @@ pub enum ExprKind {
         position: usize,
         width: usize,
     },
-    /// A row constructor, valid only in comparisons.
+    Composite(Box<CompositeExpr>),
+    /// A row constructor.
     Row(Vec<Expr>),
     /// The DEFAULT keyword in VALUES or SET.
     Default,
@@ -139,6 +140,66 @@ pub struct FunctionCall {
     /// FILTER (WHERE …).
     pub filter: Option<Expr>,
     pub over: Option<WindowSpec>,
+    /// The order of an aggregate's input.
+    pub order_by: Vec<OrderByExpr>,
+    /// Whether `order_by` comes from WITHIN GROUP, and so also supplies the aggregated argument.
+    pub within_group: bool,
+}
+
+impl FunctionCall {
+    #[must_use]
+    pub fn new(name: Ident, arguments: Vec<Expr>) -> Self {
+        Self {
+            name,
+            arguments,
+            star: false,
+            distinct: false,
+            filter: None,
+            over: None,
+            order_by: Vec::new(),
+            within_group: false,
+        }
+    }
+}
+
+/// An expression on arrays or records.
+#[derive(Clone, Debug, PartialEq)]
+pub enum CompositeExpr {
+    Array(Vec<Expr>),
+    ArraySubquery(Box<Query>),
+    Subscript(Expr, Vec<Subscript>),
+    /// The new value of `column` in `SET column[…] = value`.
+    Assign {
+        column: Ident,
+        /// The result of earlier assignments to the same column.
+        previous: Option<Expr>,
+        subscripts: Vec<Subscript>,
+        value: Expr,
+    },
+    /// ANY or ALL. `right` is an array or a subquery.
+    Quantified {
+        left: Expr,
+        operator: QuantifiedOperator,
+        all: bool,
+        right: Expr,
+    },
+    /// `(record).field`, or `(record).*` if there is no name.
+    Field(Expr, Option<Ident>),
+    /// `table.*` within an expression.
+    WholeRow(Ident),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Subscript {
+    Index(Expr),
+    Slice(Option<Expr>, Option<Expr>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QuantifiedOperator {
+    Compare(Comparison),
+    Like(LikeOptions),
+    Builtin(&'static str),
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -382,8 +443,11 @@ pub enum TableRefKind {
     Named(Ident),
     Subquery(Box<Query>),
     NestedJoin(Box<TableWithJoins>),
-    /// A set-returning function.
-    Function(Ident, Vec<Expr>),
+    /// A function call, or the calls of ROWS FROM.
+    Functions {
+        calls: Vec<Expr>,
+        with_ordinality: bool,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -133,9 +133,16 @@ impl Parser<'_> {
 
     /// Parses a list of `a = 1` or `(a, b) = (1, 2)`.
     pub(super) fn parse_assignments(&mut self) -> SqlResult<Vec<Assignment>> {
+        let mut element_assignments = Vec::new();
         let parts = self.parse_comma_separated(|parser| {
             if !parser.at_symbol("(") {
                 let column = parser.parse_ident("a column")?;
+                if parser.at_symbol("[") {
+                    let value =
+                        parser.parse_element_assignment(&column, &mut element_assignments)?;
+                    element_assignments.push((column, value));
+                    return Ok(Vec::new());
+                }
                 parser.expect_symbol("=")?;
                 return Ok([(column, parser.parse_expr_or_default()?)].into());
             }
@@ -159,7 +166,7 @@ impl Parser<'_> {
             }
             Ok(columns.into_iter().zip(values).collect::<Vec<_>>())
         })?;
-        Ok(parts.into_iter().flatten().collect())
+        Ok(parts.into_iter().flatten().chain(element_assignments).collect())
     }
 
     fn parse_subquery_assignment(&mut self, columns: Vec<Ident>) -> SqlResult<Vec<Assignment>> {

@@ -4,7 +4,7 @@
 //! which keeps the height of the syntax tree low.
 
 use super::Parser;
-use super::ast::{Expr, ExprKind, FunctionCall, Ident, LikeOptions};
+use super::ast::{Expr, ExprKind, FunctionCall, Ident, LikeOptions, QuantifiedOperator};
 use super::lexer::{POSTGRES_OPERATORS, TokenKind};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
@@ -121,7 +121,8 @@ impl Parser<'_> {
             return self.make_call(symbol, vec![operand], start);
         }
         let TokenKind::Symbol(symbol @ ("-" | "+" | "~")) = self.peek().kind else {
-            return self.parse_primary();
+            let primary = self.parse_primary()?;
+            return self.parse_indirection(primary);
         };
         self.pos += 1;
         if symbol == "-" && self.peek().kind == TokenKind::Number {
@@ -166,14 +167,7 @@ impl Parser<'_> {
     ) -> SqlResult<Expr> {
         let height = arguments.iter().fold(0, |height, it| height.max(it.height));
         let name = Ident { text: name.into(), span: start };
-        let call = FunctionCall {
-            name,
-            arguments,
-            star: false,
-            distinct: false,
-            filter: None,
-            over: None,
-        };
+        let call = FunctionCall::new(name, arguments);
         self.make_expr(ExprKind::Call(call.into()), start, height)
     }
 
@@ -253,8 +247,15 @@ impl Parser<'_> {
         let (start, height) = (left.span, left.height);
         let continues_chain = core::mem::replace(chain_precedence, 0) == precedence;
         match operator {
-            Operator::Infix(BinaryOp::Compare(comparison)) if self.at_quantified_subquery() => {
-                self.parse_quantified_comparison(left, comparison)
+            Operator::Infix(BinaryOp::Compare(comparison)) if self.at_quantifier() => {
+                self.parse_quantified(left, QuantifiedOperator::Compare(comparison))
+            }
+            Operator::Builtin(symbol) if self.at_quantifier() => {
+                self.parse_quantified(left, QuantifiedOperator::Builtin(symbol))
+            }
+            Operator::Like { case_insensitive } if self.at_quantifier() => {
+                let options = LikeOptions { negated, case_insensitive };
+                self.parse_quantified(left, QuantifiedOperator::Like(options))
             }
             Operator::Or | Operator::And | Operator::Infix(_) => {
                 let right = self.parse_subexpr(precedence + 1)?;
@@ -319,43 +320,6 @@ impl Parser<'_> {
                     .hint("only bytewise collations, such as \"C\", are supported"))
             }
         }
-    }
-
-    /// Whether ANY, SOME or ALL and a subquery follow.
-    fn at_quantified_subquery(&self) -> bool {
-        let is_query = ["select", "values", "with"].iter().any(|it| self.is_keyword_at(2, it));
-        is_query
-            && matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
-            && ["any", "some", "all"].iter().any(|it| self.at_keyword(it))
-    }
-
-    /// Rewrites `= ANY` to IN and `<> ALL` to NOT IN. Other forms are unsupported.
-    fn parse_quantified_comparison(
-        &mut self,
-        left: Expr,
-        comparison: Comparison,
-    ) -> SqlResult<Expr> {
-        let (start, height, quantifier_span) = (left.span, left.height, self.peek().span);
-        let negated = match (comparison, self.at_keyword("all")) {
-            (Comparison::Equal, false) => false,
-            (Comparison::NotEqual, true) => true,
-            _ => {
-                return Err(SqlError::at(
-                    SqlState::FeatureNotSupported,
-                    quantifier_span,
-                    "quantified comparisons other than = ANY and <> ALL are not supported",
-                )
-                .hint("compare with min() or max() of the subquery instead"));
-            }
-        };
-        self.pos += 2; // Skips the quantifier and `(`.
-        let (query, child_height) = self.parse_subquery()?;
-        self.expect_symbol(")")?;
-        self.make_expr(
-            ExprKind::InSubquery { operand: left.into(), query, negated },
-            start,
-            height.max(child_height),
-        )
     }
 
     /// Appends `right` to `left` if `continues_chain`; otherwise starts a new chain.

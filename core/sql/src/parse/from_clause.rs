@@ -129,10 +129,7 @@ impl Parser<'_> {
         self.reject_only()?;
         let lateral = !self.dialect.is_sqlite() && self.eat_keyword("lateral");
         // LATERAL must precede a subquery, `(`, or a function call, `name(`.
-        if lateral
-            && !self.at_symbol("(")
-            && !matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
-        {
+        if lateral && !self.at_symbol("(") && !self.at_table_functions() {
             return Err(self.unexpected("a parenthesized subquery"));
         }
         let kind = if self.at_symbol("(") {
@@ -147,19 +144,10 @@ impl Parser<'_> {
                 self.expect_symbol(")")?;
                 TableRefKind::NestedJoin(inner.into())
             }
+        } else if self.at_table_functions() {
+            self.parse_table_functions()?
         } else {
-            let name = self.parse_table_name()?;
-            if self.eat_symbol("(") {
-                let arguments = if self.at_symbol(")") {
-                    Vec::new()
-                } else {
-                    self.parse_comma_separated(Self::parse_expr)?
-                };
-                self.expect_symbol(")")?;
-                TableRefKind::Function(name, arguments)
-            } else {
-                TableRefKind::Named(name)
-            }
+            TableRefKind::Named(self.parse_table_name()?)
         };
         let alias = if self.eat_keyword("as") {
             Some(self.parse_ident("the table alias")?)
@@ -175,6 +163,9 @@ impl Parser<'_> {
             self.eat_ident()
         };
         let has_column_aliases = alias.is_some() && self.at_symbol("(");
+        if matches!(kind, TableRefKind::Functions { .. }) {
+            self.reject_column_definitions()?;
+        }
         let column_aliases =
             if has_column_aliases { self.parse_ident_list("a column")? } else { Vec::new() };
         self.skip_index_hints()?;

@@ -4,6 +4,7 @@
 //! `at_*` tests the next token, `eat_*` consumes it if it matches, and `expect_*` fails if it does
 //! not. Nesting is bounded, so no input overflows the stack.
 
+mod array;
 pub mod ast;
 mod copy;
 mod cte;
@@ -22,6 +23,7 @@ mod requote;
 mod reshard;
 mod session;
 pub mod statement;
+mod table_function;
 mod time_partitions;
 mod transaction;
 pub mod type_ddl;

@@ -4,7 +4,9 @@
 //! `make_expr` is the height of the tallest child, or 0 for a leaf.
 
 use super::Parser;
-use super::ast::{ClockFunction, Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec};
+use super::ast::{
+    ClockFunction, CompositeExpr, Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec,
+};
 use super::lexer::TokenKind;
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
@@ -16,7 +18,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 /// Levels that the binder adds when it expands a row comparison: OR, AND and the comparison.
-const ROW_EXPANSION_HEIGHT: u16 = 3;
+pub(super) const ROW_EXPANSION_HEIGHT: u16 = 3;
 
 impl Parser<'_> {
     pub(super) fn parse_primary(&mut self) -> SqlResult<Expr> {
@@ -110,7 +112,7 @@ impl Parser<'_> {
         Ok((query.into(), inner_height + 1))
     }
 
-    fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
+    pub(super) fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         let is_query = self.at_parenthesized_query();
         self.pos += 1;
@@ -150,6 +152,8 @@ impl Parser<'_> {
                 self.make_expr(ExprKind::Literal(value), start, 0)
             }
             "case" => self.parse_case(),
+            "array" if self.at_array_constructor() => self.parse_array_constructor(),
+            "row" if is_call && !self.dialect.is_sqlite() => self.parse_row_constructor(),
             "values" if is_call && self.new_row_name.is_some() => self.parse_new_row_value(),
             "current_user" | "current_role" | "session_user" | "current_catalog"
             | "current_schema"
@@ -283,9 +287,7 @@ impl Parser<'_> {
         self.expect_symbol(")")?;
         let height = time.height;
         let arguments = vec![field, time];
-        // `star` marks a call like `count(*)`.
-        let (star, distinct, filter, over) = (false, false, None, None);
-        let call = FunctionCall { name, arguments, star, distinct, filter, over };
+        let call = FunctionCall::new(name, arguments);
         self.make_expr(ExprKind::Call(call.into()), start, height)
     }
 
@@ -294,6 +296,9 @@ impl Parser<'_> {
         let name = self.parse_ident("a column")?;
         let start = name.span;
         let kind = if self.eat_symbol(".") {
+            if self.eat_symbol("*") {
+                return self.make_composite(CompositeExpr::WholeRow(name), start, 0);
+            }
             ExprKind::Column { table: Some(name), name: self.parse_label("the name of a column")? }
         } else {
             ExprKind::Column { table: None, name }
@@ -349,7 +354,7 @@ impl Parser<'_> {
                 arguments.push(self.parse_expr()?);
             }
         }
-        self.expect_symbol(")")?;
+        let (order_by, within_group) = self.parse_end_of_arguments(distinct)?;
         let mut filter = None;
         if self.at_keyword("filter") && matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
             self.pos += 2;
@@ -358,10 +363,11 @@ impl Parser<'_> {
             self.expect_symbol(")")?;
         }
         let over = self.parse_over()?;
-        let parts = arguments.iter().chain(&filter);
+        let parts = arguments.iter().chain(&filter).chain(order_by.iter().map(|it| &it.expr));
         let parts = parts.chain(over.iter().flat_map(WindowSpec::exprs));
         let height = parts.fold(0, |height, it| height.max(it.height));
-        let call = FunctionCall { name, arguments, star, distinct, filter, over };
+        let call =
+            FunctionCall { name, arguments, star, distinct, filter, over, order_by, within_group };
         self.make_expr(ExprKind::Call(call.into()), span, height)
     }
 

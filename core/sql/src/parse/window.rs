@@ -1,7 +1,9 @@
-//! OVER and WINDOW clauses.
+//! WITHIN GROUP, OVER and WINDOW clauses.
 
 use super::Parser;
-use super::ast::{Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Ident, WindowSpec};
+use super::ast::{
+    Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Ident, OrderByExpr, WindowSpec,
+};
 use super::lexer::TokenKind;
 use crate::error::SqlResult;
 use alloc::vec::Vec;
@@ -18,6 +20,27 @@ impl WindowSpec {
 }
 
 impl Parser<'_> {
+    /// Parses `[ORDER BY …]) [WITHIN GROUP (ORDER BY …)]`. Returns the order, and whether it comes
+    /// from WITHIN GROUP.
+    pub(super) fn parse_end_of_arguments(
+        &mut self,
+        distinct: bool,
+    ) -> SqlResult<(Vec<OrderByExpr>, bool)> {
+        let within_group = !self.at_keyword("order");
+        if within_group {
+            self.expect_symbol(")")?;
+            if distinct || !self.eat_keywords(&["within", "group"]) {
+                return Ok((Vec::new(), false));
+            }
+            self.expect_symbol("(")?;
+        }
+        self.expect_keyword("order")?;
+        self.expect_keyword("by")?;
+        let order_by = self.parse_comma_separated(Self::parse_order_by_expr)?;
+        self.expect_symbol(")")?;
+        Ok((order_by, within_group))
+    }
+
     /// Parses an optional `OVER (…)` or `OVER name`.
     pub(super) fn parse_over(&mut self) -> SqlResult<Option<WindowSpec>> {
         if !self.at_keyword("over") {

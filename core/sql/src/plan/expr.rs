@@ -3,6 +3,7 @@
 use super::Function;
 use crate::error::SqlResult;
 use crate::executor::KeyInterner;
+use crate::functions::Builtin;
 use crate::operator::{BinaryOp, Comparison};
 use crate::parse::ast::LikeOptions;
 use crate::types::DeclaredType;
@@ -244,6 +245,16 @@ impl<C, Q> Expr<C, Q> {
         match &**operands {
             (Self::Column(column), Self::Literal(value)) => Some((column, *op, value)),
             (Self::Literal(value), Self::Column(column)) => Some((column, op.commuted(), value)),
+            _ => None,
+        }
+    }
+
+    /// The function and arguments, if this calls a set-returning function.
+    pub(crate) fn as_set_call(&self) -> Option<(&'static Builtin, &[Self])> {
+        match self {
+            Self::Call(Function::Builtin(builtin), args) if builtin.returns_set() => {
+                Some((builtin, args))
+            }
             _ => None,
         }
     }

@@ -1,7 +1,9 @@
 //! Built-in scalar, aggregate and window functions.
 
+use super::CompositeOp;
 use crate::dialect::Dialect;
 use crate::functions::{Builtin, builtins};
+use crate::value::Type;
 
 /// The dialects that provide a function.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,6 +27,7 @@ impl Dialects {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
     Builtin(&'static Builtin),
+    Composite(CompositeOp),
     Abs,
     Coalesce,
     NullIf,
@@ -123,6 +126,9 @@ impl Function {
         if let Self::Builtin(builtin) = self {
             return builtin.name;
         }
+        if let Self::Composite(op) = self {
+            return op.name();
+        }
         FUNCTIONS.iter().find(|(_, function, ..)| *function == self).map_or("", |(name, ..)| name)
     }
 }
@@ -151,6 +157,46 @@ pub enum Aggregate {
         /// Return the standard deviation, the square root of the variance.
         stddev: bool,
     },
+    BitAnd,
+    BitOr,
+    BitXor,
+    /// Collects items of this type.
+    ArrayAgg(Type),
+    JsonAgg {
+        result: Type,
+        /// PostgreSQL starts a new line for each array or record.
+        is_multiline: bool,
+    },
+    JsonObjectAgg(Type),
+    Percentile {
+        continuous: bool,
+        input: Type,
+    },
+    Mode,
+    Regression(Statistic),
+}
+
+/// A statistic of pairs of numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statistic {
+    Count,
+    AvgX,
+    AvgY,
+    Sxx,
+    Syy,
+    Sxy,
+    Slope,
+    Intercept,
+    R2,
+    CovarPop,
+    CovarSamp,
+    Corr,
+}
+
+impl Statistic {
+    pub(crate) fn result_type(self) -> Type {
+        if self == Self::Count { Type::BigInt } else { Type::Real }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -195,8 +241,8 @@ impl WindowFunction {
     }
 }
 
-/// Name, aggregate, dialects.
-const AGGREGATES: [(&str, Aggregate, Dialects); 18] = [
+/// Name, aggregate, dialects. The binder fills in the details that depend on the input type.
+const AGGREGATES: &[(&str, Aggregate, Dialects)] = &[
     ("count", Aggregate::Count, Dialects::All),
     ("sum", Aggregate::Sum, Dialects::All),
     ("total", Aggregate::Total, Dialects::Sqlite),
@@ -215,6 +261,45 @@ const AGGREGATES: [(&str, Aggregate, Dialects); 18] = [
     ("variance", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
     ("var_samp", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
     ("var_pop", Aggregate::Variance { sample: false, stddev: false }, Dialects::Postgres),
+    ("bit_and", Aggregate::BitAnd, Dialects::Postgres),
+    ("bit_or", Aggregate::BitOr, Dialects::Postgres),
+    ("array_agg", Aggregate::ArrayAgg(Type::Any), Dialects::Postgres),
+    ("mode", Aggregate::Mode, Dialects::Postgres),
+    (
+        "percentile_cont",
+        Aggregate::Percentile { continuous: true, input: Type::Any },
+        Dialects::Postgres,
+    ),
+    (
+        "percentile_disc",
+        Aggregate::Percentile { continuous: false, input: Type::Any },
+        Dialects::Postgres,
+    ),
+    (
+        "json_agg",
+        Aggregate::JsonAgg { result: Type::Json, is_multiline: false },
+        Dialects::Postgres,
+    ),
+    ("json_object_agg", Aggregate::JsonObjectAgg(Type::Json), Dialects::Postgres),
+    (
+        "jsonb_agg",
+        Aggregate::JsonAgg { result: Type::Jsonb, is_multiline: false },
+        Dialects::Postgres,
+    ),
+    ("jsonb_object_agg", Aggregate::JsonObjectAgg(Type::Jsonb), Dialects::Postgres),
+    ("regr_count", Aggregate::Regression(Statistic::Count), Dialects::Postgres),
+    ("regr_avgx", Aggregate::Regression(Statistic::AvgX), Dialects::Postgres),
+    ("regr_avgy", Aggregate::Regression(Statistic::AvgY), Dialects::Postgres),
+    ("regr_sxx", Aggregate::Regression(Statistic::Sxx), Dialects::Postgres),
+    ("regr_syy", Aggregate::Regression(Statistic::Syy), Dialects::Postgres),
+    ("regr_sxy", Aggregate::Regression(Statistic::Sxy), Dialects::Postgres),
+    ("regr_slope", Aggregate::Regression(Statistic::Slope), Dialects::Postgres),
+    ("regr_intercept", Aggregate::Regression(Statistic::Intercept), Dialects::Postgres),
+    ("regr_r2", Aggregate::Regression(Statistic::R2), Dialects::Postgres),
+    ("covar_pop", Aggregate::Regression(Statistic::CovarPop), Dialects::Postgres),
+    ("covar_samp", Aggregate::Regression(Statistic::CovarSamp), Dialects::Postgres),
+    ("corr", Aggregate::Regression(Statistic::Corr), Dialects::Postgres),
+    ("bit_xor", Aggregate::BitXor, Dialects::Postgres),
 ];
 
 impl Aggregate {
@@ -239,7 +324,43 @@ impl Aggregate {
     /// Whether partial states computed on shards can be merged.
     #[must_use]
     pub fn is_decomposable(self) -> bool {
-        self != Self::StringAgg
+        !self.is_buffered()
+    }
+
+    /// Whether the result is computed from all of a group's input, in order.
+    #[must_use]
+    pub fn is_buffered(self) -> bool {
+        self.is_ordered_set()
+            || matches!(
+                self,
+                Self::StringAgg
+                    | Self::ArrayAgg(_)
+                    | Self::JsonAgg { .. }
+                    | Self::JsonObjectAgg(_)
+                    | Self::Regression(_)
+            )
+    }
+
+    pub(crate) fn is_bitwise(self) -> bool {
+        matches!(self, Self::BitAnd | Self::BitOr | Self::BitXor)
+    }
+
+    /// Whether the aggregate is called with WITHIN GROUP.
+    pub(crate) fn is_ordered_set(self) -> bool {
+        matches!(self, Self::Percentile { .. } | Self::Mode)
+    }
+
+    /// The minimum and maximum number of arguments, including that of WITHIN GROUP.
+    pub(crate) fn arity(self, dialect: Dialect) -> (usize, usize) {
+        match self {
+            Self::Count => (0, 1),
+            Self::StringAgg if dialect.is_sqlite() => (1, 2),
+            Self::StringAgg
+            | Self::JsonObjectAgg(_)
+            | Self::Percentile { .. }
+            | Self::Regression(_) => (2, 2),
+            _ => (1, 1),
+        }
     }
 
     /// Number of columns in which a shard sends its partial state, such as sum and count for `avg`.

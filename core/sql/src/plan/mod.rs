@@ -4,14 +4,16 @@
 //! expressions, and correlated subqueries reference outer columns directly.
 
 mod column_set;
+mod composite;
 mod display;
 mod expr;
 mod function;
 
 pub use column_set::ColumnSet;
+pub use composite::{CompositeOp, ElementTest};
 pub use display::format_expr;
 pub use expr::{Expr, ExprRewriter};
-pub use function::{Aggregate, Function, WindowFunction};
+pub use function::{Aggregate, Function, Statistic, WindowFunction};
 
 use super::catalog::Table;
 use super::parse::ast::{FrameBound, FrameExclusion, FrameUnit, SetOperator};
@@ -47,8 +49,11 @@ pub enum LogicalOp {
     Aggregate(Box<Aggregation>),
     /// Appends one column per call.
     Window(Box<LogicalPlan>, Vec<WindowCall>),
-    /// `generate_series`: start, stop, step.
-    Series(Box<[PlanExpr; 3]>),
+    /// Runs set-returning functions in lockstep. Any other expression yields one row.
+    FunctionScan {
+        calls: Vec<PlanExpr>,
+        with_ordinality: bool,
+    },
     Sort(Box<LogicalPlan>, Vec<SortKey>),
     Limit {
         input: Box<LogicalPlan>,
@@ -107,10 +112,30 @@ pub struct AggregateCall {
     pub function: Aggregate,
     /// `None` for `count(*)`.
     pub argument: Option<PlanExpr>,
-    /// Delimiter of `string_agg`.
-    pub separator: Option<PlanExpr>,
+    /// For example, the delimiter of `string_agg` or the fraction of a percentile.
+    pub second_argument: Option<PlanExpr>,
     pub distinct: bool,
     pub filter: Option<PlanExpr>,
+    /// Expression, descending, nulls first. Empty unless the aggregate is buffered.
+    pub order_by: Vec<(PlanExpr, bool, bool)>,
+}
+
+impl AggregateCall {
+    pub(crate) fn new(function: Aggregate, argument: PlanExpr) -> Self {
+        Self {
+            function,
+            argument: Some(argument),
+            second_argument: None,
+            distinct: false,
+            filter: None,
+            order_by: Vec::new(),
+        }
+    }
+
+    pub(crate) fn exprs(&self) -> impl Iterator<Item = &PlanExpr> {
+        let order = self.order_by.iter().map(|(expr, ..)| expr);
+        self.argument.iter().chain(&self.second_argument).chain(&self.filter).chain(order)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -196,15 +221,11 @@ impl LogicalPlan {
                 exprs.iter().for_each(visit);
             }
             LogicalOp::OuterJoin(outer) => outer.on.iter().for_each(visit),
-            LogicalOp::Series(exprs) => exprs.iter().for_each(visit),
+            LogicalOp::FunctionScan { calls, .. } => calls.iter().for_each(visit),
             LogicalOp::Window(_, calls) => calls.iter().flat_map(WindowCall::exprs).for_each(visit),
             LogicalOp::Aggregate(aggregation) => {
                 aggregation.keys.iter().for_each(&mut *visit);
-                for call in &aggregation.calls {
-                    call.argument.iter().for_each(&mut *visit);
-                    call.separator.iter().for_each(&mut *visit);
-                    call.filter.iter().for_each(&mut *visit);
-                }
+                aggregation.calls.iter().flat_map(AggregateCall::exprs).for_each(visit);
             }
             _ => {}
         }
@@ -214,7 +235,7 @@ impl LogicalPlan {
         match &self.operation {
             LogicalOp::Values(_)
             | LogicalOp::Scan(_)
-            | LogicalOp::Series(..)
+            | LogicalOp::FunctionScan { .. }
             | LogicalOp::WorkTable(_) => {}
             LogicalOp::Filter(input, _)
             | LogicalOp::Project(input, _)

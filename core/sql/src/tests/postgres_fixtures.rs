@@ -20,7 +20,6 @@ const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     // Untyped literals do not go through PostgreSQL's overload resolution.
     ("SELECT DATE '2001-09-28' + '1 day'", "22007"),
     ("SELECT sum('a') FROM prices", "42883"),
-    ("SELECT i FROM generate_series(1, 'x') AS i", "0A000"),
     // Frame offsets are bound with no columns in scope.
     ("SELECT sum(v) OVER (ORDER BY id ROWS v PRECEDING) FROM t", "42703"),
     // We check uniqueness at the end of the statement, so the second row's error (updating the same
@@ -100,6 +99,21 @@ fn window_frames() {
 #[test]
 fn recursive_ctes() {
     check_fixture("recursive", include_str!("postgres_fixtures/recursive.sql"));
+}
+
+#[test]
+fn arrays() {
+    check_fixture("arrays", include_str!("postgres_fixtures/arrays.sql"));
+}
+
+#[test]
+fn set_functions() {
+    check_fixture("set_functions", include_str!("postgres_fixtures/set_functions.sql"));
+}
+
+#[test]
+fn ordered_aggregates() {
+    check_fixture("ordered_aggregates", include_str!("postgres_fixtures/ordered_aggregates.sql"));
 }
 
 #[test]
