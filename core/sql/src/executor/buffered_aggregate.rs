@@ -108,7 +108,7 @@ fn array_agg(item_type: Type, items: Vec<Value>) -> SqlResult<Value> {
 
 /// The binder has applied `to_json` to the arguments of the JSON aggregates.
 fn json_text(value: &Value) -> &str {
-    if let Value::Text(text) = value { text } else { "null" }
+    if let Value::Json(text) = value { text } else { "null" }
 }
 
 fn json_array(items: &[Value], is_multiline: bool) -> Value {
