@@ -160,15 +160,7 @@ impl Parser<'_> {
                 if !is_call && !self.dialect.is_sqlite() =>
             {
                 self.pos += 1;
-                let call = FunctionCall {
-                    name: Ident { text: word, span: start },
-                    arguments: Vec::new(),
-                    star: false,
-                    distinct: false,
-                    filter: None,
-                    over: None,
-                };
-                self.make_expr(ExprKind::Call(call.into()), start, 0)
+                self.make_call(&word, Vec::new(), start)
             }
             "cast" if is_call => {
                 self.pos += 2;
