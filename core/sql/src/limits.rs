@@ -44,6 +44,16 @@ pub const MAX_DOMAIN_DEPTH: usize = 16;
 /// On each side of the decimal point.
 pub const MAX_NUMERIC_DIGITS: usize = 1_000;
 
+/// Of a string that a function returns.
+pub const MAX_TEXT_BYTES: usize = 16 << 20;
+
+pub const MAX_REGEX_BYTES: usize = 8 << 10;
+pub const MAX_REGEX_NFA_BYTES: usize = 1 << 20;
+/// Groups and changes of greediness in a regular expression. A capturing group counts twice.
+pub const MAX_REGEX_PARTS: usize = 100;
+/// NFA states visited per function call.
+pub const MAX_REGEX_STEPS: u64 = 100_000_000;
+
 /// Rows processed per statement and node.
 pub const DEFAULT_WORK_LIMIT: u64 = 200_000_000;
 

@@ -5,11 +5,13 @@ use crate::error::{Span, SqlError, SqlResult};
 use crate::functions::{self, Builtin, Param};
 use crate::operator::BinaryOp;
 use crate::optimizer::fold_constants;
+use crate::parse::ast::Ident;
 use crate::plan::{Expr, Function, PlanExpr};
 use crate::value::{Type, Value};
 use crate::{SqlState, limits};
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_base::text::nearest;
 
 impl Binder<'_> {
     fn argument_types(&self, args: &[PlanExpr]) -> Vec<Option<Type>> {
@@ -23,6 +25,15 @@ impl Binder<'_> {
 
     pub(super) fn has_overload(&self, name: &str, args: &[PlanExpr]) -> bool {
         self.is_builtin(name) && functions::resolve(name, &self.argument_types(args)).is_some()
+    }
+
+    pub(super) fn unknown_function_error(&self, Ident { text: name, span }: &Ident) -> SqlError {
+        if !self.dialect.is_sqlite() && functions::is_postgres_function(name) {
+            return functions::unsupported(format_args!("function {name}")).with_span(*span);
+        }
+        let names = Function::names().filter(|it| !functions::is_operator(it));
+        SqlError::at(SqlState::UndefinedFunction, *span, format!("function {name} does not exist"))
+            .with_suggestion(nearest(name, names))
     }
 
     /// Selects an overload and casts `args` to its parameter types.
@@ -132,6 +143,11 @@ fn no_overload_error(name: &str, types: &[Option<Type>]) -> SqlError {
         (true, [operand]) => format!("operator does not exist: {name} {operand}"),
         _ => format!("function {name}({}) does not exist", types.join(", ")),
     };
-    SqlError::new(SqlState::UndefinedFunction, message)
-        .hint("you might need to add explicit type casts")
+    let hint = match (name, &types[..]) {
+        ("round" | "trunc", [_, "integer"]) => {
+            format!("cast the argument, as in {name}(x::numeric, 2)")
+        }
+        _ => "you might need to add explicit type casts".into(),
+    };
+    SqlError::new(SqlState::UndefinedFunction, message).hint(hint)
 }

@@ -1,8 +1,9 @@
 //! Binds references to CTEs and views. Queries are inlined, and writes become substatements.
 
 use super::from_clause::apply_column_aliases;
-use super::{Binder, BoundQuery, CteScope, Scope};
+use super::{Binder, BoundQuery, CteScope, Scope, SubstatementMode};
 use crate::error::Span;
+use crate::optimizer::is_volatile_plan;
 use crate::parse::ast::{Cte, CteBody, Ident};
 use crate::{SqlError, SqlResult, SqlState, limits};
 use alloc::format;
@@ -44,6 +45,7 @@ impl Binder<'_> {
     fn bind_cte(&mut self, scope: &CteScope<'_>, position: usize) -> SqlResult<BoundQuery> {
         let (cte, first_column) = (&scope.ctes[position], self.next_column_id());
         let visible = CteScope { ctes: visible_ctes(scope.ctes, position), ..*scope };
+        let start = self.bind_position();
         let mut bound = match &cte.body {
             CteBody::Write(_) => self.bind_writing_cte(scope.ctes, position)?,
             CteBody::Query(query) if cte.recursive => {
@@ -55,6 +57,14 @@ impl Binder<'_> {
                 Some(&visible),
             )?,
         };
+        // All references to a CTE must see the same random values.
+        if self.catalog.substatements.mode != SubstatementMode::Explain
+            && is_volatile_plan(&bound.plan)
+        {
+            let feature = "a WITH query with a volatile function";
+            bound =
+                self.bind_read_substatement(cte.name.span, feature, start, |_| Ok((bound, None)))?;
+        }
         self.cte_columns.push(first_column..self.next_column_id());
         apply_column_aliases(&mut bound, &cte.column_aliases)?;
         Ok(bound)

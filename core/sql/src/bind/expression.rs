@@ -18,7 +18,6 @@ use crate::value::Type;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_base::text::nearest;
 
 /// A context in which aggregates and window functions are not allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -484,14 +483,6 @@ impl Binder<'_> {
                 (Function::Coalesce | Function::Least | Function::Greatest, args) => {
                     self.unify_types(&mut args.iter_mut().collect::<Vec<_>>(), span)?;
                 }
-                (Function::Round | Function::Trunc, [number, _])
-                    if self.infer_type(number) == Some(Type::Real) && !self.dialect.is_sqlite() =>
-                {
-                    let message =
-                        format!("function {}(double precision, integer) does not exist", name.text);
-                    return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
-                        .hint(format!("cast the argument, as in {}(x::numeric, 2)", name.text)));
-                }
                 _ => {}
             }
             // `abs` overflows on the most negative value of an integer type.
@@ -508,12 +499,7 @@ impl Binder<'_> {
                 let message = format!("window function {} requires an OVER clause", name.text);
                 return Err(SqlError::at(SqlState::WrongObjectType, span, message));
             }
-            let error = SqlError::at(
-                SqlState::UndefinedFunction,
-                name.span,
-                format!("function {} does not exist", name.text),
-            );
-            return Err(error.with_suggestion(nearest(&name.text, Function::names())));
+            return Err(self.unknown_function_error(name));
         };
         if let Some(context) = calls.forbidden_in {
             return Err(context.aggregate_error(span));

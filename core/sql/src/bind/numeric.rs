@@ -9,7 +9,7 @@ use super::Binder;
 use super::cast::cast_expr;
 use crate::error::{Span, SqlResult};
 use crate::operator::BinaryOp;
-use crate::plan::{ColumnId, ColumnInfo, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value};
 use alloc::vec::Vec;
 
@@ -85,28 +85,6 @@ impl Binder<'_> {
             steps.push((op, operand));
         }
         self.range_checked(Expr::Chain { first: left.into(), rest: steps })
-    }
-
-    /// The result type of `abs`, `mod`, `sign` and the rounding functions. PostgreSQL defines
-    /// `sign` and rounding only for NUMERIC and DOUBLE PRECISION (`Type::Decimal` and
-    /// `Type::Real`).
-    pub(super) fn numeric_function_type(
-        &self,
-        function: Function,
-        args: &[PlanExpr],
-    ) -> Option<Type> {
-        let data_type =
-            args.first().and_then(|it| self.infer_type(it)).map(Type::without_precision);
-        if self.dialect.is_sqlite() {
-            return if function == Function::Sign { Some(Type::Integer) } else { data_type };
-        }
-        match function {
-            Function::Mod => self.common_type(args.iter()).map(Type::without_precision),
-            Function::Abs => data_type,
-            // Rounding to a number of digits, as in `round(x, 2)`, yields NUMERIC.
-            _ if args.len() == 2 && data_type != Some(Type::Real) => Some(Type::Decimal(None)),
-            _ => Some(data_type.filter(|it| it.is_decimal()).unwrap_or(Type::Real)),
-        }
     }
 
     /// Casts `expr` if it is a string literal, or has a compatible type with a different

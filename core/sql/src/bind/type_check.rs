@@ -85,14 +85,13 @@ impl Binder<'_> {
                 | Function::Replace
                 | Function::Concat
                 | Function::TypeOf => Some(Type::Text),
-                Function::Length | Function::Position => Some(Type::Integer),
+                Function::Length | Function::Position | Function::Sign => Some(Type::Integer),
                 Function::Abs
                 | Function::Round
                 | Function::Floor
                 | Function::Ceil
                 | Function::Trunc
-                | Function::Sign
-                | Function::Mod => self.numeric_function_type(*function, args),
+                | Function::Mod => self.infer_type(args.first()?).map(Type::without_precision),
                 // These draw random values for data generation. The first argument, a seed, has no
                 // say in the type.
                 Function::Uniform => self.common_type(args.iter().skip(1)),

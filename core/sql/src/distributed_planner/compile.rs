@@ -13,6 +13,7 @@ use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::operator::Comparison;
+use crate::optimizer::{has_volatile_call, is_volatile_plan};
 use crate::plan::{ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
 use alloc::format;
@@ -132,10 +133,10 @@ impl Planner<'_> {
     ) -> SqlResult<PhysicalExpr> {
         let on_shards = self.in_shard_subquery
             || matches!(fragment.location, Location::Replicated | Location::Shards(..));
-        // Subqueries and outer references pin the fragment to the gateway.
+        // Subqueries, outer references and volatile calls pin the fragment to the gateway.
         if fragment.location == Location::Anywhere
             && !on_shards
-            && self.has_subquery_or_outer_ref(expr)
+            && (self.has_subquery_or_outer_ref(expr) || has_volatile_call(expr))
         {
             fragment.location = Location::Gateway;
         }
@@ -185,7 +186,7 @@ impl Planner<'_> {
         if self.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns)) {
             return false;
         }
-        self.are_correlated_subqueries_colocated(expr, fragment)
+        !has_volatile_call(expr) && self.are_correlated_subqueries_colocated(expr, fragment)
     }
 
     fn are_correlated_subqueries_colocated(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
@@ -193,7 +194,8 @@ impl Planner<'_> {
         if let Some(query) = expr.subquery()
             && ColumnSet::from_plan(query).contains_any(&fragment.columns)
         {
-            is_colocated = self.is_subquery_colocated(query, &[], fragment);
+            is_colocated =
+                !is_volatile_plan(query) && self.is_subquery_colocated(query, &[], fragment);
         }
         expr.for_each_child(&mut |child| {
             is_colocated =

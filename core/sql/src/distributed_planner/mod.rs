@@ -31,6 +31,7 @@ pub use scan::SEQ_SCAN_MAX_ROWS;
 use super::dialect::Dialect;
 use super::error::SqlResult;
 use super::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan, SubqueryProbe};
+use super::optimizer::has_volatile_call;
 use super::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use super::shard::Sharding;
 use super::statistics::{Statistics, row_count};
@@ -240,7 +241,8 @@ impl<'p> Planner<'p> {
         for expr in rows.iter().flatten() {
             is_constant &= expr.literal().is_some()
                 || ColumnSet::from_expr(expr) == ColumnSet::default()
-                    && !super::optimizer::has_subquery(expr);
+                    && !super::optimizer::has_subquery(expr)
+                    && !has_volatile_call(expr);
         }
         let mut exchanges = Vec::new();
         let mut compiled = Vec::with_capacity(rows.len());
@@ -279,7 +281,7 @@ impl<'p> Planner<'p> {
         let mut required = needed.clone();
         conditions.iter().for_each(|it| required.add_expr(it));
         let fragment = match &input.operation {
-            LogicalOp::Scan(table) => {
+            LogicalOp::Scan(table) if !conditions.iter().any(has_volatile_call) => {
                 self.plan_scan(table, &input.columns, conditions, &required)?
             }
             _ => self.plan_node(input, &required)?,
@@ -328,7 +330,9 @@ impl<'p> Planner<'p> {
             // In a correlated subquery, equalities with the outer row become a hash table lookup
             // instead of a scan per outer row. The lookup may return extra rows, so the filter
             // stays.
-            if let Some(probe) = SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
+            if !compiled.iter().any(has_volatile_call)
+                && let Some(probe) =
+                    SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
             {
                 fragment.physical_plan = PhysicalPlan::Probe(probe.into());
                 fragment.explain = self.explain_node(

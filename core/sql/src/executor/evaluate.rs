@@ -341,7 +341,12 @@ impl Executor<'_> {
                 for arg in args {
                     values.push(self.evaluate(arg, row)?);
                 }
-                self.charge_value(super::function::call(*function, &values, self.dialect)?)
+                self.charge_value(match function {
+                    Function::Builtin(builtin) => {
+                        builtin.call_in(&self.meter.call_context, &values)?
+                    }
+                    _ => super::function::call(*function, &values, self.dialect)?,
+                })
             }
             Expr::ScalarSubquery(query) => self.scalar_subquery(query, row),
             _ => Ok(match self.evaluate_predicate(expr, row)? {

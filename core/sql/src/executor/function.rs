@@ -3,15 +3,14 @@
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
+use crate::functions::{check_length, to_lower, to_upper};
 use crate::operator::BinaryOp;
 use crate::plan::Function;
 use crate::value::{RoundingMode, Type, Value, binary_op, cast, coerce_to_number, negate, rounded};
 use alloc::format;
 use alloc::string::String;
 
-const MAX_TEXT_BYTES: usize = 16 << 20;
-
-pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
+pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
     let text_arg = |pos: usize| -> String {
         args.get(pos).map_or_else(String::new, |value| value.to_text(dialect))
     };
@@ -30,19 +29,6 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     }
     let first = args.first().unwrap_or(&Value::Null);
     let second = args.get(1);
-    let is_random = matches!(function, Function::Uniform | Function::Zipf);
-    // In the PostgreSQL dialect, the NULL-accepting and random functions take `bytea` arguments.
-    // Of all the others, only `length` does.
-    if let (Value::Bytes(bytes), false) = (first, dialect.is_sqlite() || accepts_null || is_random)
-    {
-        let message = format!("function {}(bytea) does not exist", function.name());
-        let length = Value::Integer(bytes.len() as i64);
-        return if function == Function::Length {
-            Ok(length)
-        } else {
-            Err(SqlError::new(SqlState::UndefinedFunction, message))
-        };
-    }
     Ok(match function {
         Function::Composite(op) => super::composite::call(op, args)?,
         Function::Builtin(builtin) => builtin.call(args)?,
@@ -61,8 +47,12 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         Function::Uniform => super::random::uniform(args)?,
         Function::Zipf => super::random::zipf(args)?,
         Function::Length => Value::Integer(text_arg(0).chars().count() as i64),
-        Function::Lower => Value::Text(text_arg(0).to_lowercase().into()),
-        Function::Upper => Value::Text(text_arg(0).to_uppercase().into()),
+        Function::Lower => {
+            Value::Text(text_arg(0).chars().map(to_lower).collect::<String>().into())
+        }
+        Function::Upper => {
+            Value::Text(text_arg(0).chars().map(to_upper).collect::<String>().into())
+        }
         Function::Substr => substr(&text_arg(0), args, dialect)?,
         Function::Trim | Function::TrimLeft | Function::TrimRight => {
             let (text, chars) =
@@ -80,9 +70,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         Function::Replace => {
             let (text, from, to) = (text_arg(0), text_arg(1), text_arg(2));
             let count = if from.is_empty() { 0 } else { text.matches(&from).count() };
-            if count.saturating_mul(to.len()).saturating_add(text.len()) > MAX_TEXT_BYTES {
-                return Err(string_too_long_error());
-            }
+            check_length(count.saturating_mul(to.len()).saturating_add(text.len()))?;
             if count == 0 {
                 Value::Text(text.into())
             } else {
@@ -140,9 +128,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             let mut result = String::new();
             for (pos, value) in args.iter().enumerate() {
                 result += if value.is_null() { String::new() } else { text_arg(pos) }.as_str();
-                if result.len() > MAX_TEXT_BYTES {
-                    return Err(string_too_long_error());
-                }
+                check_length(result.len())?;
             }
             Value::Text(result.into())
         }
@@ -154,11 +140,6 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             _ => "text",
         }),
     })
-}
-
-fn string_too_long_error() -> SqlError {
-    let message = format!("string length exceeds the maximum of {MAX_TEXT_BYTES} bytes");
-    SqlError::new(SqlState::ProgramLimitExceeded, message)
 }
 
 fn numeric_arg(function: Function, value: &Value, dialect: Dialect) -> SqlResult<Value> {

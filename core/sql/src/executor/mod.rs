@@ -38,6 +38,7 @@ pub use aggregate::{AggregateMode, HashAggregate, PhysicalAggregate};
 pub use batch::visit_scanned_columns;
 pub use column_vector::ColumnVector;
 pub use evaluate::evaluate_constant;
+pub(crate) use function::call as call_function;
 pub use join::{HashJoin, JoinType};
 pub use key_interner::KeyInterner;
 pub use probe::SubqueryProbe;
@@ -185,6 +186,7 @@ pub struct ResourceMeter {
     remaining_rows: Cell<u64>,
     /// The work limit: a statement that processes more rows fails.
     max_rows: u64,
+    call_context: crate::functions::CallContext,
     buffered_values: Cell<u64>,
     /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
@@ -200,6 +202,12 @@ pub struct ResourceMeter {
 pub type ScannedRow = (Rc<str>, Row);
 
 impl ResourceMeter {
+    /// Enables volatile functions.
+    pub(crate) fn with_random_seed(mut self, seed: u64) -> Self {
+        self.call_context.rng = Some(shardlab_base::Rng::derive(seed, /* stream */ 0).into());
+        self
+    }
+
     /// Logs the scanned rows, which requires row-at-a-time execution.
     pub(crate) fn with_scan_log(self) -> Self {
         Self { scan_log: Some(RefCell::default()), force_row_mode: Cell::new(true), ..self }
@@ -222,6 +230,7 @@ impl ResourceMeter {
             max_rows,
             buffered_values: Cell::new(buffered_values),
             probe_tables: RefCell::default(),
+            call_context: Default::default(),
             force_row_mode: Cell::new(false),
             scan_log: None,
             budget: None,

@@ -6,19 +6,40 @@
 
 pub(crate) mod args;
 mod array;
+mod binary;
 mod datetime;
+mod double_double;
+mod float;
+mod format;
 mod json;
+mod names;
+mod number_format;
+mod numeric;
+mod random;
+mod regex;
 mod resolve;
 mod series;
+mod string;
 
+pub(crate) use binary::valid_text;
+pub(crate) use names::is_postgres_function;
+pub use regex::RegexCache;
 pub(crate) use resolve::resolve;
+pub(crate) use string::{to_lower, to_upper};
 
+use crate::Dialect;
+use crate::executor::call_function;
+use crate::limits::MAX_TEXT_BYTES;
+use crate::plan::Function;
 use crate::value::{Type, Value};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::RefCell;
 use core::fmt;
+use shardlab_base::Rng;
 
 /// The declared type of a parameter or result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,9 +70,22 @@ pub type SetFn = fn(&[Value]) -> SqlResult<Vec<Vec<Value>>>;
 /// The values of a set of rows, row by row.
 pub type ValueStream = Box<dyn Iterator<Item = SqlResult<Value>>>;
 
+pub type RegexFn = fn(&[Value], &RegexCache) -> SqlResult<Value>;
+
+/// State that the calls within one execution of a plan share.
+#[derive(Clone, Debug, Default)]
+pub struct CallContext {
+    regexes: RegexCache,
+    pub(crate) rng: Option<RefCell<Rng>>,
+}
+
 #[derive(Clone, Copy)]
 pub enum Body {
     Scalar(ScalarFn),
+    /// An implementation that the SQLite dialect also uses.
+    Shared(Function),
+    Regex(RegexFn),
+    Volatile(fn(&mut Rng) -> SqlResult<Value>),
     /// A set-returning function, with the names and types of its output columns.
     Set {
         columns: &'static [(&'static str, Param)],
@@ -70,6 +104,8 @@ pub struct Builtin {
     pub result: Param,
     /// The last parameter takes one or more arguments.
     pub is_variadic: bool,
+    /// The number of trailing parameters that a call may omit.
+    pub optional_params: usize,
     /// A NULL argument yields NULL, or no rows, without a call to the body.
     pub is_strict: bool,
     pub body: Body,
@@ -77,7 +113,7 @@ pub struct Builtin {
 
 impl Builtin {
     const fn new(name: &'static str, params: &'static [Param], result: Param, body: Body) -> Self {
-        Self { name, params, result, is_variadic: false, is_strict: true, body }
+        Self { name, params, result, is_variadic: false, optional_params: 0, is_strict: true, body }
     }
 
     /// A strict scalar function or operator.
@@ -110,11 +146,37 @@ impl Builtin {
         Self { is_strict: false, ..self }
     }
 
+    const fn optional(self, optional_params: usize) -> Self {
+        Self { optional_params, ..self }
+    }
+
+    const fn shared(
+        name: &'static str,
+        params: &'static [Param],
+        result: Param,
+        function: Function,
+    ) -> Self {
+        Self::new(name, params, result, Body::Shared(function))
+    }
+
+    const fn regex(
+        name: &'static str,
+        params: &'static [Param],
+        result: Param,
+        body: RegexFn,
+    ) -> Self {
+        Self::new(name, params, result, Body::Regex(body))
+    }
+
     fn skips_call(&self, args: &[Value]) -> bool {
         self.is_strict && args.iter().any(Value::is_null)
     }
 
     pub fn call(&self, args: &[Value]) -> SqlResult<Value> {
+        self.call_in(&CallContext::default(), args)
+    }
+
+    pub(crate) fn call_in(&self, context: &CallContext, args: &[Value]) -> SqlResult<Value> {
         match self.body {
             Body::Set { .. } | Body::Stream(_) => Err(unsupported(format_args!(
                 "set-returning function {} in this context",
@@ -122,6 +184,12 @@ impl Builtin {
             ))),
             _ if self.skips_call(args) => Ok(Value::Null),
             Body::Scalar(body) => body(args),
+            Body::Shared(function) => call_function(function, args, Dialect::Postgres),
+            Body::Regex(body) => body(args, &context.regexes),
+            Body::Volatile(body) => match &context.rng {
+                Some(rng) => body(&mut rng.borrow_mut()),
+                None => Err(unsupported(format_args!("{}() in this context", self.name))),
+            },
         }
     }
 
@@ -165,6 +233,14 @@ impl fmt::Debug for Builtin {
 
 pub(crate) fn builtins() -> impl Iterator<Item = &'static Builtin> {
     [
+        string::BUILTINS,
+        binary::BUILTINS,
+        format::BUILTINS,
+        float::BUILTINS,
+        numeric::BUILTINS,
+        number_format::BUILTINS,
+        regex::BUILTINS,
+        random::BUILTINS,
         array::BUILTINS,
         series::BUILTINS,
         datetime::BUILTINS,
@@ -178,6 +254,15 @@ pub(crate) fn builtins() -> impl Iterator<Item = &'static Builtin> {
 }
 
 pub(crate) fn overloads(name: &str) -> impl Iterator<Item = &'static Builtin> {
+    let name = match name {
+        "ceiling" => "ceil",
+        "character_length" => "char_length",
+        "pow" => "power",
+        "uuid_generate_v4" => "gen_random_uuid",
+        "||/" => "cbrt",
+        "^@" => "starts_with",
+        _ => name,
+    };
     builtins().filter(move |it| it.name == name)
 }
 
@@ -188,4 +273,25 @@ pub(crate) fn is_operator(name: &str) -> bool {
 
 pub(crate) fn unsupported(feature: impl fmt::Display) -> SqlError {
     SqlError::new(SqlState::FeatureNotSupported, format!("{feature} is not supported"))
+}
+
+fn invalid_parameter(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::InvalidParameterValue, message)
+}
+
+pub(crate) fn check_length(bytes: usize) -> SqlResult<()> {
+    if bytes > MAX_TEXT_BYTES {
+        let message = format!("string length exceeds the maximum of {MAX_TEXT_BYTES} bytes");
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+    }
+    Ok(())
+}
+
+fn text(result: &str) -> SqlResult<Value> {
+    check_length(result.len())?;
+    Ok(Value::text(result))
+}
+
+fn count(result: usize) -> SqlResult<Value> {
+    Ok(Value::Integer(result as i64))
 }

@@ -63,7 +63,7 @@ impl Builtin {
     /// `None` if the overload cannot take the arguments.
     fn score(&self, types: &[Option<Type>]) -> Option<Score> {
         let arity = self.params.len();
-        if types.len() < arity || types.len() > arity && !self.is_variadic {
+        if types.len() + self.optional_params < arity || types.len() > arity && !self.is_variadic {
             return None;
         }
         let element = Some(self.element_type(types));

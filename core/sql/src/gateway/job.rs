@@ -381,6 +381,7 @@ impl Job {
         if matches!(next, Continuation::Write(_)) && !read.predicate_locks.is_empty() {
             gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
         }
+        read.random_seed.set(gateway.next_random_seed());
         let step = read.advance(input.shards);
         self.rows_processed += read.rows_processed.take();
         match (step?, next) {

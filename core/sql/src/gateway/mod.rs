@@ -76,6 +76,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::Time;
+use shardlab_base::hash::StableHasher;
 use transaction::Session;
 
 #[derive(Clone, Debug, Default)]
@@ -89,6 +90,7 @@ pub struct Gateway {
     grant: local::Grant,
     index: usize,
     report_seq: (u64, u64),
+    random_seeds_issued: u64,
     /// The latest timestamp received from the oracle.
     now: Timestamp,
     committed_catalog: Rc<Catalog>,
@@ -164,6 +166,13 @@ impl Gateway {
         {
             Estimates::merge(&mut self.estimates, estimates);
         }
+    }
+
+    /// Differs between calls, gateways and restarts.
+    fn next_random_seed(&mut self) -> u64 {
+        self.random_seeds_issued += 1;
+        let (incarnation, _) = self.report_seq;
+        StableHasher::of(&(self.index as u64, incarnation, self.random_seeds_issued))
     }
 
     pub fn observe_timestamp(&mut self, timestamp: Timestamp) {

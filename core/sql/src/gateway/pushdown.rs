@@ -11,6 +11,7 @@ use super::{Gateway, Reply};
 use crate::catalog::Table;
 use crate::distributed_planner::{DistributedPlan, StageKind};
 use crate::executor::{PhysicalPlan, has_subquery};
+use crate::optimizer::has_volatile_call;
 use crate::parse::statement::{ConflictResolution, IndexScope};
 use crate::shard::{Modification, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
@@ -39,7 +40,9 @@ fn as_fragment(plan: &DistributedPlan) -> Option<(PhysicalPlan, Vec<usize>)> {
     let fragment = match &plan.root {
         PhysicalPlan::StageOutput(0) => fragment,
         PhysicalPlan::Project(input, exprs)
-            if **input == PhysicalPlan::StageOutput(0) && !exprs.iter().any(has_subquery) =>
+            if **input == PhysicalPlan::StageOutput(0)
+                && !exprs.iter().any(has_subquery)
+                && !exprs.iter().any(has_volatile_call) =>
         {
             PhysicalPlan::Project(Box::new(fragment), exprs.clone())
         }
@@ -123,7 +126,8 @@ impl Gateway {
             is_single_shard: shards.len() == 1,
             commit: matches!(shards[..], [shard] if txn.can_commit_with_write(shard)),
         };
-        Some((modification, shards, options.returned_columns()))
+        let is_volatile = modification.returning.iter().flatten().any(has_volatile_call);
+        (!is_volatile).then(|| (modification, shards, options.returned_columns()))
     }
 }
 

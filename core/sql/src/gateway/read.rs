@@ -26,6 +26,8 @@ const NO_HASH_SET: bool = false;
 
 #[derive(Clone, Debug)]
 pub(super) struct QueryExecution {
+    /// Seeds the volatile functions of the next stage that runs at the gateway.
+    pub(super) random_seed: Cell<u64>,
     distributed_plan: DistributedPlan,
     pub(super) column_types: Vec<Type>,
     /// The output of each completed stage.
@@ -63,6 +65,7 @@ impl QueryExecution {
             stage_stats: None,
             recursions: Vec::new(),
             settings,
+            random_seed: Cell::new(0),
             rows_processed: Cell::new(0),
             predicate_locks: Vec::new(),
         }
@@ -164,7 +167,10 @@ impl QueryExecution {
         };
         let mut new_rows = Vec::new();
         if !limit_reached(recursion) {
-            let meter = recursion.meter(self.settings.work_limit).with_budget(self.settings.budget);
+            let meter = recursion
+                .meter(self.settings.work_limit)
+                .with_budget(self.settings.budget)
+                .with_random_seed(next_seed(&self.random_seed));
             let executor = Executor {
                 dialect: self.settings.dialect,
                 store: None,
@@ -284,7 +290,7 @@ impl QueryExecution {
     }
 
     fn run_locally(&self, fragment: &PhysicalPlan) -> SqlResult<Vec<Row>> {
-        let meter = self.settings.meter();
+        let meter = self.settings.meter().with_random_seed(next_seed(&self.random_seed));
         let executor = Executor {
             stage_outputs: &self.stage_outputs,
             ..Executor::scalar(self.settings.dialect, &meter)
@@ -293,4 +299,8 @@ impl QueryExecution {
         self.rows_processed.update(|total| total + meter.rows_processed());
         rows
     }
+}
+
+fn next_seed(seed: &Cell<u64>) -> u64 {
+    seed.replace(seed.get().wrapping_add(1))
 }

@@ -7,11 +7,13 @@ mod key_lists;
 mod known_values;
 mod push_down_filter;
 mod simplify;
+mod volatility;
 mod walk;
 
 pub use constant_folding::{compile_scalar, fold_constants};
 pub(crate) use key_lists::MAX_UNHASHED_KEYS;
 pub use push_down_filter::{has_subquery, push_down_filters};
+pub(crate) use volatility::{has_volatile_call, is_volatile, is_volatile_plan};
 
 use crate::dialect::Dialect;
 use crate::plan::{ColumnInfo, LogicalPlan};

@@ -4,6 +4,7 @@
 //! helpers that return an operator and a list of predicates return the retained ones.
 
 use super::disjunctions::{is_plain_comparison, reads_only};
+use super::{has_volatile_call, is_volatile};
 use crate::error::SqlResult;
 use crate::plan::{
     Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp, LogicalPlan,
@@ -19,6 +20,12 @@ const MAX_INLINING_GROWTH: usize = 256;
 pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> LogicalPlan {
     let LogicalPlan { operation, columns } = plan;
     let (operation, retained) = match operation {
+        LogicalOp::Filter(input, predicates) if predicates.iter().any(is_volatile) => {
+            let (volatile, mut pushed): (Vec<_>, Vec<_>) =
+                predicates.into_iter().partition(is_volatile);
+            pushed.append(&mut conditions);
+            (LogicalOp::Filter(push_down_filters(*input, pushed).into(), volatile), Vec::new())
+        }
         LogicalOp::Filter(input, mut predicates) => {
             predicates.append(&mut conditions);
             return push_down_filters(*input, predicates);
@@ -300,7 +307,8 @@ fn substitute_columns(
         let needs_rewrite = definitions.clone().any(|(id, expr)| **expr != Expr::Column(*id));
         // Inlining a definition with a subquery would run that subquery twice. A predicate with a
         // subquery of its own is retained too, because substitution does not reach into it.
-        let inlines_subquery = definitions.any(|(_, expr)| has_subquery(expr));
+        let inlines_subquery =
+            definitions.any(|(_, expr)| has_subquery(expr) || has_volatile_call(expr));
         if !needs_rewrite {
             pushed.push(condition);
         } else if inlines_subquery || has_subquery(&condition) {

@@ -30,6 +30,7 @@ enum Operator {
     },
     IsNull,
     NotNull,
+    SimilarTo,
     Cast,
     Collate,
 }
@@ -84,6 +85,11 @@ impl Parser<'_> {
     /// Parses an expression that stops before AND and OR.
     pub(super) fn parse_conjunct(&mut self) -> SqlResult<Expr> {
         self.parse_subexpr(NOT_PRECEDENCE)
+    }
+
+    /// Parses an expression that stops before IN, LIKE and comparisons.
+    pub(super) fn parse_string_operand(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(BUILTIN_PRECEDENCE)
     }
 
     /// Parses a primary expression with signs and casts, such as a DEFAULT value.
@@ -223,13 +229,20 @@ impl Parser<'_> {
             }
             6 if is_keyword("isnull") => (Operator::IsNull, IS_PRECEDENCE),
             7 if is_keyword("between") => (Operator::Between, precedences.in_like_between),
+            7 if is_keyword("similar") && self.is_keyword_at(1 + usize::from(negated), "to") => {
+                (Operator::SimilarTo, precedences.in_like_between)
+            }
             7 if is_keyword("notnull") => (Operator::NotNull, IS_PRECEDENCE),
             7 if is_keyword("collate") => (Operator::Collate, POSTFIX_PRECEDENCE),
             _ => return None,
         };
         let may_be_negated = matches!(
             operator,
-            Operator::In | Operator::Between | Operator::Like { .. } | Operator::NotNull
+            Operator::In
+                | Operator::Between
+                | Operator::SimilarTo
+                | Operator::Like { .. }
+                | Operator::NotNull
         );
         (may_be_negated || !negated).then_some((operator, negated, precedence))
     }
@@ -266,6 +279,7 @@ impl Parser<'_> {
                 let right = self.parse_subexpr(precedence + 1)?;
                 self.make_call(symbol, vec![left, right], start)
             }
+            Operator::SimilarTo => self.parse_similar_to(left, negated),
             Operator::Is => self.parse_is(left),
             Operator::IsNull => self.make_expr(
                 ExprKind::IsNull { operand: left.into(), negated: false },
@@ -308,15 +322,18 @@ impl Parser<'_> {
             }
             Operator::Collate => {
                 // Only bytewise collations are supported.
+                if self.eat_keyword("pg_catalog") {
+                    self.expect_symbol(".")?;
+                }
                 let name = self.parse_ident("a collation")?;
                 if matches!(
                     name.text.to_ascii_lowercase().as_str(),
-                    "binary" | "c" | "posix" | "ucs_basic"
+                    "binary" | "c" | "default" | "posix" | "ucs_basic"
                 ) {
                     return Ok(left);
                 }
-                let message = alloc::format!("collation \"{}\" does not exist", name.text);
-                Err(SqlError::at(SqlState::UndefinedObject, name.span, message)
+                let message = alloc::format!("collation \"{}\" is not supported", name.text);
+                Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
                     .hint("only bytewise collations, such as \"C\", are supported"))
             }
         }

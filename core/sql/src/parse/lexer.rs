@@ -1,5 +1,6 @@
 //! SQL lexer.
 
+use super::escapes::{expand_backslashes, expand_unicode};
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{Span, SqlError, SqlResult};
@@ -135,7 +136,7 @@ impl Lexer<'_> {
         let first = self.peek(0);
         match first {
             _ if start >= self.text.len() => Ok(TokenKind::Eof),
-            b'\'' => self.scan_quoted('\'', /* escapes */ false).map(TokenKind::StringLiteral),
+            b'\'' => self.scan_string(/* escapes */ false).map(TokenKind::StringLiteral),
             b'"' => self.scan_quoted('"', /* escapes */ false).map(TokenKind::QuotedIdent),
             // Backticks allow quoted identifiers in SQL that is itself embedded in double quotes.
             b'`' => self.scan_quoted('`', /* escapes */ false).map(TokenKind::QuotedIdent),
@@ -144,7 +145,15 @@ impl Lexer<'_> {
             }
             b'e' | b'E' if self.peek(1) == b'\'' && !self.dialect.is_sqlite() => {
                 self.pos += 1;
-                self.scan_quoted('\'', /* escapes */ true).map(TokenKind::StringLiteral)
+                let text = expand_backslashes(&self.scan_string(/* escapes */ true)?);
+                text.map(TokenKind::StringLiteral).map_err(|it| it.with_span(self.span_from(start)))
+            }
+            b'u' | b'U'
+                if self.peek(1) == b'&'
+                    && matches!(self.peek(2), b'\'' | b'"')
+                    && !self.dialect.is_sqlite() =>
+            {
+                self.scan_unicode()
             }
             b'$' if self.peek(1).is_ascii_digit() => {
                 self.pos += 1;
@@ -197,7 +206,48 @@ impl Lexer<'_> {
         ))
     }
 
-    /// A doubled quote stands for itself. `escapes` enables backslash escapes.
+    /// In PostgreSQL, a string continues in another that follows after a line break.
+    fn scan_string(&mut self, escapes: bool) -> SqlResult<String> {
+        let mut content = self.scan_quoted('\'', escapes)?;
+        loop {
+            let end = self.pos;
+            self.skip_trivia()?;
+            let gap = &self.text[end..self.pos];
+            if self.peek(0) != b'\''
+                || !gap.contains('\n')
+                || gap.contains("/*")
+                || self.dialect.is_sqlite()
+            {
+                self.pos = end;
+                return Ok(content);
+            }
+            content += &self.scan_quoted('\'', escapes)?;
+        }
+    }
+
+    /// Scans `U&'…'` or `U&"…"`, with an optional UESCAPE clause.
+    fn scan_unicode(&mut self) -> SqlResult<TokenKind> {
+        let (start, is_string, escapes) = (self.pos, self.peek(2) == b'\'', false);
+        self.pos += 2;
+        let content =
+            if is_string { self.scan_string(escapes)? } else { self.scan_quoted('"', escapes)? };
+        let end = self.pos;
+        self.skip_trivia()?;
+        let next_word = self.text.get(self.pos..self.pos + "uescape".len());
+        let escape = if let Some(word) = next_word.filter(|it| it.eq_ignore_ascii_case("uescape")) {
+            self.pos += word.len();
+            self.skip_trivia()?;
+            if self.peek(0) == b'\'' { self.scan_string(escapes)? } else { String::new() }
+        } else {
+            self.pos = end;
+            "\\".into()
+        };
+        let text =
+            expand_unicode(&content, &escape).map_err(|it| it.with_span(self.span_from(start)))?;
+        Ok(if is_string { TokenKind::StringLiteral(text) } else { TokenKind::QuotedIdent(text) })
+    }
+
+    /// A doubled quote stands for itself. With `escapes`, a backslash and the next character are kept.
     fn scan_quoted(&mut self, closing_quote: char, escapes: bool) -> SqlResult<String> {
         let start = self.pos;
         let mut content = String::new();
@@ -210,23 +260,8 @@ impl Lexer<'_> {
                 }
                 content.push(closing_quote);
             } else if ch == '\\' && escapes {
-                content.push(match chars.next() {
-                    Some((_, 'n')) => '\n',
-                    Some((_, 't')) => '\t',
-                    Some((_, 'r')) => '\r',
-                    Some((_, 'x')) => {
-                        let mut code = 0;
-                        for _ in 0..2 {
-                            let digit = chars.peek().and_then(|(_, next)| next.to_digit(16));
-                            let Some(digit) = digit else { break };
-                            code = 16 * code + digit;
-                            chars.next();
-                        }
-                        char::from_u32(code).unwrap_or_default()
-                    }
-                    Some((_, other)) => other,
-                    None => break,
-                });
+                content.push(ch);
+                content.extend(chars.next().map(|(_, escaped)| escaped));
             } else {
                 content.push(ch);
             }

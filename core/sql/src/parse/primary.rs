@@ -219,6 +219,11 @@ impl Parser<'_> {
                 self.make_expr(ExprKind::Clock(function), start, 0)
             }
             "extract" if is_call && !self.dialect.is_sqlite() => self.parse_extract(start),
+            "overlay" | "position" | "substring" | "trim"
+                if is_call && !self.dialect.is_sqlite() =>
+            {
+                self.parse_string_function(&word)
+            }
             _ if is_call && !Self::is_reserved(&word) => self.parse_call(),
             // Reserved keywords that are also function names.
             "left" | "right" | "values" if is_call => self.parse_call(),
@@ -336,15 +341,6 @@ impl Parser<'_> {
         let mut arguments = Vec::new();
         if !star && !self.at_symbol(")") {
             arguments = self.parse_comma_separated(Self::parse_expr)?;
-        }
-        // The standard's form: substring(text FROM start FOR length).
-        for (preceding_args, keyword) in [(1, "from"), (2, "for")] {
-            if name.text == "substring"
-                && arguments.len() == preceding_args
-                && self.eat_keyword(keyword)
-            {
-                arguments.push(self.parse_expr()?);
-            }
         }
         let (order_by, within_group) = self.parse_end_of_arguments(distinct)?;
         let mut filter = None;

@@ -15,8 +15,6 @@ const MAX_REPORT_BYTES: usize = 20_000;
 
 /// Statements that fail with a different SQLSTATE than in PostgreSQL, each with our code.
 const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
-    // `sqrt` is not implemented.
-    ("select sqrt(-1)", "42883"),
     // Untyped literals do not go through PostgreSQL's overload resolution.
     ("SELECT DATE '2001-09-28' + '1 day'", "22007"),
     ("SELECT sum('a') FROM prices", "42883"),
@@ -164,6 +162,26 @@ fn query_forms() {
 #[test]
 fn ctes_in_dml() {
     check_fixture("with", include_str!("postgres_fixtures/with.sql"));
+}
+
+#[test]
+fn mathematical_functions() {
+    check_fixture("math", include_str!("postgres_fixtures/math.sql"));
+}
+
+#[test]
+fn string_functions() {
+    check_fixture("strings", include_str!("postgres_fixtures/strings.sql"));
+}
+
+#[test]
+fn regular_expressions() {
+    check_fixture("regex", include_str!("postgres_fixtures/regex.sql"));
+}
+
+#[test]
+fn volatile_functions() {
+    check_fixture("random", include_str!("postgres_fixtures/random.sql"));
 }
 
 #[test]

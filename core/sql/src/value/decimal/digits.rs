@@ -107,6 +107,11 @@ pub(super) fn mul_pow10(digits: &[u32], exponent: usize) -> Digits {
     trimmed(result)
 }
 
+pub(super) fn div_pow10(digits: &[u32], exponent: usize) -> Digits {
+    let high_limbs = digits.get(exponent / LIMB_DIGITS..).unwrap_or_default();
+    div_rem_limb(high_limbs, 10_u32.pow((exponent % LIMB_DIGITS) as u32)).0
+}
+
 /// A zero divisor yields quotient 0.
 pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
     if let [divisor] = divisor {

@@ -7,12 +7,12 @@ use super::{Decimal, digits, pow10};
 use crate::error::SqlResult;
 use crate::limits;
 
-const MIN_SIGNIFICANT_DIGITS: i64 = 16;
+pub(super) const MIN_SIGNIFICANT_DIGITS: i64 = 16;
 
 impl Decimal {
     /// The leading group of four decimal digits and its weight (its power of 10,000). PostgreSQL
     /// stores numerics in such groups and derives a quotient's scale from them.
-    fn leading_group(&self) -> (u64, i64) {
+    pub(super) fn leading_group(&self) -> (u64, i64) {
         let digits = self.digits();
         let Some((highest, rest)) = digits.split_last() else { return (0, 0) };
         let (mut leading_digits, mut length) = (u64::from(*highest), highest.ilog10() + 1);

@@ -5,6 +5,7 @@
 
 mod digits;
 mod divide;
+mod math;
 mod round;
 mod text;
 
