@@ -16,8 +16,20 @@ impl SchemaImporter {
             self.read_regions(reader);
             return;
         }
+        if let Some(kind) = reader.eat_any(&["type", "domain", "sequence"]) {
+            let name = reader.qualified_name().unwrap_or_default().name;
+            if !reader.at(&["owner"]) && !reader.at(&["owned"]) {
+                let sql = format!(
+                    "alter {kind} {} {}",
+                    super::quote_identifier(&name),
+                    self.translate(reader.tokens)
+                );
+                self.add_prerequisite(&sql, &name, line);
+            }
+            return;
+        }
         if !reader.eat(&["table"]) {
-            // Ignore ALTER INDEX, ALTER SEQUENCE and similar statements.
+            // Ignore ALTER INDEX and similar statements.
             return;
         }
         reader.eat(&["if", "exists"]);
@@ -50,6 +62,8 @@ impl SchemaImporter {
             for action in split_commas(reader.tokens) {
                 self.read_alter_action(&mut draft, TokenReader::new(action), line);
             }
+        } else if reader.skip_to(&["foreign", "check"]) {
+            self.warn(line, &draft.name, "foreign key or CHECK on a single partition skipped");
         }
         self.drafts[index] = draft;
     }
@@ -105,23 +119,25 @@ impl SchemaImporter {
                 column.not_null = true;
             } else if reader.eat(&["drop", "not", "null"]) {
                 column.not_null = false;
-            } else if reader.eat(&["add"]) && self.eat_identity(&mut reader) {
-                column.is_identity = true;
+            } else if reader.eat(&["add"])
+                && let Some(sql) = self.read_generated(&mut reader)
+            {
+                column.generated_sql = Some(sql);
             } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
                 self.warn(
                     line,
                     &format!("{}.{name}", draft.name),
-                    "ALTER COLUMN TYPE is not supported; the original type is kept",
+                    "ALTER COLUMN TYPE skipped; the original type is kept",
                 );
             }
-        } else if !action_start.at(&["owner"]) && !action_start.at(&["auto_increment"]) {
-            // OWNER and AUTO_INCREMENT are skipped silently. Any other action gets a warning that
+        } else if !action_start.at(&["owner"]) {
+            // OWNER is skipped silently. Any other action gets a warning that
             // names it by its first three words.
             let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
             let keywords: alloc::vec::Vec<String> = keywords.collect();
             let is_drop_or_rename = action_start.at(&["drop"]) || action_start.at(&["rename"]);
             let reason = if is_drop_or_rename {
-                "DROP and RENAME are not supported; the original definition is kept"
+                "DROP or RENAME skipped; the original definition is kept"
             } else {
                 IGNORED_REASON
             };

@@ -16,8 +16,7 @@ pub(super) struct TableDraft {
     pub(super) line: u32,
     pub(super) columns: Vec<ColumnDraft>,
     pub(super) unique_keys: Vec<UniqueKeyDraft>,
-    /// CHECK expressions with their line numbers.
-    pub(super) checks: Vec<(Vec<Token>, u32)>,
+    pub(super) checks: Vec<CheckDraft>,
     pub(super) foreign_keys: Vec<ForeignKeyDraft>,
     pub(super) indexes: Vec<IndexDraft>,
     pub(super) distribution: TableDistribution,
@@ -32,23 +31,38 @@ pub(super) struct ColumnDraft {
     pub(super) data_type: MappedType,
     pub(super) not_null: bool,
     pub(super) default: Option<Vec<Token>>,
-    pub(super) is_identity: bool,
+    pub(super) auto_increments: bool,
+    /// The GENERATED clause of an identity or generated column.
+    pub(super) generated_sql: Option<String>,
+    pub(super) line: u32,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct CheckDraft {
+    pub(super) name: Option<String>,
+    pub(super) condition: Vec<Token>,
     pub(super) line: u32,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct UniqueKeyDraft {
+    pub(super) name: Option<String>,
     pub(super) columns: Vec<String>,
     pub(super) primary: bool,
+    /// NULLS NOT DISTINCT with a leading space, or empty.
+    pub(super) nulls_sql: &'static str,
+    /// The DEFERRABLE clause with a leading space, or empty.
+    pub(super) timing_sql: &'static str,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ForeignKeyDraft {
+    pub(super) name: Option<String>,
     pub(super) columns: Vec<String>,
     pub(super) referenced_table: QualifiedName,
     pub(super) referenced_columns: Vec<String>,
-    /// SQL for ON DELETE and ON UPDATE.
-    pub(super) actions_sql: String,
+    /// SQL for MATCH, ON DELETE, ON UPDATE and DEFERRABLE, each with a leading space.
+    pub(super) options: Vec<String>,
     pub(super) line: u32,
 }
 
@@ -56,13 +70,8 @@ pub(super) struct ForeignKeyDraft {
 pub(super) struct IndexDraft {
     pub(super) name: String,
     pub(super) unique: bool,
-    /// SQL for GLOBAL or GLOBAL ASYNC, with a leading space; empty for a local index.
-    pub(super) scope_sql: &'static str,
-    /// INCLUDE columns.
-    pub(super) included: Vec<String>,
-    /// The partial index predicate; empty for a full index.
-    pub(super) filter: Vec<Token>,
-    pub(super) columns: Vec<String>,
+    /// The part of CREATE INDEX that follows the table name.
+    pub(super) definition_sql: String,
     pub(super) line: u32,
 }
 

@@ -5,52 +5,56 @@
 //! as views and queries, run after all tables exist. `translate` turns source tokens into this
 //! engine's SQL. An `object` is the name by which a warning refers to a table, column or the like.
 
-use super::draft::{ColumnDraft, ForeignKeyDraft, PartitionBound, TableDistribution, TableDraft};
-use super::expression::{identifier_list, quote_identifier, strip_parens};
+use super::draft::{PartitionBound, TableDistribution, TableDraft};
+use super::emit_table::Clause;
+use super::expression::quote_identifier;
+use super::script::Script;
 use super::{DeferredStatement, ImportedSchema, SchemaImporter};
-use crate::value::Type;
-use crate::{Cluster, Dialect, Settings, Value};
+
+use crate::Value;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// A constraint that is dropped with a warning if the engine rejects it.
-struct OptionalConstraint {
-    sql: String,
-    /// Names the constraint in warnings.
-    object: String,
-    line: u32,
+fn add_constraint(script: &mut Script, table: &str, constraint: &Clause) -> crate::SqlResult<()> {
+    script.push(&format!("alter table {} add {}", quote_identifier(table), constraint.sql))
 }
 
 impl SchemaImporter {
-    /// Emits the tables in dependency order, then the deferred statements.
+    /// Emits the types and sequences, the tables in dependency order, the foreign keys that close
+    /// cycles, and then the deferred statements.
     pub(super) fn emit(mut self) -> ImportedSchema {
-        let mut cluster = Cluster::new(Settings::default());
-        let mut imported = ImportedSchema::default();
+        let mut script = self.prerequisites.clone();
+        let (mut imported, mut foreign_keys) = (ImportedSchema::default(), Vec::new());
         for position in self.creation_order() {
-            let Some(text) = self.emit_table(position, &mut cluster) else { continue };
+            let Some(postponed) = self.emit_table(self.drafts[position].clone(), &mut script)
+            else {
+                continue;
+            };
+            let draft = &self.drafts[position];
+            foreign_keys.extend(postponed.into_iter().map(|it| (draft.name.clone(), it)));
             imported.table_count += 1;
-            imported.max_partitions =
-                imported.max_partitions.max(self.drafts[position].partitions.len());
-            imported.sql += &text;
-        }
-        for DeferredStatement { line, tokens, .. } in core::mem::take(&mut self.deferred) {
-            let (object, text) = self.emit_deferred(&tokens);
-            // Validate queries with EXPLAIN instead of running them.
-            let probe =
-                if text.starts_with("select") { format!("explain {text}") } else { text.clone() };
-            match cluster.run(&probe) {
-                Ok(_) => imported.sql += &format!("{text};\n"),
-                Err(error) => self.warn(line, &object, &error.message),
+            imported.max_partitions = imported.max_partitions.max(draft.partitions.len());
+            if draft.name != draft.source_name.name {
+                let reason =
+                    format!("renamed to {}: another schema has the same table", draft.name);
+                let (line, object) = (draft.line, draft.source_name.name.clone());
+                self.warn(line, &object, &reason);
             }
         }
-        let mut warnings = core::mem::take(&mut self.warnings);
-        warnings.sort_by_key(|it| it.line);
-        imported.warnings = warnings;
-        imported
+        foreign_keys.retain(|(table, key)| add_constraint(&mut script, table, key).is_err());
+        for statement in core::mem::take(&mut self.deferred) {
+            self.emit_deferred(&statement, &mut script);
+        }
+        // A deferred statement may have created the referenced key.
+        for (table, key) in foreign_keys {
+            self.try_clause(key, &table, |it| add_constraint(&mut script, &table, it));
+        }
+        self.warnings.sort_by_key(|it| it.line);
+        ImportedSchema { sql: script.sql, warnings: self.warnings, ..imported }
     }
 
-    /// Sorts tables topologically by foreign key. On a cycle, the first blocked table goes next.
+    /// Sorts tables topologically by foreign key, breaking each cycle at one of its tables.
     /// Returns indexes into `drafts`. Partitions of another table are omitted.
     fn creation_order(&self) -> Vec<usize> {
         let dependencies = |draft: &TableDraft| -> Vec<usize> {
@@ -75,192 +79,25 @@ impl SchemaImporter {
                 if is_blocked { blocked.push(position) } else { order.push(position) }
             }
             if blocked.len() == pending_count {
-                order.push(blocked.remove(0));
+                // Following enough references from a blocked table ends within a cycle.
+                let parent = |child: usize| {
+                    dependencies[child]
+                        .iter()
+                        .copied()
+                        .find(|it| *it != child && blocked.binary_search(it).is_ok())
+                };
+                let in_cycle =
+                    (0..pending_count).fold(blocked[0], |it, _| parent(it).unwrap_or(it));
+                blocked.retain(|it| *it != in_cycle);
+                order.push(in_cycle);
             }
             pending = blocked;
         }
         order
     }
 
-    /// Emits CREATE TABLE and its indexes. If the engine rejects the table, retries without the
-    /// failing constraints, then without SHARD BY. Returns `None` if that fails too.
-    fn emit_table(&mut self, position: usize, cluster: &mut Cluster) -> Option<String> {
-        let mut draft = self.drafts[position].clone();
-        let mut definitions: Vec<String> = Vec::new();
-        for column in &draft.columns {
-            definitions.push(self.emit_column(&draft, column));
-        }
-        // `emit_column` declares a single-column primary key inline.
-        for key in draft.unique_keys.iter().filter(|it| it.columns.len() > 1 || !it.primary) {
-            let keyword = if key.primary { "primary key" } else { "unique" };
-            definitions.push(format!("{keyword} ({})", identifier_list(&key.columns)));
-        }
-        let mut constraints = self.emit_checks(&draft);
-        for foreign_key in core::mem::take(&mut draft.foreign_keys) {
-            let referenced_draft =
-                self.draft_index(&foreign_key.referenced_table).filter(|it| *it != position);
-            let tables = &cluster.gateway().catalog().tables;
-            if referenced_draft.is_some_and(|it| !tables.contains_key(&self.drafts[it].name)) {
-                let object = format!("foreign key on {}", draft.name);
-                self.warn(
-                    foreign_key.line,
-                    &object,
-                    "skipped: circular reference, or the referenced table was not imported",
-                );
-                continue;
-            }
-            constraints.push(self.emit_foreign_key(&draft, &foreign_key));
-        }
-        let shard_by = self.emit_shard_by(&draft);
-        let quoted_name = quote_identifier(&draft.name);
-        let create_table_sql = |constraints: &[OptionalConstraint], shard_by: &str| {
-            let elements = definitions.iter().chain(constraints.iter().map(|it| &it.sql));
-            let elements: Vec<&str> = elements.map(String::as_str).collect();
-            format!("create table {quoted_name} (\n  {}\n){shard_by};\n", elements.join(",\n  "))
-        };
-        let mut sql = create_table_sql(&constraints, &shard_by);
-        let mut result = cluster.run(&sql);
-        if result.is_err() {
-            // Drop each constraint that fails on its own.
-            constraints.retain(|constraint| {
-                let single_constraint = core::slice::from_ref(constraint);
-                let error = cluster.clone().run(&create_table_sql(single_constraint, "")).err();
-                if let Some(error) = &error {
-                    self.warn(constraint.line, &constraint.object, &error.message);
-                }
-                error.is_none()
-            });
-            sql = create_table_sql(&constraints, &shard_by);
-            result = cluster.run(&sql);
-        }
-        if let (Err(error), false) = (&result, shard_by.is_empty()) {
-            self.warn(draft.line, &draft.name, &format!("SHARD BY skipped: {}", error.message));
-            sql = create_table_sql(&constraints, "");
-            result = cluster.run(&sql);
-        }
-        if let Err(error) = result {
-            self.warn(draft.line, &draft.name, &error.message);
-            return None;
-        }
-        for index in &draft.indexes {
-            let unique = if index.unique { "unique " } else { "" };
-            // GLOBAL or GLOBAL ASYNC for an index that spans all shards; empty for a local one.
-            let scope = index.scope_sql;
-            let included = match &*index.included {
-                [] => String::new(),
-                included => format!(" include ({})", identifier_list(included)),
-            };
-            let filter = match &*index.filter {
-                [] => String::new(),
-                filter => format!(" where {}", self.translate(strip_parens(filter))),
-            };
-            let create = |index_name: &str| {
-                format!(
-                    "create {unique}index {} on {quoted_name} ({}){included}{filter}{scope};\n",
-                    quote_identifier(index_name),
-                    identifier_list(&index.columns)
-                )
-            };
-            // Outside PostgreSQL, index names are unique only per table.
-            let mut text = create(&index.name);
-            if cluster.gateway().catalog().table_of_index(&index.name).is_some() {
-                text = create(&format!("{}_{}", draft.name, index.name));
-            }
-            match cluster.run(&text) {
-                Ok(_) => sql += &text,
-                Err(error) => self.warn(index.line, &index.name, &error.message),
-            }
-        }
-        Some(sql)
-    }
-
-    fn emit_column(&mut self, draft: &TableDraft, column: &ColumnDraft) -> String {
-        let object = format!("{}.{}", draft.name, column.name);
-        let is_sole_primary_key =
-            draft.unique_keys.iter().any(|it| it.primary && it.columns == [column.name.as_str()]);
-        let quoted_name = quote_identifier(&column.name);
-        let default = column.default.as_deref().unwrap_or_default();
-        let is_identity = column.is_identity
-            || default.iter().any(|it| matches!(it.text.as_str(), "nextval" | "unique_rowid"));
-        if is_identity && is_sole_primary_key {
-            let serial_type =
-                if column.data_type.name == "bigint" { "bigserial" } else { "serial" };
-            return format!("{quoted_name} {serial_type} primary key");
-        }
-        let mut sql = format!("{quoted_name} {}", column.data_type.name);
-        if is_identity {
-            sql += " generated by default as identity";
-        } else if !default.is_empty() && default[0].text != "null" {
-            let default = self.translate_default_or_bound(default);
-            let probe = format!(
-                "create table t (c {} default {default}); insert into t default values",
-                column.data_type.name
-            );
-            match Cluster::new(Settings::default()).run(&probe) {
-                Ok(_) => sql += &format!(" default {default}"),
-                Err(error) => {
-                    let reason = format!("DEFAULT skipped: {}", error.message);
-                    self.warn(column.line, &object, &reason);
-                }
-            }
-        }
-        if is_sole_primary_key {
-            sql += " primary key";
-        } else if column.not_null {
-            sql += " not null";
-        }
-        sql
-    }
-
-    fn emit_checks(&self, draft: &TableDraft) -> Vec<OptionalConstraint> {
-        let object = || format!("check constraint on {}", draft.name);
-        let declared = draft.checks.iter().map(|(check, line)| OptionalConstraint {
-            sql: format!("check ({})", self.translate(strip_parens(check))),
-            object: object(),
-            line: *line,
-        });
-        let enum_checks =
-            draft.columns.iter().filter(|it| !it.data_type.enum_values.is_empty()).map(|column| {
-                let values = column
-                    .data_type
-                    .enum_values
-                    .iter()
-                    .map(|it| format!("'{}'", it.replace('\'', "''")));
-                let values: Vec<String> = values.collect();
-                let sql = format!(
-                    "check ({} in ({}))",
-                    quote_identifier(&column.name),
-                    values.join(", ")
-                );
-                OptionalConstraint { sql, object: object(), line: column.line }
-            });
-        declared.chain(enum_checks).collect()
-    }
-
-    fn emit_foreign_key(
-        &self,
-        draft: &TableDraft,
-        foreign_key: &ForeignKeyDraft,
-    ) -> OptionalConstraint {
-        let table = self
-            .draft_index(&foreign_key.referenced_table)
-            .map_or(&foreign_key.referenced_table.name, |position| &self.drafts[position].name);
-        let targets = match &foreign_key.referenced_columns[..] {
-            [] => String::new(),
-            targets => format!(" ({})", identifier_list(targets)),
-        };
-        let sql = format!(
-            "foreign key ({}) references {}{targets}{}",
-            identifier_list(&foreign_key.columns),
-            quote_identifier(table),
-            foreign_key.actions_sql
-        );
-        let object = format!("foreign key on {}", draft.name);
-        OptionalConstraint { sql, object, line: foreign_key.line }
-    }
-
     /// The SHARD BY clause with a leading space; empty if unspecified.
-    fn emit_shard_by(&mut self, draft: &TableDraft) -> String {
+    pub(super) fn emit_shard_by(&mut self, draft: &TableDraft) -> String {
         match &draft.distribution {
             TableDistribution::Unspecified => String::new(),
             // The source already has this engine's SHARD BY clause.
@@ -272,11 +109,11 @@ impl SchemaImporter {
             }
             TableDistribution::VendorHash(column, vendor_hash) => {
                 // The source database's hash function applies only if the key's type was imported
-                // unchanged: not lossily, which sets `warning`, and not from an enum.
+                // unchanged: not lossily, which sets `warning`.
                 let mapped =
                     draft.columns.iter().find(|it| it.name == *column).map(|it| &it.data_type);
-                let mapped = mapped.filter(|it| it.warning.is_none() && it.enum_values.is_empty());
-                let data_type = mapped.and_then(|it| Type::from_name(&it.name, Dialect::Postgres));
+                let mapped = mapped.filter(|it| it.warning.is_none());
+                let data_type = mapped.and_then(|it| it.builtin());
                 if data_type.and_then(|it| vendor_hash.key_type(it)).is_some() {
                     return format!(
                         " shard by hash ({}) using {}",
@@ -349,7 +186,7 @@ impl SchemaImporter {
             "select min(i), b from (values {}) as v (i, b) group by b order by b",
             rows.join(", ")
         );
-        let sorted = Cluster::new(Settings::default()).run(&sort_query).unwrap_or_default();
+        let sorted = self.prerequisites.cluster.clone().run(&sort_query).unwrap_or_default();
         let rows = sorted.first().map_or(&[][..], |it| &it.rows);
         let bound_of = |row: &crate::value::Row| match row.first() {
             Some(Value::Integer(position)) => {
@@ -367,11 +204,15 @@ impl SchemaImporter {
         bounds
     }
 
-    /// Returns a short label for warnings, and the SQL.
-    fn emit_deferred(&self, tokens: &[super::lexer::Token]) -> (String, String) {
-        let text = self.translate(tokens);
-        let object = text.split(" as ").next().unwrap_or_default();
-        let object: String = object.chars().take(60).collect();
-        (object, text)
+    fn emit_deferred(&mut self, statement: &DeferredStatement, script: &mut Script) {
+        let text = self.translate(&statement.tokens);
+        // Validate queries with EXPLAIN instead of running them.
+        let is_query = text.starts_with("select") && !text.starts_with("select setval");
+        let probe = if is_query { format!("explain {text}") } else { text.clone() };
+        if let Err(error) = script.push_if_valid(&text, &probe) {
+            let object: String =
+                text.split(" as ").next().unwrap_or_default().chars().take(60).collect();
+            self.warn(statement.line, &object, &error.message);
+        }
     }
 }

@@ -46,6 +46,10 @@ pub(crate) fn quote_identifier(name: &str) -> String {
     }
 }
 
+pub(super) fn quote_string(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
 pub(super) fn identifier_list(items: &[String]) -> String {
     let items: Vec<String> = items.iter().map(|it| quote_identifier(it)).collect();
     items.join(", ")
@@ -87,9 +91,10 @@ impl SchemaImporter {
                 let is_name = |it: char| it == '_' || it == '"' || it.is_ascii_alphanumeric();
                 word.ends_with(is_name) && !SPACED_KEYWORDS.contains(&word)
             };
-            let omit_space = [",", ")", ".", "::", "["].iter().any(|it| fragment.starts_with(it))
-                || sql.ends_with(['(', '.', '['])
-                || sql.ends_with("::");
+            let omit_space =
+                [",", ")", "]", ".", "::", "["].iter().any(|it| fragment.starts_with(it))
+                    || sql.ends_with(['(', '.', '['])
+                    || sql.ends_with("::");
             if !sql.is_empty() && !fragment.is_empty() && !omit_space && !is_call {
                 sql.push(' ');
             }
@@ -118,7 +123,12 @@ impl SchemaImporter {
         }
         reader.next();
         match token.kind {
-            TokenKind::StringLiteral => format!("'{}'", token.text.replace('\'', "''")),
+            // The name of a sequence, as in `nextval('public.s'::regclass)`.
+            TokenKind::StringLiteral if reader.eat(&["::", "regclass"]) => {
+                let path = TokenReader::new(&super::lexer::tokenize(&token.text)).qualified_name();
+                quote_string(&quote_identifier(&path.unwrap_or_default().name))
+            }
+            TokenKind::StringLiteral => quote_string(&token.text),
             TokenKind::Number => token.text.clone(),
             TokenKind::Symbol => match token.text.as_str() {
                 // PostgreSQL's operator spellings of LIKE and ILIKE.
@@ -173,12 +183,24 @@ impl SchemaImporter {
         items.join(", ")
     }
 
-    /// Translates a column default or partition bound. If it starts with a cast string literal, as
+    /// Whether `tokens` are exactly a type without modifiers.
+    fn is_plain_type(&self, tokens: &[Token]) -> bool {
+        let mut reader = TokenReader::new(tokens);
+        reader.eat(&[":"]);
+        self.read_type(&mut reader).is_some_and(|it| !it.name.contains('('))
+            && reader.peek().is_none()
+    }
+
+    /// Translates a column default or partition bound. If it is a cast string literal, as
     /// in `'a'::text`, only the literal is kept.
     pub(super) fn translate_default_or_bound(&self, tokens: &[Token]) -> String {
         let tokens = strip_parens(tokens);
         match tokens {
-            [text, cast, ..] if text.kind == TokenKind::StringLiteral && cast.text == "::" => {
+            [text, cast, target @ ..]
+                if text.kind == TokenKind::StringLiteral
+                    && cast.text == "::"
+                    && self.is_plain_type(target) =>
+            {
                 self.translate(&tokens[..1])
             }
             [_] => self.translate(tokens),

@@ -24,9 +24,9 @@ pub(super) struct Token {
 }
 
 /// A symbol is listed before any shorter one that it starts with, so the first match is longest.
-const SYMBOLS: [&str; 18] = [
+const SYMBOLS: [&str; 30] = [
     "!~~*", "!~~", "!~*", "~~*", "->>", "#>>", "<=>", "!~", "~~", "~*", "->", "=>", "::", "||",
-    "<>", "!=", "<=", ">=",
+    "<>", "!=", "<=", ">=", "@>", "<@", "&&", "?|", "?&", "#>", "#-", "<<", ">>", "@@", "@?", "^@",
 ];
 
 struct Lexer<'t> {
@@ -42,14 +42,27 @@ struct Lexer<'t> {
 
 /// Normalizes every statement terminator to `;`.
 pub(super) fn tokenize(text: &str) -> Vec<Token> {
-    // Backticks indicate a MySQL dump.
-    let backslash_escapes = text.contains('`');
-    let mut lexer =
-        Lexer { text, pos: 0, line: 1, tokens: Vec::new(), backslash_escapes, delimiter: ";" };
+    let mut lexer = Lexer {
+        text,
+        pos: 0,
+        line: 1,
+        tokens: Vec::new(),
+        backslash_escapes: false,
+        delimiter: ";",
+    };
     while lexer.pos < text.len() {
         lexer.next_token();
     }
     lexer.tokens
+}
+
+fn number_length(text: &str) -> usize {
+    let is_part = |(pos, ch): &(usize, char)| {
+        ch.is_ascii_alphanumeric()
+            || *ch == '.'
+            || matches!(ch, '+' | '-') && text[..*pos].ends_with(['e', 'E'])
+    };
+    text.char_indices().take_while(is_part).count()
 }
 
 impl<'t> Lexer<'t> {
@@ -80,12 +93,20 @@ impl<'t> Lexer<'t> {
     fn next_token(&mut self) {
         let rest = self.rest();
         let Some(first) = rest.chars().next() else { return };
-        let starts_line = self.text[..self.pos].ends_with('\n') || self.pos == 0;
+        let starts_line = matches!(first, '\\' | '#')
+            && !rest.starts_with("#>")
+            && self.text[..self.pos]
+                .trim_end_matches([' ', '\t'])
+                .chars()
+                .next_back()
+                .is_none_or(|it| it == '\n');
         let length = match first {
             _ if first.is_whitespace() || first == '\u{feff}' => first.len_utf8(),
             '-' if rest.starts_with("--") => self.length_through("\n"),
             // psql meta-commands and MySQL comments.
-            '\\' | '#' if starts_line => self.length_through("\n"),
+            '\\' | '#' if starts_line || self.backslash_escapes && first == '#' => {
+                self.length_through("\n")
+            }
             '/' if rest.starts_with("/*!") => {
                 // The body of a MySQL version comment is read as SQL.
                 let digits = rest[3..].bytes().take_while(u8::is_ascii_digit).count();
@@ -107,14 +128,11 @@ impl<'t> Lexer<'t> {
             }
             // PostgreSQL's `E'...'` strings always use backslash escapes.
             'e' | 'E' if rest[1..].starts_with('\'') => {
-                self.pos += 1;
-                return self.scan_quoted(
-                    '\'',
-                    TokenKind::StringLiteral,
-                    /* backslash_escapes */ true,
-                );
+                return self.scan_escape_string();
             }
             '"' | '`' => {
+                // Backticks indicate MySQL.
+                self.backslash_escapes |= first == '`';
                 return self.scan_quoted(
                     first,
                     TokenKind::QuotedIdent,
@@ -123,12 +141,14 @@ impl<'t> Lexer<'t> {
             }
             '$' if self.scan_dollar_quoted() => return,
             '0'..='9' => {
-                let is_token_char = |it: char| it.is_ascii_alphanumeric() || it == '.';
-                let length = rest.find(|it| !is_token_char(it)).unwrap_or(rest.len());
+                let length = number_length(rest);
                 self.push(TokenKind::Number, &rest[..length]);
                 length
             }
-            _ if first == '_' || first == '@' || first.is_alphabetic() => {
+            _ if first == '_'
+                || first == '@' && rest[1..].starts_with(char::is_alphabetic)
+                || first.is_alphabetic() =>
+            {
                 let is_token_char =
                     |it: char| it.is_alphanumeric() || matches!(it, '_' | '$' | '@');
                 let length = rest.find(|it| !is_token_char(it)).unwrap_or(rest.len());
@@ -164,6 +184,19 @@ impl<'t> Lexer<'t> {
         }
     }
 
+    /// Scans `E'...'`, whose escapes the engine's lexer decodes.
+    fn scan_escape_string(&mut self) {
+        let start = self.pos;
+        self.pos += 1;
+        self.scan_quoted('\'', TokenKind::StringLiteral, /* backslash_escapes */ true);
+        if let (Some(token), Ok(text)) = (
+            self.tokens.last_mut(),
+            crate::parse::type_ddl::decode_string(&self.text[start..self.pos]),
+        ) {
+            token.text = text;
+        }
+    }
+
     fn scan_quoted(&mut self, closing_quote: char, kind: TokenKind, backslash_escapes: bool) {
         let mut content = String::new();
         let mut chars = self.rest().char_indices().skip(1).peekable();
@@ -180,6 +213,7 @@ impl<'t> Lexer<'t> {
                     'n' => '\n',
                     't' => '\t',
                     'r' => '\r',
+                    '0' => '\0',
                     other => other,
                 }));
             } else {

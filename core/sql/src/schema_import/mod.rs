@@ -6,12 +6,16 @@
 //! unsupported input is skipped with a warning.
 
 mod alter;
+mod constraints;
+mod detect;
 mod draft;
 mod emit;
+mod emit_table;
 mod expression;
 mod lexer;
 mod partitioning;
 mod reader;
+mod script;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -20,14 +24,15 @@ mod vschema;
 
 use super::dialect::Dialect;
 use super::parse::parse;
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+pub use detect::needs_import;
 use draft::TableDraft;
 pub(crate) use expression::quote_identifier;
 use lexer::{Token, TokenKind};
 use reader::{QualifiedName, TokenReader};
+use script::Script;
 use types::MappedType;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -76,7 +81,9 @@ struct DeferredStatement {
 struct SchemaImporter {
     drafts: Vec<TableDraft>,
     /// From CREATE TYPE and CREATE DOMAIN.
-    user_types: BTreeMap<String, MappedType>,
+    user_types: Vec<(QualifiedName, MappedType)>,
+    /// The types and sequences, which precede all tables.
+    prerequisites: Script,
     deferred: Vec<DeferredStatement>,
     /// CockroachDB's regions, the primary one first.
     regions: Vec<String>,
@@ -96,7 +103,7 @@ fn is_passthrough(statement: &[Token]) -> bool {
     let word = |i: usize| statement.get(i).map_or("", |it| it.text.as_str());
     match word(0) {
         // Queries that mention `pg_catalog` are `pg_dump`'s own setup calls.
-        "select" => !statement.iter().any(|it| it.text == "pg_catalog"),
+        "select" => word(3) == "setval" || !statement.iter().any(|it| it.text == "pg_catalog"),
         // This engine's own settings, as opposed to those of a dump.
         "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
             .contains(&word(1)),
@@ -108,64 +115,6 @@ fn is_passthrough(statement: &[Token]) -> bool {
         "prepare" => word(1) == "transaction",
         word => super::parse::STATEMENT_KEYWORDS.contains(&word),
     }
-}
-
-/// Guesses whether `text` is a foreign schema that must be imported before it can run.
-#[must_use]
-pub fn needs_import(text: &str) -> bool {
-    let tokens = lexer::tokenize(text);
-    let mut is_foreign = false;
-    let (mut has_tables, mut has_alter_table) = (false, false);
-    for_each_statement(&tokens, |statement| {
-        let reader = TokenReader::new(statement);
-        let is_create_table = reader.at(&["create", "table"]);
-        has_tables |= is_create_table;
-        has_alter_table |= reader.at(&["alter", "table"]);
-        let is_foreign_function_call = reader.at(&["select"])
-            && statement.iter().any(|it| {
-                matches!(
-                    it.text.as_str(),
-                    "create_distributed_table" | "create_reference_table" | "pg_catalog"
-                )
-            });
-        let foreign_prefixes = [
-            &["comment", "on"][..],
-            &["lock", "tables"],
-            &["create", "type"],
-            &["create", "schema"],
-            &["create", "sequence"],
-            &["create", "domain"],
-            &["create", "extension"],
-            // A Vitess VSchema, which is JSON.
-            &["{"],
-        ];
-        let has_foreign_options = is_create_table && {
-            let mut tail = reader;
-            // Stop at AS: any of these words after it belongs to a query, not to the table options.
-            tail.take_until(&["partition", "locality", "engine", "as"]);
-            tail.peek().is_some_and(|it| it.text != "as")
-        };
-        is_foreign |= is_foreign_function_call
-            || has_foreign_options
-            || foreign_prefixes.iter().any(|words| reader.at(words));
-    });
-    if is_foreign || !has_tables {
-        return is_foreign;
-    }
-    let Some(span) = parse(text, Dialect::Postgres).err().and_then(|it| it.span) else {
-        return false;
-    };
-    // A parse error in CREATE or ALTER suggests a dump if the text also has ALTER TABLE, with which
-    // dumps add constraints. Any other parse error is presumed to be the user's mistake.
-    let tokens_until_error = lexer::tokenize(text.get(..span.end as usize).unwrap_or_default());
-    for_each_statement(&tokens_until_error, |statement| {
-        let reader = TokenReader::new(statement);
-        // The last assignment wins: it is for the statement that contains the error.
-        is_foreign = has_alter_table && (reader.at(&["alter"]) || reader.at(&["create"]));
-    });
-    // The text is also foreign if the parser stopped at a keyword of another dialect.
-    let lexeme = text.get(span.start as usize..span.end as usize);
-    is_foreign || lexeme.is_some_and(|word| table::is_other_dialect_keyword(&word.to_lowercase()))
 }
 
 #[must_use]
@@ -216,6 +165,29 @@ impl SchemaImporter {
             reason: reason.into(),
             repeats: 0,
         });
+    }
+
+    /// Returns false, with a warning, if the engine rejects the statement.
+    fn add_prerequisite(&mut self, sql: &str, object: &str, line: u32) -> bool {
+        let result = self.prerequisites.push(sql.trim_end());
+        result.map_err(|error| self.warn(line, object, &error.message)).is_ok()
+    }
+
+    fn create_sequence(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "not", "exists"]);
+        let name = reader.qualified_name().unwrap_or_default().name;
+        let start = reader.tokens;
+        // The owning table does not exist yet.
+        reader.skip_to(&["owned"]);
+        let before = self.translate(&start[..start.len() - reader.tokens.len()]);
+        reader.eat(&["owned", "by"]);
+        reader.qualified_name();
+        let sql = format!(
+            "create sequence {} {before} {}",
+            quote_identifier(&name),
+            self.translate(reader.tokens)
+        );
+        self.add_prerequisite(&sql, &name, line);
     }
 
     fn read_statement(&mut self, statement: &[Token]) {
@@ -280,6 +252,7 @@ impl SchemaImporter {
     /// - CREATE TABLE AS, if this engine can parse it;
     /// - CREATE INDEX or a native ALTER TABLE (ADD COLUMN, DROP COLUMN, SHARD BY) that this engine
     ///   can parse, after any deferred statement other than a view, typically a query or DML;
+    /// - an ALTER TABLE that drops, renames or changes a type, if this engine can parse it;
     /// - any ALTER TABLE of a table that already has a deferred one.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
@@ -296,7 +269,15 @@ impl SchemaImporter {
                 return true;
             }
             let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
-            native_actions.iter().any(|it| action.at(it)) && follows_deferred_statement()
+            let is_migration = action.at(&["drop"])
+                || action.at(&["rename"])
+                || action.at(&["alter"])
+                    && action.tokens.iter().skip(2).take(4).any(|it| it.text == "type")
+                    && !action.tokens.iter().any(|it| it.text == "default" || it.text == "null");
+            is_migration && self.drafts.iter().any(|it| it.name == table && !it.is_partition)
+                || native_actions.iter().any(|it| action.at(it))
+                    && follows_deferred_statement()
+                    && !detect::has_foreign_element(reader, &|_| false)
         } else {
             (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
                 && follows_deferred_statement()
@@ -330,16 +311,14 @@ impl SchemaImporter {
                     self.create_view(reader, line);
                     return;
                 }
-                "type" | "domain" => {
-                    self.create_type(&mut reader, /* is_domain */ keyword == "domain", line);
-                    return;
-                }
+                "type" => return self.create_type(reader, line),
+                "domain" => return self.create_domain(reader, line),
+                "sequence" => return self.create_sequence(reader, line),
                 "database" => {
                     self.read_regions(reader);
                     return;
                 }
-                // Sequences are inferred from column defaults.
-                "sequence" | "schema" => return,
+                "schema" => return,
                 "function" | "procedure" | "trigger" | "extension" | "rule" | "policy"
                 | "event" | "aggregate" | "statistics" | "publication" | "role" | "user"
                 | "cast" | "operator" | "collation" => {

@@ -34,8 +34,15 @@ impl SchemaImporter {
         draft: &mut TableDraft,
         mut reader: TokenReader<'_>,
     ) {
-        while reader.skip_to(&["partition", "inherits", "locality", "regional", "global", "shard"])
-        {
+        while reader.skip_to(&[
+            "partition",
+            "inherits",
+            "locality",
+            "regional",
+            "global",
+            "shard",
+            "auto_increment",
+        ]) {
             let line = reader.peek().map_or(draft.line, |it| it.line);
             if reader.eat(&["partition", "by"]) {
                 self.read_partition_by(draft, &mut reader, line);
@@ -44,6 +51,8 @@ impl SchemaImporter {
                 draft.distribution = TableDistribution::Native(self.translate(reader.tokens));
                 draft.partitions.clear();
                 return;
+            } else if reader.eat(&["auto_increment"]) {
+                self.warn(line, &draft.name, "the start value of AUTO_INCREMENT is ignored");
             } else if reader.eat(&["inherits"]) {
                 let parents = reader.bracketed().map(split_commas).unwrap_or_default();
                 for parent in parents {

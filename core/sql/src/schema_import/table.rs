@@ -7,13 +7,13 @@
 //! consumes a parenthesized group. A call whose result is discarded skips unneeded syntax.
 
 use super::SchemaImporter;
-use super::draft::{ColumnDraft, ForeignKeyDraft, IndexDraft, TableDraft, UniqueKeyDraft};
+use super::constraints::read_nulls;
+use super::draft::{ColumnDraft, IndexDraft, TableDraft};
+use super::expression::{identifier_list, strip_parens};
 use super::lexer::{Token, TokenKind};
 use super::reader::{QualifiedName, TokenReader, split_commas};
 use alloc::format;
 use alloc::string::String;
-use alloc::vec;
-use alloc::vec::Vec;
 
 /// Keywords that start a column option, and so end the previous one, such as a DEFAULT expression.
 const COLUMN_OPTION_KEYWORDS: [&str; 14] = [
@@ -33,41 +33,10 @@ const COLUMN_OPTION_KEYWORDS: [&str; 14] = [
     "family",
 ];
 
-/// Whether a parse error at `word` indicates another database's CREATE TABLE syntax.
-pub(super) fn is_other_dialect_keyword(word: &str) -> bool {
-    let keywords = [
-        "uuid",
-        "json",
-        "jsonb",
-        "timestamptz",
-        "time",
-        "datetime",
-        "enum",
-        "inet",
-        "key",
-        "index",
-        "family",
-        "generated",
-        "auto_increment",
-        "comment",
-        "collate",
-        "exclude",
-        "bytes",
-        "bit",
-        "longtext",
-        "mediumtext",
-        "tinytext",
-        "citext",
-        "with",
-        "[",
-    ];
-    keywords.contains(&word)
-}
-
 /// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a
 /// column named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a
 /// number.
-fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
+pub(super) fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
     let mut rest = reader;
     // Skip the keyword, and then the index name or column type, if there is one.
     rest.next();
@@ -137,34 +106,23 @@ impl SchemaImporter {
         mut reader: TokenReader<'_>,
     ) {
         let line = reader.peek().map_or(draft.line, |it| it.line);
-        let mut name = None;
-        if reader.eat(&["constraint"])
-            && !["primary", "unique", "check", "foreign"].iter().any(|it| reader.at(&[it]))
-        {
-            name = reader.name();
+        if self.read_constraint(draft, &mut reader, /* column */ None) {
+            return;
         }
-        let object = format!("{}.{}", draft.name, name.as_deref().unwrap_or("key"));
-        if reader.eat(&["primary", "key"]) {
-            reader.skip_to(&["("]);
-            self.read_unique_key(draft, &mut reader, /* primary */ true, &object, line);
-        } else if reader.eat(&["check"]) {
-            draft.checks.extend(reader.bracketed().map(|it| (it.into(), line)));
-        } else if reader.eat(&["foreign", "key"]) {
-            if !reader.at(&["("]) {
-                reader.name();
-            }
-            let columns = reader.column_list().unwrap_or_default();
-            if reader.eat(&["references"]) {
-                self.read_references(draft, &mut reader, columns, line);
-            }
-        } else if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
+        let object = draft.name.clone();
+        if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
             self.warn(line, &object, "EXCLUDE constraints are not supported");
         } else if reader.eat(&["like"]) {
             let template = reader.qualified_name().and_then(|it| self.find_draft_mut(&it).cloned());
             draft.columns.extend(template.into_iter().flat_map(|it| it.columns));
+            self.warn(
+                line,
+                &object,
+                "LIKE copies the columns and their defaults, but no constraints",
+            );
         } else if let Some(index_type) = ["fulltext", "spatial", "inverted", "vector"]
             .into_iter()
-            .find(|it| reader.at(&[it, "key"]) || reader.at(&[it, "index"]))
+            .find(|it| ["key", "index", "("].iter().any(|next| reader.at(&[it, next])))
         {
             self.warn(
                 line,
@@ -173,91 +131,14 @@ impl SchemaImporter {
             );
         } else if reader.at(&["family"]) && at_index_or_family_definition(reader) {
             // CockroachDB column families are ignored.
-        } else if reader.at(&["unique"]) || reader.at(&["key"]) || reader.at(&["index"]) {
-            let unique = reader.at(&["unique"]);
-            if !unique && !at_index_or_family_definition(reader) {
-                self.read_column(draft, reader);
-                return;
-            }
-            reader.next();
-            reader.eat_any(&["key", "index"]);
-            if !reader.at(&["("]) && !reader.at(&["nulls"]) {
-                name = reader.name();
-            }
-            reader.eat(&["nulls", "not", "distinct"]);
-            if unique {
-                self.read_unique_key(draft, &mut reader, /* primary */ false, &object, line);
-            } else {
-                self.read_index(draft, reader, name.as_deref(), /* unique */ false, line);
-            }
+        } else if at_index_or_family_definition(reader)
+            && reader.eat_any(&["key", "index"]).is_some()
+        {
+            let name = reader.name();
+            self.read_index(draft, reader, name.as_deref(), /* unique */ false, line);
         } else {
             self.read_column(draft, reader);
         }
-    }
-
-    fn read_unique_key(
-        &mut self,
-        draft: &mut TableDraft,
-        reader: &mut TokenReader<'_>,
-        primary: bool,
-        object: &str,
-        line: u32,
-    ) {
-        match reader.column_list() {
-            Some(columns) => {
-                // CockroachDB lists the primary key twice.
-                if !primary || !draft.unique_keys.iter().any(|it| it.primary) {
-                    draft.unique_keys.push(UniqueKeyDraft { columns, primary });
-                }
-            }
-            None => self.warn(line, object, "keys on expressions are not supported"),
-        }
-    }
-
-    fn read_references(
-        &mut self,
-        draft: &mut TableDraft,
-        reader: &mut TokenReader<'_>,
-        columns: Vec<String>,
-        line: u32,
-    ) {
-        let Some(referenced_table) = reader.qualified_name() else { return };
-        let referenced_columns = reader.column_list().unwrap_or_default();
-        let mut actions_sql = String::new();
-        loop {
-            if reader.at(&["on", "delete"]) || reader.at(&["on", "update"]) {
-                reader.next();
-                let event = reader.next().map_or("", |it| it.text.as_str());
-                if reader.eat(&["cascade"]) {
-                    actions_sql += &format!(" on {event} cascade");
-                } else if reader.eat(&["set", "null"]) {
-                    actions_sql += &format!(" on {event} set null");
-                } else if reader.eat(&["set", "default"]) {
-                    let reason = "SET DEFAULT is not supported; using RESTRICT";
-                    self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
-                } else if !reader.eat(&["no", "action"]) {
-                    reader.eat(&["restrict"]);
-                }
-            } else if reader.eat(&["match"]) {
-                reader.next();
-            } else if reader.eat(&["not", "deferrable"]) || reader.eat(&["not", "valid"]) {
-                // Accepted and ignored.
-            } else if reader.eat(&["deferrable"]) || reader.eat(&["initially", "deferred"]) {
-                let reason =
-                    "DEFERRABLE is not supported; foreign keys are checked after each statement";
-                self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
-                reader.eat(&["initially", "deferred"]);
-            } else {
-                break;
-            }
-        }
-        draft.foreign_keys.push(ForeignKeyDraft {
-            columns,
-            referenced_table,
-            referenced_columns,
-            actions_sql,
-            line,
-        });
     }
 
     pub(super) fn read_column(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>) {
@@ -273,44 +154,29 @@ impl SchemaImporter {
         if column.data_type.name.is_empty() {
             column.data_type.name = "text".into();
         }
-        column.is_identity = column.data_type.is_serial;
-        if let Some(warning) = column.data_type.warning.clone() {
-            self.warn(line, &object, &warning);
-        }
         while let Some(token) = reader.peek() {
-            let key_columns = || vec![name.clone()];
-            if reader.eat(&["constraint"]) {
-                reader.name();
-            } else if reader.eat(&["not", "null"]) {
+            if self.read_constraint(draft, &mut reader, Some(&name)) {
+                continue;
+            }
+            if reader.eat(&["not", "null"]) {
                 column.not_null = true;
             } else if reader.eat(&["default"]) {
                 column.default = Some(reader.take_until(&COLUMN_OPTION_KEYWORDS).into());
-            } else if reader.eat(&["primary", "key"]) {
-                draft.unique_keys.push(UniqueKeyDraft { columns: key_columns(), primary: true });
-            } else if reader.eat(&["unique"]) {
-                reader.eat(&["key"]);
-                draft.unique_keys.push(UniqueKeyDraft { columns: key_columns(), primary: false });
-            } else if reader.eat(&["check"]) {
-                draft.checks.extend(reader.bracketed().map(|it| (it.into(), line)));
-            } else if reader.eat(&["references"]) {
-                self.read_references(draft, &mut reader, key_columns(), line);
-            } else if reader.eat(&["auto_increment"]) || self.eat_identity(&mut reader) {
-                column.is_identity = true;
-            } else if reader.at(&["generated", "always", "as"]) || reader.at(&["as", "("]) {
-                reader.skip_to(&["("]);
-                reader.bracketed();
-                reader.eat_any(&["stored", "virtual"]);
-                self.warn(line, &object, "generated column imported as a regular column");
+            } else if reader.eat(&["auto_increment"]) {
+                column.auto_increments = true;
+            } else if let Some(sql) = self.read_generated(&mut reader) {
+                column.generated_sql = Some(sql);
             } else if reader.eat(&["on", "update"]) {
                 reader.take_until(&COLUMN_OPTION_KEYWORDS);
                 self.warn(line, &object, "ON UPDATE is not supported on columns");
-            } else if reader.eat(&["comment"]) || reader.eat(&["collate"]) {
-                // Skip the collation's name or the comment's string.
-                reader.qualified_name();
-                reader
-                    .peek()
-                    .filter(|it| it.kind == TokenKind::StringLiteral)
-                    .and_then(|_| reader.next());
+            } else if reader.eat(&["comment"]) {
+                reader.next();
+            } else if reader.eat(&["collate"]) {
+                let collation = reader.qualified_name().unwrap_or_default().name;
+                if !matches!(&*collation, "C" | "POSIX" | "default") && !collation.ends_with("_bin")
+                {
+                    self.warn(line, &object, "COLLATE is ignored; text is compared bytewise");
+                }
             } else if reader.eat(&["null"]) || reader.eat(&["not", "visible"]) {
                 // Accepted and ignored.
             } else {
@@ -326,14 +192,24 @@ impl SchemaImporter {
         draft.columns.push(column);
     }
 
-    /// GENERATED … AS IDENTITY.
-    pub(super) fn eat_identity(&self, reader: &mut TokenReader<'_>) -> bool {
-        let matched = reader.eat(&["generated", "always", "as", "identity"])
-            || reader.eat(&["generated", "by", "default", "as", "identity"]);
-        if matched {
-            reader.bracketed();
-        }
-        matched
+    /// Reads the clause of an identity or generated column, and returns it as SQL.
+    pub(super) fn read_generated(&self, reader: &mut TokenReader<'_>) -> Option<String> {
+        let kind = if reader.eat(&["generated", "by", "default", "as"]) {
+            "by default"
+        } else {
+            (reader.eat(&["generated", "always", "as"]) || reader.eat(&["as"]))
+                .then_some("always")?
+        };
+        let is_identity = reader.eat(&["identity"]);
+        let body =
+            reader.bracketed().map_or_else(String::new, |it| format!(" ({})", self.translate(it)));
+        // A virtual column has the same values as a stored one.
+        reader.eat_any(&["stored", "virtual"]);
+        Some(if is_identity {
+            format!("generated {kind} as identity{body}")
+        } else {
+            format!("generated {kind} as{body} stored")
+        })
     }
 
     pub(super) fn create_index(&mut self, mut reader: TokenReader<'_>, unique: bool, line: u32) {
@@ -364,46 +240,34 @@ impl SchemaImporter {
         unique: bool,
         line: u32,
     ) {
-        let mut object = name.map_or_else(|| format!("index on {}", draft.name), String::from);
-        if reader.eat(&["using"]) {
-            let method = reader.name().unwrap_or_default();
-            if !["btree", "hash"].contains(&method.as_str()) {
-                let reason = format!("{} indexes are not supported", method.to_uppercase());
-                self.warn(line, &object, &reason);
-                return;
-            }
-        }
-        let Some(columns) = reader.column_list() else {
-            self.warn(line, &object, "expression indexes are not supported");
-            return;
-        };
-        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is Shardlab's own syntax for whether the index
-        // spans all shards; `scope` keeps it as SQL text. INCLUDE saves a global index from
-        // fetching the row from another shard. A local index never has to, so INCLUDE is dropped.
+        let method = reader
+            .eat(&["using"])
+            .then(|| reader.name())
+            .flatten()
+            .filter(|it| !matches!(it.as_str(), "btree" | "hash"));
+        let mut sql = method.map_or_else(String::new, |it| format!("using {it} "));
+        let keys = reader.clone().bracketed().unwrap_or_default();
+        let columns = reader.column_list();
+        sql += &format!(
+            "({})",
+            columns.as_deref().map_or_else(|| self.translate(keys), identifier_list)
+        );
+        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is Shardlab's own syntax. INCLUDE saves a global
+        // index from fetching the row from another shard. A local index never has to.
         let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
         let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
-        let (included, scope_sql) =
-            (scope.and(included).unwrap_or_default(), scope.unwrap_or_default());
         reader.eat_suffix(&["local"]);
-        let mut filter = Vec::new();
+        if let Some(included) = scope.and(included) {
+            sql += &format!(" include ({})", identifier_list(&included));
+        }
+        sql += read_nulls(&mut reader);
         if reader.skip_to(&["where"]) && reader.eat(&["where"]) {
-            while let Some(token) = reader.next() {
-                filter.push(token.clone());
-            }
+            sql += &format!(" where {}", self.translate(strip_parens(reader.tokens)));
         }
-        // From here on, `object` is the index's name, generated as in PostgreSQL if it has none.
-        if name.is_none() {
-            object = format!("{}_{}_idx", draft.name, columns.join("_"));
-        }
-        draft.indexes.push(IndexDraft {
-            scope_sql,
-            included,
-            name: object,
-            unique,
-            columns,
-            filter,
-            line,
-        });
+        sql += scope.unwrap_or_default();
+        let key_name = columns.map_or("expr".into(), |it| it.join("_"));
+        let name = name.map_or_else(|| format!("{}_{key_name}_idx", draft.name), String::from);
+        draft.indexes.push(IndexDraft { name, unique, definition_sql: sql, line });
     }
 }

@@ -1,176 +1,202 @@
-//! Maps the data types of other databases to the closest supported ones.
+//! Passes supported data types through, and maps the others to the closest supported ones.
 
 use super::SchemaImporter;
+use super::expression::quote_identifier;
 use super::lexer::{Token, TokenKind};
-use super::reader::{TokenReader, split_commas};
+use super::reader::{QualifiedName, TokenReader};
+use crate::Dialect;
+use crate::parse::parse;
+use crate::types::is_unsupported_type;
+use crate::value::Type;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MappedType {
-    /// SQL name of the supported type.
+    /// The supported type as SQL, with its modifiers.
     pub(super) name: String,
-    /// Set if the mapping is lossy.
+    /// Set unless the type is equivalent to that of the source.
     pub(super) warning: Option<String>,
+    /// The labels of MySQL's inline ENUM.
     pub(super) enum_values: Vec<String>,
-    /// Whether the source type auto-increments, as SERIAL does.
-    pub(super) is_serial: bool,
 }
 
 impl MappedType {
-    fn named(name: &str) -> Self {
+    fn exact(name: &str) -> Self {
         Self { name: name.into(), ..Self::default() }
+    }
+
+    fn approximate(source: &str, name: &str) -> Self {
+        Self { warning: Some(format!("type {source} imported as {name}")), ..Self::exact(name) }
+    }
+
+    pub(super) fn builtin(&self) -> Option<Type> {
+        Type::from_name(self.name.split(['(', ' ']).next()?, Dialect::Postgres)
     }
 }
 
-/// Words that may follow a type name, as in `double precision`, without changing its mapping.
-const IGNORED_MODIFIERS: [&str; 6] =
-    ["precision", "varying", "zerofill", "signed", "binary", "local"];
-
-/// Returns the supported type and whether the mapping is lossy.
-fn closest_type(name: &str) -> Option<(&'static str, bool)> {
+/// Our spelling of a supported type.
+fn equivalent_type(name: &str) -> Option<&str> {
     Some(match name {
-        "smallint" | "int2" | "smallserial" | "serial2" | "tinyint" => ("smallint", false),
-        "int" | "integer" | "int4" | "mediumint" | "year" | "serial" | "serial4" => {
-            ("integer", false)
-        }
-        "bigint" | "int8" | "int64" | "bigserial" | "serial8" => ("bigint", false),
-        "numeric" | "decimal" | "dec" | "fixed" => ("numeric", false),
-        "real" | "float" | "float4" | "float8" | "double" => ("double precision", false),
-        "bool" | "boolean" => ("boolean", false),
-        "character" | "char" | "varchar" | "nvarchar" | "nchar" | "text" | "tinytext"
-        | "mediumtext" | "longtext" | "string" | "bpchar" | "clob" => ("text", false),
-        "name" | "citext" => ("text", true),
-        "date" => ("date", false),
-        "timestamp" | "datetime" => ("timestamp", false),
-        "timestamptz" => ("timestamptz", false),
-        "interval" => ("interval", false),
-        // A time of day becomes the interval since midnight.
-        "time" | "timetz" => ("interval", true),
-        "bytea" | "bytes" | "blob" | "tinyblob" | "mediumblob" | "longblob" | "binary"
-        | "varbinary" => ("bytea", false),
-        "money" => ("numeric", true),
-        "uuid" => ("uuid", false),
-        "json" | "jsonb" | "xml" | "inet" | "cidr" | "macaddr" | "tsvector" | "bit" | "varbit"
-        | "hstore" | "point" | "geometry" | "geography" | "regclass" | "oid" | "tsrange"
-        | "tstzrange" | "daterange" | "int4range" | "int8range" | "numrange" | "vector" => {
-            ("text", true)
-        }
+        "int" | "int4" => "integer",
+        "int2" => "smallint",
+        "int8" | "int64" => "bigint",
+        "decimal" | "dec" | "fixed" => "numeric",
+        "double" | "float8" => "double precision",
+        "bool" => "boolean",
+        "character" | "nchar" => "char",
+        "nvarchar" => "varchar",
+        "string" | "clob" => "text",
+        "bytes" => "bytea",
+        _ => return Type::from_name(name, Dialect::Postgres).map(|_| name),
+    })
+}
+
+/// The substitute for a known type that has no equivalent.
+fn closest_type(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "tinyint" => "smallint",
+        "mediumint" | "year" => "integer",
+        "datetime" => "timestamp",
+        "timetz" => "time",
+        "money" => "numeric",
+        "blob" | "tinyblob" | "mediumblob" | "longblob" | "binary" | "varbinary" => "bytea",
+        "tinytext" | "mediumtext" | "longtext" | "enum" | "set" => "text",
+        _ if is_unsupported_type(name) && name != "char" => "text",
         _ => return None,
     })
+}
+
+/// Whether `name` is a type of some database that the engine does not accept.
+pub(super) fn is_foreign_type(name: &str) -> bool {
+    Type::from_name(name, Dialect::Postgres).is_none()
+        && closest_type(name).or(equivalent_type(name)).is_some()
+}
+
+fn string_literals(tokens: &[Token]) -> Vec<String> {
+    tokens
+        .iter()
+        .filter(|it| it.kind == TokenKind::StringLiteral)
+        .map(|it| it.text.clone())
+        .collect()
+}
+
+fn map_type(name: &str, args: &[Token]) -> MappedType {
+    let modifiers = args.iter().map(|it| it.text.as_str()).collect::<String>().replace(',', ", ");
+    let equivalent = match (name, closest_type(name), equivalent_type(name)) {
+        ("bit", ..) if matches!(&*modifiers, "" | "1") => {
+            return MappedType::approximate(name, "boolean");
+        }
+        ("enum", ..) => {
+            return MappedType {
+                enum_values: string_literals(args),
+                ..MappedType::approximate(name, "text")
+            };
+        }
+        (_, None, Some(equivalent)) => MappedType::exact(equivalent),
+        (_, closest, _) => return MappedType::approximate(name, closest.unwrap_or("text")),
+    };
+    // The modifier of an integer is MySQL's display width.
+    if args.is_empty() || equivalent.builtin().is_some_and(Type::is_integer) {
+        return equivalent;
+    }
+    let sql = format!("{}({modifiers})", equivalent.name);
+    match parse(&format!("select null::{sql}"), Dialect::Postgres) {
+        Ok(_) => MappedType::exact(&sql),
+        Err(_) => MappedType::approximate(&format!("{name}({modifiers})"), &equivalent.name),
+    }
+}
+
+/// Reads the words and modifiers that follow the first word of a type.
+fn read_builtin_type(mut name: &str, reader: &mut TokenReader<'_>) -> MappedType {
+    let (mut args, mut is_unsigned) = (&[][..], false);
+    loop {
+        if reader.eat(&["varying"]) {
+            name = if name == "bit" { "varbit" } else { "varchar" };
+        } else if reader.eat(&["with", "time", "zone"]) {
+            name = if name == "time" { "timetz" } else { "timestamptz" };
+        } else if reader.eat_any(&["unsigned", "zerofill"]).is_some() {
+            is_unsigned = true;
+        } else if reader.eat(&["character", "set"]) || reader.eat(&["charset"]) {
+            reader.qualified_name();
+        } else if reader.at(&["("]) {
+            args = reader.bracketed().unwrap_or_default();
+        } else if !reader.eat(&["without", "time", "zone"])
+            && reader.eat_any(&["precision", "signed", "binary"]).is_none()
+        {
+            break;
+        }
+    }
+    let mapped = map_type(name, args);
+    let widened = match mapped.name.as_str() {
+        _ if !is_unsigned => return mapped,
+        "smallint" => "integer",
+        "integer" => "bigint",
+        other => other,
+    };
+    MappedType::approximate(&format!("{name} unsigned"), widened)
 }
 
 impl SchemaImporter {
     /// Unknown types map to TEXT.
     pub(super) fn read_type(&self, reader: &mut TokenReader<'_>) -> Option<MappedType> {
         let path = reader.qualified_name()?;
-        if let Some(user_type) = self.user_types.get(&path.name) {
-            let mut user_type = user_type.clone();
-            self.read_array_suffix(reader, &mut user_type, &path.name);
-            return Some(user_type);
-        }
-        let name = path.name.as_str();
-        let mut mapped = match closest_type(name) {
-            Some((closest, is_lossy)) => MappedType {
-                warning: is_lossy.then(|| format!("unsupported type {name} imported as {closest}")),
-                is_serial: name.contains("serial"),
-                ..MappedType::named(closest)
-            },
-            None if matches!(name, "enum" | "set") => MappedType {
-                warning: (name == "set").then(|| "unsupported type set imported as text".into()),
-                ..MappedType::named("text")
-            },
-            None => MappedType {
-                warning: Some(format!("unsupported type {name} imported as text")),
-                ..MappedType::named("text")
-            },
-        };
-        let mut type_args = None;
-        loop {
-            if reader.eat_any(&IGNORED_MODIFIERS).is_some() {
-                // Consumed and ignored.
-            } else if reader.eat(&["unsigned"]) {
-                // There are no unsigned types, so widen the type to fit the range.
-                mapped.name = match mapped.name.as_str() {
-                    "smallint" => "integer".into(),
-                    "integer" => "bigint".into(),
-                    _ => mapped.name,
-                };
-            } else if reader.eat(&["without", "time", "zone"]) {
-                // This is the default.
-            } else if name == "timestamp" && reader.eat(&["with", "time", "zone"]) {
-                mapped.name = "timestamptz".into();
-            } else if reader.eat(&["with", "time", "zone"]) {
-                mapped.warning = Some("WITH TIME ZONE is ignored for this type".into());
-            } else if reader.eat(&["character", "set"])
-                || reader.eat(&["charset"])
-                || reader.eat(&["collate"])
-            {
-                // Skip the name of the character set or collation.
-                reader.qualified_name();
-            } else if reader.at(&["("]) {
-                type_args = reader.bracketed();
-            } else {
-                break;
-            }
-        }
-        match type_args {
-            Some(values) if name == "enum" => {
-                let labels = split_commas(values).into_iter().flatten();
-                let labels = labels.filter(|it| it.kind == TokenKind::StringLiteral);
-                mapped.enum_values = labels.map(|it| it.text.clone()).collect();
-            }
-            Some(size) if mapped.name == "numeric" => {
-                let size: Vec<&str> = size.iter().map(|it| it.text.as_str()).collect();
-                mapped.name = format!("numeric({})", size.concat().replace(',', ", "));
-            }
-            Some([length]) if name == "bit" && length.text == "1" => {
-                mapped = MappedType::named("boolean");
-            }
-            _ => {}
-        }
-        self.read_array_suffix(reader, &mut mapped, name);
-        Some(mapped)
-    }
-
-    fn read_array_suffix(&self, reader: &mut TokenReader<'_>, mapped: &mut MappedType, name: &str) {
+        let mut mapped =
+            self.user_type(&path).cloned().unwrap_or_else(|| read_builtin_type(&path.name, reader));
         let mut is_array = reader.eat(&["array"]);
         while reader.at(&["["]) {
             is_array |= reader.bracketed().is_some();
         }
         if is_array {
-            let warning = format!("array type {name}[] imported as text");
-            *mapped = MappedType { warning: Some(warning), ..MappedType::named("text") };
+            mapped.name += "[]";
         }
+        Some(mapped)
     }
 
-    /// CREATE TYPE and CREATE DOMAIN.
-    pub(super) fn create_type(&mut self, reader: &mut TokenReader<'_>, is_domain: bool, line: u32) {
+    fn user_type(&self, path: &QualifiedName) -> Option<&MappedType> {
+        let namesakes = self.user_types.iter().filter(|(it, _)| it.name == path.name);
+        namesakes.max_by_key(|(it, _)| it.schema == path.schema).map(|(_, mapped)| mapped)
+    }
+
+    pub(super) fn create_type(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        let Some(path) = reader.qualified_name() else { return };
+        // CockroachDB lists a database's regions in this enum.
+        if path.name == "crdb_internal_region" {
+            self.regions = string_literals(reader.tokens);
+        }
+        self.define_type("type", path, &self.translate(reader.tokens), "text", line);
+    }
+
+    pub(super) fn create_domain(&mut self, mut reader: TokenReader<'_>, line: u32) {
         let Some(path) = reader.qualified_name() else { return };
         reader.eat(&["as"]);
-        let mapped = if is_domain {
-            let mapped = self.read_type(reader).unwrap_or_else(|| MappedType::named("text"));
-            // Without terminators, `take_until` returns the rest of the statement.
-            if reader.take_until(&[]).iter().any(|it| it.text == "check") {
-                let reason = "domain CHECK constraint skipped; declare it on the table instead";
-                self.warn(line, &path.name, reason);
-            }
-            mapped
-        } else if reader.eat(&["enum"]) {
-            let values = reader.bracketed().map(split_commas).unwrap_or_default();
-            let is_text = |it: &&Token| it.kind == TokenKind::StringLiteral;
-            let values = values.into_iter().flatten().filter(is_text).map(|it| it.text.clone());
-            let values: Vec<String> = values.collect();
-            // CockroachDB lists a database's regions in this enum.
-            if path.name == "crdb_internal_region" {
-                self.regions.clone_from(&values);
-            }
-            MappedType { enum_values: values, ..MappedType::named("text") }
+        let Some(base) = self.read_type(&mut reader) else { return };
+        if let Some(warning) = &base.warning {
+            self.warn(line, &path.name, warning);
+        }
+        let definition = format!("as {} {}", base.name, self.translate(reader.tokens));
+        self.define_type("domain", path, definition.trim_end(), &base.name, line);
+    }
+
+    fn define_type(
+        &mut self,
+        kind: &str,
+        path: QualifiedName,
+        definition: &str,
+        substitute: &str,
+        line: u32,
+    ) {
+        let name = quote_identifier(&path.name);
+        let mapped = if self.add_prerequisite(
+            &format!("create {kind} {name} {definition}"),
+            &path.name,
+            line,
+        ) {
+            MappedType::exact(&name)
         } else {
-            let warning = format!("unsupported type {} imported as text", path.name);
-            MappedType { warning: Some(warning), ..MappedType::named("text") }
+            MappedType::approximate(&path.name, substitute)
         };
-        self.user_types.insert(path.name, mapped);
+        self.user_types.push((path, mapped));
     }
 }

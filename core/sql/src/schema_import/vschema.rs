@@ -5,7 +5,7 @@ use super::SchemaImporter;
 use super::draft::{ColumnDraft, IndexDraft, TableDistribution, TableDraft};
 use super::lexer::{Token, TokenKind};
 use super::reader::{QualifiedName, TokenReader, split_commas};
-use super::types::MappedType;
+
 use crate::shard::VendorHash;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -105,15 +105,11 @@ impl SchemaImporter {
                 let unique =
                     vindex_type.contains("unique") && columns.len() < 2 && owner == Some(name);
                 // The suffix avoids a clash with a lookup table that is named after its vindex.
-                let (name, columns) = (format!("{vindex_name}_vindex"), Vec::from([column.into()]));
+                let name = format!("{vindex_name}_vindex");
                 self.drafts[table_position].indexes.push(IndexDraft {
                     name,
                     unique,
-                    // Spliced into the generated SQL, hence the leading space.
-                    scope_sql: " global",
-                    included: Vec::new(),
-                    columns,
-                    filter: Vec::new(),
+                    definition_sql: format!("({}) global", super::quote_identifier(column)),
                     line,
                 });
                 continue;
@@ -160,7 +156,7 @@ impl SchemaImporter {
             let type_name = json_string(column_json, "type").unwrap_or("text").to_lowercase();
             let type_tokens = [Token { kind: TokenKind::Word, text: type_name, line }];
             let data_type = self.read_type(&mut TokenReader::new(&type_tokens))?;
-            let data_type = MappedType { warning: None, ..data_type };
+
             Some(ColumnDraft {
                 name: json_string(column_json, "name")?.into(),
                 data_type,
