@@ -36,6 +36,9 @@ pub const MAX_ARRAY_ELEMENTS: usize = 2_000_000;
 /// Size of one array or record.
 pub const MAX_COMPOSITE_BYTES: u64 = 64 << 20;
 
+/// Spaces that pad the CHAR values of one result.
+pub const MAX_PADDING_BYTES: usize = 256 << 20;
+
 pub const MAX_ENUM_LABELS: usize = 2_000;
 
 /// Domains that are based on one another.

@@ -11,6 +11,7 @@ use crate::optimizer::{compile_scalar, fold_constants};
 use crate::parse::TypeName;
 use crate::parse::ast::{self, FunctionCall};
 use crate::plan::{ColumnInfo, Expr, Function, PlanExpr};
+use crate::types::padding::BLANK_PAD;
 use crate::types::{DeclaredType, Refinement, UserTypeKind};
 use crate::value::{Array, CastContext, Type, Value};
 use crate::{SqlError, SqlResult, SqlState};
@@ -53,6 +54,24 @@ impl Binder<'_> {
             _ => {}
         }
         Ok(cast_expr(operand, target))
+    }
+
+    /// Restores the trailing spaces if `expr` is a CHAR(n).
+    pub(super) fn padded(&self, expr: PlanExpr) -> PlanExpr {
+        let Some(Type::Char(Some(length))) = self.infer_type(&expr) else { return expr };
+        Expr::Call(
+            Function::Builtin(&BLANK_PAD),
+            [expr, Expr::Literal(Value::Integer(length.into()))].into(),
+        )
+    }
+
+    /// The sum of REAL values is accumulated in double precision, and rounded at the end.
+    pub(super) fn rounded_sum(&self, sum: PlanExpr) -> PlanExpr {
+        if self.infer_type(&sum) == Some(Type::Float4) {
+            Expr::Cast(sum.into(), Type::Float4)
+        } else {
+            sum
+        }
     }
 
     /// Casts a constant. Unlike `value::cast`, this converts enum labels.

@@ -14,7 +14,8 @@ use crate::plan::{
     Aggregate, AggregateCall, ColumnId, Expr, Function, LogicalPlan, PlanExpr, WindowCall,
     WindowFunction,
 };
-use crate::value::Type;
+use crate::types::padding::observes_padding;
+use crate::value::{Type, Value};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
@@ -215,6 +216,13 @@ impl Binder<'_> {
                 let mut members = Vec::with_capacity(list.len());
                 for member in list {
                     let mut member = self.bind_expr(member, scope, ctes, calls)?;
+                    // PostgreSQL converts a list of constants to the type that they share with the operand.
+                    if list.len() > 1
+                        && matches!(member.literal(), Some(Value::Numeric(_)))
+                        && self.infer_type(&value) == Some(Type::Float4)
+                    {
+                        self.coerce(&mut member, Type::Float4, span)?;
+                    }
                     self.coerce_comparison(&mut value, &mut member, span)?;
                     members.push(member);
                 }
@@ -239,7 +247,7 @@ impl Binder<'_> {
                         format!("operator does not exist: {} LIKE text", data_type.name());
                     return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
                 }
-                Ok(Expr::Like((text, pattern, escape).into(), *options))
+                Ok(Expr::Like((self.padded(text), pattern, escape).into(), *options))
             }
             ExprKind::Case { operand, arms, else_result } => {
                 self.bind_case(operand.as_deref(), arms, else_result.as_deref(), scope, ctes, calls)
@@ -247,6 +255,9 @@ impl Binder<'_> {
             ExprKind::Cast(operand, data_type) => {
                 let operand = self.bind_cast_operand(operand, data_type, scope, ctes, calls)?;
                 self.bind_cast(operand, data_type, span)
+            }
+            ExprKind::Call(call) if call.name.text == "sum" => {
+                self.bind_call(call, span, scope, ctes, calls).map(|it| self.rounded_sum(it))
             }
             ExprKind::Call(call) if self.is_type_function(call) => {
                 self.bind_type_function(call, span, scope, ctes, calls)
@@ -460,7 +471,12 @@ impl Binder<'_> {
             }
             let mut args = Vec::with_capacity(arg_count);
             for argument in &call.arguments {
-                args.push(self.bind_expr(argument, scope, ctes, calls)?);
+                let argument = self.bind_expr(argument, scope, ctes, calls)?;
+                args.push(if observes_padding(&name.text) {
+                    self.padded(argument)
+                } else {
+                    argument
+                });
             }
             let native = native.filter(|_| !self.has_overload(&name.text, &args));
             let Some((function, min_args, max_args)) = native else {

@@ -142,6 +142,7 @@ impl Binder<'_> {
             Aggregate::Avg | Aggregate::Variance { .. } if !self.dialect.is_sqlite() => {
                 argument.and_then(|it| self.infer_type(it)).map(|data_type| match data_type {
                     Type::Real | Type::Interval => data_type,
+                    Type::Float4 => Type::Real,
                     _ => Type::Decimal(None),
                 })
             }
@@ -155,7 +156,10 @@ impl Binder<'_> {
             },
             // `First` passes through a selected column that is neither grouped nor aggregated.
             Aggregate::First => argument.and_then(|it| self.infer_type(it)),
-            _ => argument.and_then(|it| self.infer_type(it)).map(Type::without_precision),
+            // The length of a CHAR determines its padding.
+            _ => argument
+                .and_then(|it| self.infer_type(it))
+                .map(|it| if matches!(it, Type::Char(_)) { it } else { it.without_precision() }),
         }
     }
 

@@ -11,6 +11,7 @@ use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
 use crate::parse::statement::Statement;
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnContext, protocol_error, restart_error};
+use crate::types::padding::pad_rows;
 use crate::value::Type;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
@@ -399,7 +400,8 @@ impl Job {
     }
 
     /// Follows the statement, or one of its foreign key actions, with the next action or the commit.
-    fn after_result(&mut self, gateway: &mut Gateway, reply: Reply) -> SqlResult<JobState> {
+    fn after_result(&mut self, gateway: &mut Gateway, mut reply: Reply) -> SqlResult<JobState> {
+        pad_rows(&mut reply.rows, &reply.column_types)?;
         if let Some((_, error)) =
             self.row_count_check.take().filter(|(count, _)| *count != reply.rows.len())
         {

@@ -42,7 +42,7 @@ impl Gateway {
                 table.indexes.iter().any(|it| it.primary && it.columns.contains(&position));
             Row::from([
                 Value::text(&column.name),
-                Value::text(column.data_type.name()),
+                Value::text(&column.declared_type().sql_name()),
                 Value::Boolean(is_key),
             ])
         });

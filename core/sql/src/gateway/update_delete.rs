@@ -76,6 +76,11 @@ impl Gateway {
                 &*column_defaults::expand_expr(expr, &table, position, &self.settings)?,
                 &scope,
             )?);
+            binder.check_assignment(
+                &exprs[exprs.len() - 1],
+                &table.columns[position],
+                expr.span,
+            )?;
             columns.push(binder.columns.len() as u32);
             binder.columns.push(ColumnInfo {
                 name: name.text.clone(),

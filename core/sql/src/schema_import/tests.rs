@@ -270,7 +270,7 @@ fn cockroachdb_locality_determines_sharding() {
             "shard by list (city) in (('seattle', 'boston'))",
         ],
     );
-    assert_contains_all(&warnings.join("\n"), &["line 3: users.id: DEFAULT skipped"]);
+    assert!(warnings.is_empty(), "{warnings:?}");
 }
 
 #[test]
@@ -328,9 +328,8 @@ fn terminates_on_cycles_and_truncated_input() {
          CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a);
          ALTER TABLE ONLY a ADD FOREIGN KEY (b) REFERENCES b;",
     );
-    // One foreign key of the cycle is kept; the other is dropped with a warning.
-    assert_contains_all(&text, &["foreign key (a) references a"]);
-    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    assert_contains_all(&text, &["foreign key (a) references a", "foreign key (b) references b"]);
+    assert!(warnings.is_empty(), "{warnings:?}");
     // Deeply nested and truncated inputs must neither hang nor panic.
     for part in ["(", "[", "= any (array[", "{\"a\":", "create table a (b int check (", "x."] {
         let _ = import_schema(&format!("create table t (a int default {}", part.repeat(3_000)));
@@ -423,4 +422,41 @@ fn imports_columns_added_after_dml_and_a_column_named_global() {
     );
     assert_contains_all(&text, &["add constraint k"]);
     assert_eq!(warnings, ["line 1: x: CREATE EXTENSION is not supported"]);
+}
+
+#[test]
+fn keeps_types_defaults_and_keys_that_need_an_index() {
+    let (text, warnings) = import_and_run("create schema x; create domain year as int check (value > 1900);
+        create table m (id uuid default gen_random_uuid() primary key, tags bigint[], y year,
+            label character(2) default 'a'::text || E'\\x62', r real default 1e-5);
+        create unique index u on m (id, y);
+        create table n (m uuid, y int, foreign key (m, y) references m (id, y) on update restrict);");
+    assert!(warnings.is_empty(), "{warnings:?}");
+    assert_contains_all(
+        &text,
+        &[
+            "create domain year as integer check (value > 1900)",
+            "id uuid default (gen_random_uuid())",
+            "tags bigint[]",
+            "label char(2) default ('a'::text || 'b')",
+            "r real default 1e-5",
+            "alter table n add foreign key (m, y) references m (id, y) on update restrict",
+        ],
+    );
+}
+
+#[test]
+fn reports_each_change_to_handwritten_mysql() {
+    for (sql, warning) in [
+        ("create table t (id binary(16) primary key)", "type binary imported as bytea"),
+        ("create table t (id int unsigned auto_increment)", "type int unsigned imported as bigint"),
+        ("create table t (k enum('b', 'a'))", "type enum imported as text"),
+        ("create table t (d date default '0000-00-00', key (d))", "t.d: DEFAULT skipped"),
+        ("create table t (a text, unique key u (a(9)))", "key on a column prefix"),
+        ("set @old = @@unique_checks; create table t (id int)", "settings are ignored"),
+    ] {
+        let (text, warnings) = import_and_run(sql);
+        assert_contains_all(&text, &["create table t"]);
+        assert_contains_all(&warnings.join("\n"), &[warning]);
+    }
 }

@@ -195,6 +195,16 @@ fn variances_are_merged_exactly() {
 }
 
 #[test]
+fn user_types() {
+    check_fixture("user_types", include_str!("postgres_fixtures/user_types.sql"));
+}
+
+#[test]
+fn type_modifiers() {
+    check_fixture("type_modifiers", include_str!("postgres_fixtures/type_modifiers.sql"));
+}
+
+#[test]
 fn time_zones() {
     check_fixture("zones", include_str!("postgres_fixtures/zones.sql"));
 }

@@ -174,16 +174,12 @@ fn bigint_and_numeric_compare_with_double_as_double() {
 }
 
 #[test]
-fn schema_import_warns_of_ignored_column_changes() {
-    let warnings = import_schema("create table u (s int, i int); alter table u alter column s type numeric; alter table u rename i to j").warnings;
-    let warnings: alloc::vec::Vec<String> =
-        warnings.iter().map(crate::schema_import::ImportWarning::render).collect();
-    assert!(
-        warnings.len() == 2
-            && warnings[0].contains("original type is kept")
-            && warnings[1].contains("original definition is kept"),
-        "{warnings:?}"
+fn schema_import_applies_column_changes() {
+    let imported = import_schema(
+        "create table u (i int, s int); alter table u alter column s type numeric;
+        alter table u rename i to j; insert into u values (1, 1.5); select j + s from u",
     );
+    assert_eq!(query_rows(&mut cluster(3, Dialect::Postgres), &imported.sql), ["2.5"]);
 }
 
 #[test]
@@ -253,11 +249,4 @@ fn update_of_serial_primary_key_cascades() {
 fn having_rejects_window_functions() {
     let error = run_with_table("select id from t group by id having rank() over () = 1");
     assert!(error.contains("window functions are only allowed"), "{error}");
-}
-
-#[test]
-fn schema_import_warns_of_array_columns() {
-    let warnings = import_schema("create table u (a int[], b numeric[])").warnings;
-    assert_eq!(warnings.len(), 2, "{warnings:?}");
-    assert!(warnings.iter().all(|warning| warning.render().contains("[] imported as text")));
 }

@@ -5,6 +5,7 @@
 
 mod conversion;
 mod enumeration;
+pub(crate) mod padding;
 
 pub use enumeration::EnumType;
 
@@ -139,6 +140,19 @@ impl DeclaredType {
             (_, other) => other.name().into(),
         };
         if self.data_type.is_array() { element + "[]" } else { element }
+    }
+
+    /// A name for casts and column definitions. Without its length, CHARACTER would mean CHAR(1).
+    #[must_use]
+    pub fn sql_name(&self) -> String {
+        match (self.refinement.user_type(), self.data_type) {
+            (Some(_), _) => self.name(),
+            (None, Type::Char(Some(length))) => format!("character({length})"),
+            (None, it) if matches!(it.element().unwrap_or(it), Type::Char(_)) => {
+                it.name().replace("character", "bpchar")
+            }
+            (None, other) => other.name().into(),
+        }
     }
 }
 

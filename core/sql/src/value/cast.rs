@@ -286,6 +286,7 @@ pub fn coerce_to_number(value: &Value) -> Value {
             parse_number(&text[..length]).unwrap_or(Value::Integer(0))
         }
         Value::Boolean(truth) => Value::Integer((*truth).into()),
+        Value::Float4(number) => Value::Real(f64::from(*number)),
         Value::Bytes(bytes) => {
             coerce_to_number(&Value::Text(String::from_utf8_lossy(bytes).into()))
         }

@@ -55,11 +55,20 @@ fn one_of<'w>(position: usize, words: impl Iterator<Item = &'w str>) -> String {
     format!("case {} {} end", uniform(position, 1, arms.len() as i64), arms.join(" "))
 }
 
-/// A value that differs for each `i`, unless the column is a boolean.
+/// A value that differs for each `i`, unless the column has too few values, as a boolean does.
 pub(super) fn distinct(table: &Table, position: usize) -> String {
     let column = &table.columns[position];
     match column.data_type {
-        Type::Text => numbered_text(&table.name, &column.name),
+        Type::Varchar(Some(length)) | Type::Char(Some(length)) => {
+            format!("right({}, {length})", numbered_text(&table.name, &column.name))
+        }
+        data_type if data_type.is_string() => numbered_text(&table.name, &column.name),
+        Type::Enum(_) => {
+            let labels = format!("enum_range(null::{})", column.declared_type().name());
+            format!("({labels})[1 + i % cardinality({labels})]")
+        }
+        Type::Array(_) | Type::Json | Type::Jsonb => "'{}'".into(),
+        Type::Time => "time '08:00' + i * interval '1 second'".into(),
         Type::Boolean => format!("{} > 1", uniform(position, 1, 4)),
         Type::Uuid => "('00000000-0000-4000-8000-' || (100000000000 + i))::uuid".into(),
         Type::Bytes => "('data' || i)::bytea".into(),
@@ -105,8 +114,14 @@ pub(super) fn plausible(table: &Table, position: usize) -> String {
             let digits = (i32::from(precision) - i32::from(scale)).clamp(0, 9);
             format!("{} * 0.01", up_to(90 * 10_i64.pow(digits as u32), 100))
         }
-        Type::Decimal(None) | Type::Real => format!("{} * 0.01", up_to(i64::MAX, 100)),
-        Type::Text => vocabulary_text(table, position).unwrap_or_else(|| distinct(table, position)),
+        Type::Decimal(None) | Type::Float4 | Type::Real => {
+            format!("{} * 0.01", up_to(i64::MAX, 100))
+        }
+        Type::Varchar(Some(length)) | Type::Char(Some(length)) => vocabulary_text(table, position)
+            .map_or_else(|| distinct(table, position), |text| format!("left({text}, {length})")),
+        Type::Varchar(None) | Type::Text => {
+            vocabulary_text(table, position).unwrap_or_else(|| distinct(table, position))
+        }
         _ => distinct(table, position),
     }
 }
@@ -131,7 +146,7 @@ pub(super) fn from_checks(table: &Table, position: usize) -> Option<String> {
     let checks = table.checks.iter().map(|(text, _)| text.as_str());
     let checks = checks.filter(|it| it.split(is_separator).any(|it| it == column.name));
     let text = checks.collect::<Vec<_>>().join(" ");
-    if column.data_type == Type::Text {
+    if column.data_type.is_string() {
         let is_list = text.contains('\'') && !text.contains(['<', '>', '%']);
         return is_list.then(|| one_of(position, text.split('\'').skip(1).step_by(2)));
     }

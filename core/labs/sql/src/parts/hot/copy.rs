@@ -11,8 +11,10 @@ use shardlab_sql::Value;
 use shardlab_sql::catalog::Table;
 
 pub(super) fn create_table(base: &Table, side: &str) -> String {
-    let columns =
-        base.columns.iter().map(|it| format!("{} {}", identifier(&it.name), it.data_type.name()));
+    let columns = base
+        .columns
+        .iter()
+        .map(|it| format!("{} {}", identifier(&it.name), it.declared_type().sql_name()));
     format!(
         "create table if not exists {} ({}, primary key ({})) shard by reference",
         identifier(side),

@@ -30,7 +30,7 @@ pub(super) fn create_table(base: &Table, side: &str, counter: &str) -> String {
     format!(
         "create table if not exists {side} ({id} {}, salt int, {counter} bigint, \
          primary key ({id}, salt)) shard by hash ({id}, salt)",
-        key.data_type.name()
+        key.declared_type().sql_name()
     )
 }
 
