@@ -22,7 +22,7 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
-      - run: pip install duckdb
+      - run: pip install duckdb 'psycopg[binary]' psycopg2-binary
       - run: cargo xtask test --full
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -1,11 +1,13 @@
 //! `shardlab sql` and `shardlab slt`: run statements and sqllogictest files on sharded tables.
 
 pub mod import;
+mod listen;
 pub mod slt;
 pub mod tpch;
 pub mod workload;
 
 use std::io::{IsTerminal, Write};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -34,6 +36,8 @@ pub enum SqlCommandError {
     Scale(f64),
     #[error("cannot load table `{table}`: {error}")]
     Load { table: &'static str, error: SqlError },
+    #[error("cannot listen on {address}")]
+    Listen { address: SocketAddr, source: std::io::Error },
     #[error("cannot run DuckDB")]
     DuckDb(#[source] std::io::Error),
 }
@@ -126,10 +130,19 @@ pub struct SqlArgs {
     /// Preload the TPC-H tables at this scale factor, such as 0.01.
     #[arg(long, value_name = "SCALE")]
     pub tpch: Option<f64>,
+    /// After running the files, serve PostgreSQL clients on 127.0.0.1:5433 or the given IP address
+    /// and port. This is a test tool, without authentication or durability. Ctrl-C prints a report
+    /// of the statements that scatter and the transactions that cross shards.
+    #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = "127.0.0.1:5433")]
+    #[arg(conflicts_with_all = ["scenario", "engine"])]
+    pub listen: Option<SocketAddr>,
+    /// Also write the report of --listen to this file.
+    #[arg(long, value_name = "FILE", requires = "listen")]
+    pub report: Option<PathBuf>,
     /// SQL files, or `-` for standard input (interactive on a terminal). Also accepts schema dumps
     /// from pg_dump or mysqldump, including Citus calls and partitions, and Vitess VSchemas. A file
     /// `orders.csv` is loaded into the table `orders`, which is created if necessary.
-    #[arg(required = true)]
+    #[arg(required_unless_present = "listen")]
     pub files: Vec<PathBuf>,
 }
 
@@ -225,6 +238,9 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
             Some(text) => passed &= run(&mut cluster, text, args),
             None => repl(&mut cluster, args)?,
         }
+    }
+    if let Some(address) = args.listen.filter(|_| passed) {
+        listen::serve(cluster, address, args.report.as_deref())?;
     }
     Ok(passed)
 }

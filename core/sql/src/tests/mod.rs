@@ -6,6 +6,7 @@ mod foreign_keys;
 mod limits;
 mod locking;
 mod mysql_dml;
+mod parameters;
 mod plan_cache;
 mod plans;
 mod postgres_fixtures;

@@ -85,6 +85,16 @@ fn sqlstates() {
 }
 
 #[test]
+fn prepare() {
+    check_fixture("prepare", include_str!("postgres_fixtures/prepare.sql"));
+}
+
+#[test]
+fn variables() {
+    check_fixture("variables", include_str!("postgres_fixtures/variables.sql"));
+}
+
+#[test]
 fn returning() {
     check_fixture("returning", include_str!("postgres_fixtures/returning.sql"));
 }

@@ -15,7 +15,7 @@ mod round;
 mod string;
 
 pub use arithmetic::{binary_op, negate};
-pub use array::Array;
+pub use array::{Array, Dimension};
 pub use cast::{
     apply_numeric_affinity, cast, check_integer_range, coerce_to_number, decode_hex, format_real,
 };

@@ -1,0 +1,218 @@
+//! A connection's life cycle, and the simple query protocol.
+
+use crate::engine::{Engine, wait_for};
+use crate::extended::Portal;
+use crate::interrupt::has_passed;
+use crate::response::{error_response, protocol_error};
+use crate::transaction::Transaction;
+use crate::transport::Transport;
+use crate::types::{Field, Format};
+use bytes::BytesMut;
+use pgwire::messages::PgWireFrontendMessage as Request;
+use pgwire::messages::response::{EmptyQueryResponse, ReadyForQuery, TransactionStatus};
+use pgwire::messages::startup::{
+    Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey, Startup,
+};
+use shardlab_sql::parse::parse;
+use shardlab_sql::variables::Variables;
+use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::mpsc::TryRecvError;
+
+/// The client is told the values of these variables, and of any change to them.
+const REPORTED_VARIABLES: [&str; 12] = [
+    "application_name",
+    "client_encoding",
+    "DateStyle",
+    "default_transaction_read_only",
+    "integer_datetimes",
+    "IntervalStyle",
+    "is_superuser",
+    "server_encoding",
+    "server_version",
+    "session_authorization",
+    "standard_conforming_strings",
+    "TimeZone",
+];
+
+pub(crate) struct Connection<'e> {
+    pub(crate) engine: &'e RefCell<Engine>,
+    /// The session number in the cluster.
+    pub(crate) id: u32,
+    pub(crate) transport: Transport,
+    pub(crate) output: BytesMut,
+    pub(crate) transaction: Transaction,
+    pub(crate) portals: BTreeMap<String, Portal>,
+    /// The SQL text that the position of an error refers to.
+    pub(crate) source: Rc<str>,
+    reported_variables: Option<Rc<Variables>>,
+    /// After an error, the extended protocol discards messages until Sync.
+    awaits_sync: bool,
+}
+
+impl<'e> Connection<'e> {
+    pub(crate) fn new(engine: &'e RefCell<Engine>, transport: Transport) -> Self {
+        Self {
+            engine,
+            id: transport.client.id,
+            transport,
+            output: BytesMut::new(),
+            transaction: Transaction::default(),
+            portals: BTreeMap::new(),
+            source: Rc::default(),
+            reported_variables: None,
+            awaits_sync: false,
+        }
+    }
+
+    pub(crate) async fn serve(mut self) {
+        let result = self.handle_requests().await;
+        self.end_transaction();
+        self.cluster().close_session(self.id);
+        if let Err(error) = result {
+            self.send(&error_response("FATAL", &error, ""));
+        }
+        self.flush().await;
+    }
+
+    /// Any error that this returns ends the connection.
+    async fn handle_requests(&mut self) -> SqlResult<()> {
+        let Request::Startup(startup) = self.receive().await? else { return Ok(()) };
+        self.start_session(&startup)?;
+        self.finish_cycle(Ok(())).await;
+        loop {
+            match self.receive().await? {
+                Request::Terminate(_) => return Ok(()),
+                Request::Sync(_) => self.finish_cycle(Ok(())).await,
+                Request::Flush(_) => self.flush().await,
+                // The rest of a COPY that has failed.
+                Request::CopyData(_) | Request::CopyDone(_) | Request::CopyFail(_) => {}
+                _ if self.awaits_sync => {}
+                Request::Query(query) => {
+                    let result = self.simple_query(&query.query).await;
+                    self.finish_cycle(result).await;
+                }
+                request if request.is_extended_query() => {
+                    if let Err(error) = self.extended_request(request).await {
+                        self.fail(&error);
+                        self.awaits_sync = true;
+                        self.flush().await;
+                    }
+                }
+                _ => return Err(protocol_error("unexpected message type")),
+            }
+        }
+    }
+
+    pub(crate) async fn receive(&mut self) -> SqlResult<Request> {
+        self.flush_if_full().await;
+        let deadline =
+            self.block().and_then(|_| self.deadline("idle_in_transaction_session_timeout"));
+        // Yield once, so that a client with a long pipeline cannot starve the others.
+        let mut has_yielded = false;
+        std::thread::current().unpark();
+        wait_for(|| std::mem::replace(&mut has_yielded, true).then_some(())).await;
+        wait_for(|| match self.transport.input.try_recv() {
+            Ok(request) => Some(request),
+            Err(TryRecvError::Disconnected) => Some(Err(protocol_error("invalid message"))),
+            Err(TryRecvError::Empty) => has_passed(deadline).then(|| {
+                let message = "terminating connection due to idle-in-transaction timeout";
+                Err(SqlError::new(SqlState::IdleInTransactionSessionTimeout, message))
+            }),
+        })
+        .await
+    }
+
+    fn start_session(&mut self, startup: &Startup) -> SqlResult<()> {
+        let (mut user, mut database) = ("postgres", None);
+        let (mut settings, mut extensions) = (Vec::new(), Vec::new());
+        for (name, value) in &startup.parameters {
+            match &**name {
+                "user" => user = value,
+                "database" => database = Some(&**value),
+                "options" => settings.extend(command_line_settings(value)),
+                _ if name.starts_with("_pq_.") => extensions.push(name.clone()),
+                _ => settings.push((&**name, &**value)),
+            }
+        }
+        let variables = Variables::for_client(user, database.unwrap_or(user), &settings)?;
+        *self.cluster().variables(self.id) = Rc::new(variables);
+        if startup.protocol_number_minor > 0 || !extensions.is_empty() {
+            let version = pgwire::messages::ProtocolVersion::PROTOCOL3_0;
+            self.send(&NegotiateProtocolVersion::new(version.into(), extensions));
+        }
+        self.send(&Authentication::Ok);
+        let secret = SecretKey::I32(self.transport.client.secret);
+        self.send(&BackendKeyData::new(self.id as i32, secret));
+        Ok(())
+    }
+
+    async fn simple_query(&mut self, text: &str) -> SqlResult<()> {
+        self.source = text.into();
+        let statements =
+            parse(text, Dialect::Postgres).map_err(|it| self.record_error(text, it))?;
+        if statements.is_empty() {
+            self.send(&EmptyQueryResponse::new());
+        }
+        for (statement, span) in &statements {
+            let text = &text[span.start as usize..span.end as usize];
+            let reply = self.run_statement(statement, text, statements.len() > 1).await?;
+            let columns = reply.columns.iter().zip(&reply.column_types);
+            let fields: Vec<_> =
+                columns.map(|(name, it)| Field::new(name, *it, Format::Text)).collect();
+            if !fields.is_empty() {
+                self.send_description(&fields);
+                self.send_rows(&reply.rows, &fields).await?;
+            }
+            self.send_tag(&reply.command_tag);
+        }
+        Ok(())
+    }
+
+    fn fail(&mut self, error: &SqlError) {
+        self.cluster().fail_session(self.id);
+        self.send(&error_response("ERROR", error, &self.source));
+    }
+
+    /// Ends a simple query or a pipeline, and tells the client to send the next.
+    async fn finish_cycle(&mut self, result: SqlResult<()>) {
+        result.unwrap_or_else(|error| self.fail(&error));
+        self.end_implicit_block().await.unwrap_or_else(|error| self.fail(&error));
+        let status = match self.block() {
+            Some(block) if block.has_failed => TransactionStatus::Error,
+            Some(_) => TransactionStatus::Transaction,
+            None => {
+                self.portals.clear();
+                TransactionStatus::Idle
+            }
+        };
+        self.awaits_sync = false;
+        self.report_variables();
+        self.send(&ReadyForQuery::new(status));
+        self.flush().await;
+    }
+
+    fn report_variables(&mut self) {
+        let current = Rc::clone(self.cluster().variables(self.id));
+        let previous = self.reported_variables.replace(Rc::clone(&current));
+        if previous.as_ref().is_some_and(|it| Rc::ptr_eq(it, &current)) {
+            return;
+        }
+        for name in REPORTED_VARIABLES {
+            if let Ok(value) = current.get(name)
+                && previous.as_ref().is_none_or(|it| it.get(name) != Ok(value))
+            {
+                self.send(&ParameterStatus::new(name.into(), value.into()));
+            }
+        }
+    }
+}
+
+/// Parses `-c name=value` and `--name=value`.
+fn command_line_settings(options: &str) -> impl Iterator<Item = (&str, &str)> {
+    let words =
+        options.split_whitespace().map(|it| it.trim_start_matches("-c").trim_start_matches("--"));
+    words.filter(|it| !it.is_empty()).map(|it| it.split_once('=').unwrap_or((it, "")))
+}

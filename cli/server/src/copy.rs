@@ -1,0 +1,106 @@
+//! COPY FROM STDIN. The data is collected, converted to CSV and inserted by one statement.
+
+use crate::connection::Connection;
+use crate::response::protocol_error;
+use crate::types::utf8;
+use pgwire::messages::PgWireFrontendMessage as Request;
+use pgwire::messages::copy::CopyInResponse;
+use shardlab_sql::parse::statement::{CopyData, CopyIn, CopyOptions, Insert, Statement};
+use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv};
+
+const MAX_COPY_BYTES: usize = 256 << 20;
+const END_MARKER: &str = "\\.";
+
+fn insert(copy: &CopyIn, text: String) -> Statement {
+    let data = CopyData { text, has_header: copy.options.has_header };
+    Statement::Insert(Insert::from_copy(copy.table.clone(), copy.columns.clone(), data))
+}
+
+impl Connection<'_> {
+    pub(crate) async fn copy_in(&mut self, copy: &CopyIn) -> SqlResult<Reply> {
+        // Copying nothing validates the statement before the client sends its data.
+        self.run_on_cluster(&insert(copy, String::new())).await?;
+        let width = self.copy_width(copy);
+        self.send(&CopyInResponse::new(0, width as i16, vec![0; width]));
+        self.flush().await;
+        let text = to_csv(utf8(&self.receive_copy_data().await?)?, &copy.options)?;
+        let reply = self.run_on_cluster(&insert(copy, text)).await?;
+        Ok(Reply { command_tag: reply.command_tag.replace("INSERT", "COPY"), ..reply })
+    }
+
+    fn copy_width(&self, copy: &CopyIn) -> usize {
+        let cluster = self.cluster();
+        let table = cluster.gateway().catalog().tables.get(&copy.table.text);
+        table.filter(|_| copy.columns.is_empty()).map_or(copy.columns.len(), |it| it.columns.len())
+    }
+
+    async fn receive_copy_data(&mut self) -> SqlResult<Vec<u8>> {
+        let mut data = Vec::new();
+        while data.len() <= MAX_COPY_BYTES {
+            match self.receive().await? {
+                Request::CopyData(chunk) => data.extend_from_slice(&chunk.data),
+                Request::CopyDone(_) => return Ok(data),
+                Request::CopyFail(failure) => {
+                    let message = format!("COPY from stdin failed: {}", failure.message);
+                    return Err(SqlError::new(SqlState::QueryCanceled, message));
+                }
+                Request::Flush(_) | Request::Sync(_) => {}
+                _ => return Err(protocol_error("unexpected message type during COPY")),
+            }
+        }
+        let message = format!("COPY data is longer than {MAX_COPY_BYTES} bytes");
+        Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+    }
+}
+
+fn to_csv(text: &str, options: &CopyOptions) -> SqlResult<String> {
+    let before_marker = text.trim_end_matches(['\r', '\n']).strip_suffix(END_MARKER);
+    let text = before_marker.filter(|it| it.is_empty() || it.ends_with('\n')).unwrap_or(text);
+    if options.is_csv || text.is_empty() {
+        return Ok(text.into());
+    }
+    let null = options.null.as_deref().unwrap_or("\\N").as_bytes();
+    let lines = split_unescaped(text.strip_suffix('\n').unwrap_or(text).as_bytes(), b'\n');
+    let records = lines.map(|line| {
+        let line = line.strip_suffix(b"\r").unwrap_or(line);
+        let values = split_unescaped(line, options.delimiter.unwrap_or(b'\t')).map(|field| {
+            if field == null { Ok(Value::Null) } else { utf8(&unescape(field)).map(Value::text) }
+        });
+        Ok(csv::format_record(&values.collect::<SqlResult<Vec<_>>>()?, Dialect::Postgres))
+    });
+    records.collect()
+}
+
+fn split_unescaped(bytes: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
+    let mut escapes_next = false;
+    bytes.split(move |byte| {
+        let is_escaped = escapes_next;
+        escapes_next = !is_escaped && *byte == b'\\';
+        !is_escaped && *byte == separator
+    })
+}
+
+fn unescape(mut field: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(field.len());
+    loop {
+        let (byte, rest) = match field {
+            [] => return bytes,
+            [b'\\', b'0'..=b'7', ..] => take_digits(&field[1..], 8, 3),
+            [b'\\', b'x', digit, ..] if digit.is_ascii_hexdigit() => {
+                take_digits(&field[2..], 16, 2)
+            }
+            [b'\\', letter, rest @ ..] => {
+                let position = b"bfnrtv".iter().position(|it| it == letter);
+                (position.map_or(*letter, |it| b"\x08\x0c\n\r\t\x0b"[it]), rest)
+            }
+            [byte, rest @ ..] => (*byte, rest),
+        };
+        bytes.push(byte);
+        field = rest;
+    }
+}
+
+fn take_digits(bytes: &[u8], radix: u32, max_digits: usize) -> (u8, &[u8]) {
+    let digits = bytes.iter().take(max_digits).map_while(|it| char::from(*it).to_digit(radix));
+    (digits.clone().fold(0, |code, digit| code * radix + digit) as u8, &bytes[digits.count()..])
+}

@@ -1,0 +1,190 @@
+//! The extended query protocol: prepared statements and portals.
+
+use crate::connection::Connection;
+use crate::report::{self, ReportCommand};
+use crate::response::protocol_error;
+use crate::types::{Field, Format, decode_value, oid_of, type_of};
+use pgwire::messages::PgWireFrontendMessage as Request;
+use pgwire::messages::data::ParameterDescription;
+use pgwire::messages::extendedquery::{
+    Bind, BindComplete, CloseComplete, Parse, ParseComplete, PortalSuspended,
+    TARGET_TYPE_BYTE_PORTAL, TARGET_TYPE_BYTE_STATEMENT,
+};
+use pgwire::messages::response::EmptyQueryResponse;
+use shardlab_sql::gateway::PreparedStatement;
+use shardlab_sql::limits::MAX_SESSION_OBJECTS;
+use shardlab_sql::parse::parse;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::value::Type;
+use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState, Value};
+use std::rc::Rc;
+
+/// A statement with arguments. The first Execute runs it to completion.
+pub(crate) struct Portal {
+    text: Rc<str>,
+    /// `None` for an empty query.
+    statement: Option<Statement>,
+    fields: Vec<Field>,
+    reply: Option<Reply>,
+    rows_sent: usize,
+}
+
+impl Connection<'_> {
+    pub(crate) async fn extended_request(&mut self, request: Request) -> SqlResult<()> {
+        match request {
+            Request::Parse(it) => self.parse(&it),
+            Request::Bind(it) => self.bind(it),
+            Request::Describe(it) => self.describe(it.target_type, &it.name.unwrap_or_default()),
+            Request::Close(it) => self.close(it.target_type, &it.name.unwrap_or_default()),
+            Request::Execute(it) => {
+                let name = it.name.unwrap_or_default();
+                let mut portal = self.portals.remove(&name).ok_or_else(|| unknown_portal(&name))?;
+                let max_rows = usize::try_from(it.max_rows).ok().filter(|it| *it > 0);
+                self.execute(&mut portal, max_rows.unwrap_or(usize::MAX)).await?;
+                self.portals.insert(name, portal);
+                Ok(())
+            }
+            _ => Err(protocol_error("unexpected message type")),
+        }
+    }
+
+    fn parse(&mut self, request: &Parse) -> SqlResult<()> {
+        self.source = request.query.as_str().into();
+        let statement =
+            self.prepare(request).map_err(|it| self.record_error(&request.query, it))?;
+        let name = request.name.as_deref().unwrap_or_default();
+        self.cluster().prepared_statements(self.id).insert(name, statement)?;
+        self.send(&ParseComplete::new());
+        Ok(())
+    }
+
+    fn prepare(&self, request: &Parse) -> SqlResult<PreparedStatement> {
+        let text = &request.query;
+        let declared: Vec<_> =
+            request.type_oids.iter().copied().map(type_of).collect::<SqlResult<_>>()?;
+        let described = self.cluster().describe(self.id, text, &declared);
+        // The engine knows neither empty queries nor the report.
+        described.or_else(|error| match parse(text, Dialect::Postgres).as_deref() {
+            Ok([]) => Ok(PreparedStatement::default()),
+            Ok([(statement, _)]) if ReportCommand::of(statement).is_some() => {
+                Ok(PreparedStatement {
+                    text: text.clone(),
+                    columns: report::columns(),
+                    ..PreparedStatement::default()
+                })
+            }
+            _ => Err(error),
+        })
+    }
+
+    fn bind(&mut self, request: Bind) -> SqlResult<()> {
+        let statement_name = request.statement_name.as_deref().unwrap_or_default();
+        let prepared = self.cluster().revalidate(self.id, statement_name)?;
+        let arguments = decode_arguments(&request, &prepared.parameter_types)?;
+        let portal = Portal {
+            text: prepared.text.as_str().into(),
+            statement: (!prepared.text.is_empty())
+                .then(|| prepared.bind(&arguments))
+                .transpose()?,
+            fields: result_fields(&prepared, &request.result_column_format_codes)?,
+            reply: None,
+            rows_sent: 0,
+        };
+        let name = request.portal_name.unwrap_or_default();
+        if !name.is_empty() && self.portals.contains_key(&name) {
+            return Err(SqlError::new(
+                SqlState::DuplicateCursor,
+                format!("portal \"{name}\" already exists"),
+            ));
+        }
+        if self.portals.len() >= MAX_SESSION_OBJECTS {
+            let message = format!("session has {MAX_SESSION_OBJECTS} portals");
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        }
+        self.portals.insert(name, portal);
+        self.send(&BindComplete::new());
+        Ok(())
+    }
+
+    fn describe(&mut self, target: u8, name: &str) -> SqlResult<()> {
+        let fields = match target {
+            TARGET_TYPE_BYTE_STATEMENT => {
+                let prepared = self.cluster().prepared_statements(self.id).get(name)?;
+                let oids =
+                    prepared.parameter_types.iter().map(|it| oid_of(it.unwrap_or(Type::Text)));
+                self.send(&ParameterDescription::new(oids.collect()));
+                result_fields(&prepared, &[])?
+            }
+            TARGET_TYPE_BYTE_PORTAL => {
+                self.portals.get(name).ok_or_else(|| unknown_portal(name))?.fields.clone()
+            }
+            _ => return Err(protocol_error("invalid Describe message subtype")),
+        };
+        self.send_description(&fields);
+        Ok(())
+    }
+
+    /// Closing something that does not exist is not an error.
+    fn close(&mut self, target: u8, name: &str) -> SqlResult<()> {
+        match target {
+            TARGET_TYPE_BYTE_STATEMENT => {
+                drop(self.cluster().prepared_statements(self.id).remove(name))
+            }
+            TARGET_TYPE_BYTE_PORTAL => drop(self.portals.remove(name)),
+            _ => return Err(protocol_error("invalid Close message subtype")),
+        }
+        self.send(&CloseComplete::new());
+        Ok(())
+    }
+
+    async fn execute(&mut self, portal: &mut Portal, max_rows: usize) -> SqlResult<()> {
+        let Some(statement) = &portal.statement else {
+            self.send(&EmptyQueryResponse::new());
+            return Ok(());
+        };
+        self.source = Rc::clone(&portal.text);
+        let reply = match &mut portal.reply {
+            Some(reply) => reply,
+            none => none
+                .insert(self.run_statement(statement, &portal.text, /* is_batched */ true).await?),
+        };
+        let remaining = &reply.rows[portal.rows_sent..];
+        let rows = &remaining[..max_rows.min(remaining.len())];
+        portal.rows_sent += rows.len();
+        self.send_rows(rows, &portal.fields).await?;
+        if rows.len() == max_rows {
+            self.send(&PortalSuspended::new());
+        } else if matches!(statement, Statement::Query(_)) {
+            self.send_tag(&format!("SELECT {}", rows.len()));
+        } else {
+            self.send_tag(&reply.command_tag);
+        }
+        Ok(())
+    }
+}
+
+fn decode_arguments(request: &Bind, types: &[Option<Type>]) -> SqlResult<Vec<Value>> {
+    let (supplied, required) = (request.parameters.len(), types.len());
+    if supplied != required {
+        return Err(protocol_error(format!(
+            "Bind supplies {supplied} parameters, but the statement requires {required}"
+        )));
+    }
+    let formats = Format::expand(&request.parameter_format_codes, supplied)?;
+    let arguments = request.parameters.iter().zip(types).zip(formats);
+    arguments
+        .map(|((bytes, it), format)| {
+            decode_value(bytes.as_deref(), it.unwrap_or(Type::Text), format)
+        })
+        .collect()
+}
+
+fn result_fields(prepared: &PreparedStatement, format_codes: &[i16]) -> SqlResult<Vec<Field>> {
+    let columns =
+        prepared.columns.iter().zip(Format::expand(format_codes, prepared.columns.len())?);
+    Ok(columns.map(|((name, data_type), format)| Field::new(name, *data_type, format)).collect())
+}
+
+fn unknown_portal(name: &str) -> SqlError {
+    SqlError::new(SqlState::InvalidCursorName, format!("portal \"{name}\" does not exist"))
+}

@@ -1,0 +1,106 @@
+//! Serves an in-process cluster over PostgreSQL's wire protocol, and reports how the clients'
+//! statements spread over the shards. This is a test tool, without authentication or durability.
+//!
+//! The engine is single-threaded. Each connection is a future on its thread, and is suspended while
+//! it waits for input, a lock or a slow client. Two threads per connection do the socket I/O, and
+//! `pgwire` encodes and decodes the messages.
+
+mod binary;
+mod connection;
+mod copy;
+mod engine;
+mod extended;
+mod interrupt;
+mod numeric;
+mod report;
+mod response;
+mod transaction;
+mod transport;
+mod types;
+
+pub use report::Report;
+
+use connection::Connection;
+use engine::Engine;
+use shardlab_sql::Cluster;
+use signal_hook::consts::{SIGINT, SIGTERM};
+use std::cell::RefCell;
+use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
+use std::task::{Context, Waker};
+use std::time::Duration;
+use std::{io, thread};
+
+/// The resolution of timeouts. Socket events wake the engine's thread immediately.
+const TICK: Duration = Duration::from_millis(10);
+
+#[derive(Debug)]
+pub struct Server {
+    listener: TcpListener,
+    address: SocketAddr,
+    stop: Arc<AtomicBool>,
+}
+
+impl Server {
+    pub fn bind(address: impl ToSocketAddrs) -> io::Result<Self> {
+        let listener = TcpListener::bind(address)?;
+        Ok(Self { address: listener.local_addr()?, listener, stop: Arc::default() })
+    }
+
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    #[must_use]
+    pub fn banner(&self) -> String {
+        let mut banner = format!(
+            "Listening on postgresql://{}\n\
+             This is a test tool: there is no authentication, and all data is lost on exit.\n\
+             Press Ctrl-C to stop and print the report, or run SHOW shardlab.report.",
+            self.address
+        );
+        if !self.address.ip().is_loopback() {
+            banner += "\nwarning: anyone who can reach this address has full access";
+        }
+        banner
+    }
+
+    /// Setting the flag makes `run` return.
+    #[must_use]
+    pub fn stop_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.stop)
+    }
+
+    /// Makes SIGINT and SIGTERM stop the server. A second signal ends the process at once.
+    pub fn stop_on_signals(&self) -> io::Result<()> {
+        for signal in [SIGINT, SIGTERM] {
+            signal_hook::flag::register_conditional_default(signal, self.stop_flag())?;
+            signal_hook::flag::register(signal, self.stop_flag())?;
+        }
+        Ok(())
+    }
+
+    /// Serves clients until the server is stopped.
+    #[must_use]
+    pub fn run(self, cluster: Cluster) -> Report {
+        let (sender, accepted) = mpsc::channel();
+        let engine_thread = thread::current();
+        thread::spawn(move || transport::accept(&self.listener, &sender, &engine_thread));
+        let engine = RefCell::new(Engine::new(cluster));
+        let (mut connections, mut context) = (Vec::new(), Context::from_waker(Waker::noop()));
+        while !self.stop.load(Ordering::Relaxed) {
+            thread::park_timeout(TICK);
+            connections.extend(
+                accepted.try_iter().map(|it| Box::pin(Connection::new(&engine, it).serve())),
+            );
+            connections.retain_mut(|it| it.as_mut().poll(&mut context).is_pending());
+            engine.borrow_mut().resume_blocked();
+        }
+        drop((connections, accepted));
+        // One more connection makes the accepting thread notice that the receiver is gone.
+        let _ = TcpStream::connect_timeout(&self.address, TICK);
+        engine.into_inner().report
+    }
+}

@@ -1,0 +1,53 @@
+//! Converts NUMERIC between text and its binary format: a header, then digits in base 10,000. The
+//! header has the digit count, the weight (exponent) of the first digit, the sign and the scale.
+
+use crate::binary::{invalid, take};
+use bytes::{BufMut, BytesMut};
+use shardlab_sql::SqlResult;
+
+const NEGATIVE: u16 = 0x4000;
+const SPECIAL_SIGNS: [(&str, u16); 3] =
+    [("NaN", 0xc000), ("Infinity", 0xd000), ("-Infinity", 0xf000)];
+
+pub(crate) fn encode(output: &mut BytesMut, text: &str) {
+    let (sign, magnitude) = match SPECIAL_SIGNS.iter().find(|it| it.0 == text) {
+        Some((_, sign)) => (*sign, ""),
+        None => text.strip_prefix('-').map_or((0, text), |it| (NEGATIVE, it)),
+    };
+    let (whole, fraction) = magnitude.split_once('.').unwrap_or((magnitude, ""));
+    let (left, right) = (whole.len().next_multiple_of(4), fraction.len().next_multiple_of(4));
+    let padded = format!("{whole:0>left$}{fraction:0<right$}");
+    let to_digit = |chunk: &[u8]| chunk.iter().fold(0, |sum, it| sum * 10 + u16::from(it - b'0'));
+    let mut digits: Vec<u16> =
+        padded.as_bytes().chunks(4).map(to_digit).skip_while(|it| *it == 0).collect();
+    let weight = if digits.is_empty() { 0 } else { digits.len() as i16 - right as i16 / 4 - 1 };
+    while digits.pop_if(|it| *it == 0).is_some() {}
+    let header = [digits.len() as u16, weight as u16, sign, fraction.len() as u16];
+    header.into_iter().chain(digits).for_each(|it| output.put_u16(it));
+}
+
+pub(crate) fn decode(input: &mut &[u8]) -> SqlResult<String> {
+    let mut next = || take(input).map(u16::from_be_bytes);
+    let (count, weight, sign, scale) = (next()?, i32::from(next()? as i16), next()?, next()?);
+    let digits = (0..count).map(|_| next()).collect::<SqlResult<Vec<u16>>>()?;
+    if let Some((text, _)) = SPECIAL_SIGNS.iter().find(|it| it.1 == sign) {
+        return Ok((*text).into());
+    }
+    if !matches!(sign, 0 | NEGATIVE) || digits.iter().any(|it| *it > 9_999) {
+        return Err(invalid());
+    }
+    let max_digits = shardlab_sql::limits::MAX_NUMERIC_DIGITS as i32;
+    if (4 * weight).max(scale.into()) > max_digits {
+        return Err(crate::response::unsupported(format_args!(
+            "a numeric of over {max_digits} digits"
+        )));
+    }
+    let digit = |exponent: i32| {
+        let digit = usize::try_from(weight - exponent).ok().and_then(|it| digits.get(it));
+        format!("{:04}", digit.unwrap_or(&0))
+    };
+    let whole: String = (0..=weight.max(0)).rev().map(digit).collect();
+    let fraction: String = (1..=scale.div_ceil(4)).map(|it| digit(-i32::from(it))).collect();
+    let sign = if sign == NEGATIVE { "-" } else { "" };
+    Ok(format!("{sign}{whole}.{}", &fraction[..scale.into()]))
+}

@@ -1,0 +1,185 @@
+//! Runs a client's statements in explicit and implicit transaction blocks, and records them.
+//!
+//! The engine's DDL is not transactional, but drivers and migration tools send it inside blocks. As
+//! in MySQL, DDL therefore commits the block so far. A later rollback fails, so that no client
+//! believes that the block was undone.
+
+use crate::connection::Connection;
+use crate::engine::Engine;
+use crate::report::{ReportCommand, TransactionLog};
+use crate::response::unsupported;
+use shardlab_sql::gateway::BlockStatus;
+use shardlab_sql::parse::statement::{
+    SessionCommand, Statement, TransactionControl as Control, TransactionModes,
+};
+use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState};
+use std::rc::Rc;
+
+#[derive(Default)]
+pub(crate) struct Transaction {
+    /// The server opened the block, for a multi-statement query or a pipeline.
+    is_implicit: bool,
+    has_committed_ddl: bool,
+    log: TransactionLog,
+}
+
+/// Whether the statement needs a block to be atomic with those that follow it.
+fn joins_implicit_block(statement: &Statement) -> bool {
+    !statement.changes_schema()
+        && match statement {
+            Statement::Transaction(control) => matches!(control, Control::Set(_)),
+            Statement::Session(SessionCommand::DiscardAll)
+            | Statement::OnShard(..)
+            | Statement::FetchChanges { .. }
+            | Statement::RefreshIndex(_) => false,
+            _ => true,
+        }
+}
+
+impl Connection<'_> {
+    pub(crate) fn block(&self) -> Option<BlockStatus> {
+        self.cluster().block_status(self.id)
+    }
+
+    /// `is_batched` is set if more statements may follow before the client waits for the server.
+    pub(crate) async fn run_statement(
+        &mut self,
+        statement: &Statement,
+        text: &str,
+        is_batched: bool,
+    ) -> SqlResult<Reply> {
+        if let Some(command) = ReportCommand::of(statement) {
+            return Ok(self.engine.borrow_mut().report.run(command));
+        }
+        if is_batched && self.block().is_none() && joins_implicit_block(statement) {
+            self.control(Control::Begin(TransactionModes::default())).await?;
+            self.transaction.is_implicit = true;
+        }
+        let result = match statement {
+            Statement::Transaction(control) => self.run_client_control(control).await,
+            _ if statement.changes_schema() => self.run_ddl(statement).await,
+            Statement::CopyIn(copy) => self.copy_in(copy).await,
+            _ => self.run_on_cluster(statement).await,
+        };
+        if let Ok(reply) = &result {
+            self.record(statement, text, reply);
+        }
+        if self.block().is_none() {
+            self.end_transaction();
+        }
+        result.map_err(|it| self.record_error(text, it))
+    }
+
+    async fn control(&self, control: Control) -> SqlResult<Reply> {
+        self.run_on_cluster(&Statement::Transaction(control)).await
+    }
+
+    async fn run_client_control(&mut self, control: &Control) -> SqlResult<Reply> {
+        match control {
+            Control::Begin(modes) if self.transaction.is_implicit => {
+                self.control(Control::Set(*modes)).await?;
+                self.transaction.is_implicit = false;
+            }
+            Control::Savepoint(_) if self.transaction.is_implicit => {
+                let message = "SAVEPOINT can only be used in transaction blocks";
+                return Err(SqlError::new(SqlState::NoActiveSqlTransaction, message));
+            }
+            _ => {}
+        }
+        let reply = self.control(control.clone()).await?;
+        if self.transaction.has_committed_ddl
+            && reply.command_tag == "ROLLBACK"
+            && self.block().is_none()
+        {
+            let hint = "only the statements after the last DDL statement were rolled back";
+            return Err(unsupported("rolling back DDL").hint(hint));
+        }
+        Ok(reply)
+    }
+
+    async fn run_ddl(&mut self, statement: &Statement) -> SqlResult<Reply> {
+        let Some(block) =
+            self.block().filter(|it| !it.has_failed && it.modes.read_only != Some(true))
+        else {
+            return self.run_on_cluster(statement).await;
+        };
+        if block.has_savepoints {
+            return Err(unsupported("DDL after a savepoint"));
+        }
+        if !self.transaction.has_committed_ddl {
+            self.send_warning(
+                &unsupported("transactional DDL").hint("DDL commits the transaction so far"),
+            );
+        }
+        let has_writes = !self.cluster().footprint(self.id).written.is_empty();
+        let variables = Rc::clone(self.cluster().variables(self.id));
+        let mut result = self.control(Control::Commit).await;
+        self.record_transaction();
+        if result.is_ok() {
+            result = self.run_on_cluster(statement).await;
+            self.transaction.has_committed_ddl |= has_writes || result.is_ok();
+        }
+        self.control(Control::Begin(block.modes)).await?;
+        *self.cluster().variables(self.id) = variables;
+        result
+    }
+
+    /// Commits the block that the server opened, or rolls it back if it has failed.
+    pub(crate) async fn end_implicit_block(&mut self) -> SqlResult<()> {
+        if !self.transaction.is_implicit {
+            return Ok(());
+        }
+        let result = self.control(Control::Commit).await;
+        self.end_transaction();
+        result.map(drop)
+    }
+
+    pub(crate) fn end_transaction(&mut self) {
+        self.record_transaction();
+        self.transaction = Transaction::default();
+    }
+
+    fn record_transaction(&mut self) {
+        let Engine { cluster, report, .. } = &mut *self.engine.borrow_mut();
+        report
+            .add_transaction(std::mem::take(&mut self.transaction.log), cluster.footprint(self.id));
+    }
+
+    fn record(&mut self, statement: &Statement, text: &str, reply: &Reply) {
+        let Engine { cluster, report, .. } = &mut *self.engine.borrow_mut();
+        let prepared = match statement {
+            Statement::Query(_)
+            | Statement::Insert(_)
+            | Statement::Update(_)
+            | Statement::Delete(_)
+            | Statement::CopyIn(_) => None,
+            Statement::Execute(it) => cluster.prepared_statements(self.id).get(&it.name.text).ok(),
+            _ => return,
+        };
+        let text = prepared.as_ref().map_or(text, |it| &it.text);
+        let shards = cluster.footprint(self.id).statement.len();
+        report.add_statement(&mut self.transaction.log, text, shards, reply.traffic.scatters);
+    }
+
+    /// Adds a refusal to the report. Returns the error to send to the client.
+    pub(crate) fn record_error(&self, text: &str, mut error: SqlError) -> SqlError {
+        if matches!(&error.state.code()[..2], "0A" | "3F" | "42") {
+            if reads_system_catalog(text) {
+                let hint = "use SHOW TABLES and SHOW COLUMNS FROM name instead of \\dt and \\d";
+                error = unsupported("querying the system catalogs").hint(hint);
+            }
+            self.engine.borrow_mut().report.add_refusal(text, &error);
+        }
+        error
+    }
+}
+
+fn reads_system_catalog(text: &str) -> bool {
+    let text = text.to_lowercase();
+    let words = shardlab_sql::parse::lexemes(&text, Dialect::Postgres).unwrap_or_default();
+    words.windows(2).any(|pair| {
+        let name = pair[1].trim_matches('"');
+        matches!(pair[0], "from" | "join")
+            && (name.starts_with("pg_") || name == "information_schema")
+    })
+}

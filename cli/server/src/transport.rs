@@ -1,0 +1,211 @@
+//! Socket I/O. Bounded queues connect it to the engine's thread, so a client that sends too much or
+//! reads too little stalls only itself.
+
+use crate::response::{error_response, protocol_error};
+use bytes::BytesMut;
+use pgwire::messages::cancel::CancelRequest;
+use pgwire::messages::startup::SecretKey;
+use pgwire::messages::{
+    DecodeContext, Message, PgWireFrontendMessage as Request, ProtocolVersion,
+    SslNegotiationMetaMessage,
+};
+use shardlab_sql::{SqlError, SqlResult, SqlState, limits};
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, BufReader, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::thread::{self, Thread};
+use std::time::Duration;
+
+const MAX_CONNECTIONS: usize = 200;
+const MAX_MESSAGE_BYTES: usize = limits::MAX_SQL_BYTES;
+const MAX_STARTUP_BYTES: usize = 10_000;
+const QUEUE_LENGTH: usize = 8;
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The engine's end of a connection. Dropping it closes the socket after the pending output.
+pub(crate) struct Transport {
+    pub(crate) client: Arc<Client>,
+    pub(crate) input: Receiver<SqlResult<Request>>,
+    pub(crate) output: SyncSender<BytesMut>,
+}
+
+/// The state that the threads of a connection share.
+#[derive(Default)]
+pub(crate) struct Client {
+    /// The session number, which the client knows as the process ID.
+    pub(crate) id: u32,
+    pub(crate) secret: i32,
+    pub(crate) is_canceled: AtomicBool,
+    pub(crate) is_closed: AtomicBool,
+}
+
+#[derive(Default)]
+struct Registry(Mutex<Vec<Weak<Client>>>);
+
+impl Registry {
+    /// Returns `None` if there are too many clients.
+    fn add(&self, id: u32) -> Option<Arc<Client>> {
+        let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        clients.retain(|it| it.strong_count() > 0);
+        let secret = RandomState::new().hash_one(id) as i32;
+        let client = Arc::new(Client { id, secret, ..Client::default() });
+        clients.push(Arc::downgrade(&client));
+        (clients.len() <= MAX_CONNECTIONS).then_some(client)
+    }
+
+    fn cancel(&self, request: &CancelRequest) {
+        let clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for client in clients.iter().filter_map(Weak::upgrade) {
+            if request.pid == client.id as i32
+                && request.secret_key == SecretKey::I32(client.secret)
+            {
+                client.is_canceled.store(true, Ordering::Relaxed);
+            }
+        }
+    }
+}
+
+/// Accepts connections until the receiver of `accepted` is gone.
+pub(crate) fn accept(listener: &TcpListener, accepted: &Sender<Transport>, engine: &Thread) {
+    let registry = Arc::new(Registry::default());
+    // Session 0 belongs to whoever set up the cluster.
+    for (id, socket) in (1..).zip(listener.incoming()) {
+        match socket
+            .and_then(|socket| open(socket, id, &registry, engine))
+            .map(|it| accepted.send(it))
+        {
+            Ok(Ok(())) => engine.unpark(),
+            Ok(Err(_)) => return,
+            Err(_) => thread::sleep(crate::TICK),
+        }
+    }
+}
+
+fn open(
+    mut socket: TcpStream,
+    id: u32,
+    registry: &Arc<Registry>,
+    engine: &Thread,
+) -> io::Result<Transport> {
+    let Some(client) = registry.add(id) else {
+        let error = SqlError::new(SqlState::TooManyConnections, "sorry, too many clients already");
+        let mut bytes = BytesMut::new();
+        error_response("FATAL", &error, "").encode(&mut bytes).map_err(io::Error::other)?;
+        socket.write_all(&bytes)?;
+        return Err(io::ErrorKind::ConnectionRefused.into());
+    };
+    socket.set_nodelay(true)?;
+    let ((requests, input), (output, responses)) =
+        (sync_channel(QUEUE_LENGTH), sync_channel(QUEUE_LENGTH));
+    let reader = Reader {
+        socket: BufReader::new(socket.try_clone()?),
+        context: DecodeContext::new(ProtocolVersion::PROTOCOL3_0),
+        registry: Arc::clone(registry),
+        client: Arc::clone(&client),
+        engine: engine.clone(),
+    };
+    let engine = engine.clone();
+    thread::Builder::new().spawn(move || write_responses(socket, &responses, &engine))?;
+    thread::Builder::new().spawn(move || reader.run(&requests))?;
+    Ok(Transport { client, input, output })
+}
+
+fn write_responses(mut socket: TcpStream, responses: &Receiver<BytesMut>, engine: &Thread) {
+    while responses.recv().is_ok_and(|bytes| socket.write_all(&bytes).is_ok()) {
+        engine.unpark();
+    }
+    // Ends the reader. A failure means that the socket is closed already.
+    let _ = socket.shutdown(Shutdown::Both);
+}
+
+struct Reader {
+    socket: BufReader<TcpStream>,
+    context: DecodeContext,
+    registry: Arc<Registry>,
+    client: Arc<Client>,
+    engine: Thread,
+}
+
+fn connection_lost<E>(_: E) -> SqlError {
+    SqlError::new(SqlState::ConnectionFailure, "could not receive data from client")
+}
+
+impl Reader {
+    fn run(mut self, requests: &SyncSender<SqlResult<Request>>) {
+        let mut request = self.read_startup();
+        while request.is_ok() {
+            // A cancel request that arrived while the session was idle must not affect this statement.
+            if matches!(request, Ok(Request::Query(_) | Request::Execute(_))) {
+                self.client.is_canceled.store(false, Ordering::Relaxed);
+            }
+            if requests.send(request).is_err() {
+                return;
+            }
+            self.engine.unpark();
+            request = self.read_request();
+        }
+        self.client.is_closed.store(true, Ordering::Relaxed);
+        let _ = requests.send(request);
+        self.engine.unpark();
+    }
+
+    /// Declines encryption, and handles a cancel request even while the engine is busy.
+    fn read_startup(&mut self) -> SqlResult<Request> {
+        self.socket.get_ref().set_read_timeout(Some(STARTUP_TIMEOUT)).map_err(connection_lost)?;
+        let mut frame = self.read_frame(0, MAX_STARTUP_BYTES)?;
+        while !matches!(
+            self.decode(&mut frame)?,
+            Request::SslNegotiation(SslNegotiationMetaMessage::None)
+        ) {
+            self.socket.get_ref().write_all(b"N").map_err(connection_lost)?;
+            frame = self.read_frame(0, MAX_STARTUP_BYTES)?;
+        }
+        self.context.awaiting_frontend_ssl = false;
+        let request = self.decode(&mut frame)?;
+        if let Request::CancelRequest(cancel) = &request {
+            self.registry.cancel(cancel);
+        }
+        self.context.awaiting_frontend_startup = false;
+        self.socket.get_ref().set_read_timeout(None).map_err(connection_lost)?;
+        Ok(request)
+    }
+
+    fn read_request(&mut self) -> SqlResult<Request> {
+        let mut frame = self.read_frame(1, MAX_MESSAGE_BYTES)?;
+        // `pgwire` would repair invalid or unterminated SQL text instead of rejecting it.
+        let string_count = match frame[0] {
+            b'Q' => 1,
+            b'P' => 2,
+            _ => 0,
+        };
+        let mut strings = frame[5..].split_inclusive(|byte| *byte == 0);
+        for _ in 0..string_count {
+            let string = strings.next().and_then(|it| it.strip_suffix(&[0]));
+            crate::types::utf8(string.ok_or_else(|| protocol_error("invalid string in message"))?)?;
+        }
+        self.decode(&mut frame)
+    }
+
+    /// Reads `tag_bytes` bytes, a length that includes itself, and the body.
+    fn read_frame(&mut self, tag_bytes: usize, max_length: usize) -> SqlResult<BytesMut> {
+        let mut frame = BytesMut::zeroed(tag_bytes + 4);
+        self.socket.read_exact(&mut frame).map_err(connection_lost)?;
+        let length = bytes::Buf::get_u32(&mut &frame[tag_bytes..]) as usize;
+        if !(4..=max_length).contains(&length) {
+            return Err(protocol_error(format!(
+                "invalid message length {length}; the limit is {max_length}"
+            )));
+        }
+        frame.resize(tag_bytes + length, 0);
+        self.socket.read_exact(&mut frame[tag_bytes + 4..]).map_err(connection_lost)?;
+        Ok(frame)
+    }
+
+    fn decode(&self, frame: &mut BytesMut) -> SqlResult<Request> {
+        let request = Request::decode(frame, &self.context).map_err(protocol_error)?;
+        request.ok_or_else(|| protocol_error("incomplete message"))
+    }
+}

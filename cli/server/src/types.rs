@@ -1,0 +1,150 @@
+//! PostgreSQL's type OIDs, and the transmission of values.
+
+use crate::binary;
+use crate::response::{protocol_error, unsupported};
+use bytes::{BufMut, BytesMut};
+use pgwire::messages::data::FieldDescription;
+use shardlab_sql::value::Type;
+use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState, Value};
+
+/// A type, its OID, the OID of its array type, and its size in bytes (-1 if variable).
+type TypeEntry = (Type, u32, u32, i16);
+
+const TEXT: TypeEntry = (Type::Text, 25, 1009, -1);
+const UNKNOWN_OID: u32 = 705;
+
+const TYPES: [TypeEntry; 22] = [
+    (Type::Boolean, 16, 1000, 1),
+    (Type::Bytes, 17, 1001, -1),
+    (Type::Name, 19, 1003, 64),
+    (Type::BigInt, 20, 1016, 8),
+    (Type::SmallInt, 21, 1005, 2),
+    (Type::Integer, 23, 1007, 4),
+    TEXT,
+    (Type::Oid, 26, 1028, 4),
+    (Type::Json, 114, 199, -1),
+    (Type::Float4, 700, 1021, 4),
+    (Type::Real, 701, 1022, 8),
+    (Type::Char(None), 1042, 1014, -1),
+    (Type::Varchar(None), 1043, 1015, -1),
+    (Type::Date, 1082, 1182, 4),
+    (Type::Time, 1083, 1183, 8),
+    (Type::Timestamp, 1114, 1115, 8),
+    (Type::TimestampTz, 1184, 1185, 8),
+    (Type::Interval, 1186, 1187, 16),
+    (Type::Decimal(None), 1700, 1231, -1),
+    (Type::Record, 2249, 2287, -1),
+    (Type::Uuid, 2950, 2951, 16),
+    (Type::Jsonb, 3802, 3807, -1),
+];
+
+/// An enum is presented as TEXT, since a client could not look up its OID in the system catalogs.
+fn entry(data_type: Type) -> TypeEntry {
+    TYPES.into_iter().find(|it| it.0 == data_type.without_precision()).unwrap_or(TEXT)
+}
+
+pub(crate) fn oid_of(data_type: Type) -> u32 {
+    data_type.element().map_or_else(|| entry(data_type).1, |element| entry(element).2)
+}
+
+/// Returns `None` if the client leaves the type to the server.
+pub(crate) fn type_of(oid: u32) -> SqlResult<Option<Type>> {
+    match TYPES.into_iter().find(|it| it.1 == oid || it.2 == oid) {
+        Some((data_type, scalar_oid, ..)) if scalar_oid == oid => Ok(Some(data_type)),
+        Some((element, ..)) => Ok(element.array_of()),
+        None if matches!(oid, 0 | UNKNOWN_OID) => Ok(None),
+        None => Err(unsupported(format_args!("the type with OID {oid}"))),
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Format {
+    Text = 0,
+    Binary = 1,
+}
+
+impl Format {
+    /// The formats of `count` values. No code means text, and a single code applies to all.
+    pub(crate) fn expand(codes: &[i16], count: usize) -> SqlResult<Vec<Self>> {
+        if codes.len() > 1 && codes.len() != count {
+            return Err(protocol_error(format!(
+                "Bind has {} formats for {count} values",
+                codes.len()
+            )));
+        }
+        let formats = (0..count).map(|position| match codes.get(position).or(codes.first()) {
+            None | Some(0) => Ok(Self::Text),
+            Some(1) => Ok(Self::Binary),
+            Some(code) => Err(protocol_error(format!("unsupported format code: {code}"))),
+        });
+        formats.collect()
+    }
+}
+
+/// A result column.
+#[derive(Clone)]
+pub(crate) struct Field {
+    name: String,
+    pub(crate) data_type: Type,
+    pub(crate) format: Format,
+}
+
+impl Field {
+    pub(crate) fn new(name: &str, data_type: Type, format: Format) -> Self {
+        Self { name: name.into(), data_type, format }
+    }
+
+    pub(crate) fn description(&self) -> FieldDescription {
+        // A modifier includes the four bytes of PostgreSQL's length header.
+        let modifier = match self.data_type {
+            Type::Varchar(Some(length)) | Type::Char(Some(length)) => length as i32 + 4,
+            Type::Decimal(Some((precision, scale))) => {
+                ((i32::from(precision) << 16) | (i32::from(scale) & 0x7ff)) + 4
+            }
+            _ => -1,
+        };
+        let (oid, size) = (oid_of(self.data_type), entry(self.data_type).3);
+        FieldDescription::new(self.name.clone(), 0, 0, oid, size, modifier, self.format as i16)
+    }
+}
+
+pub(crate) fn utf8(bytes: &[u8]) -> SqlResult<&str> {
+    str::from_utf8(bytes).ok().filter(|it| !it.contains('\0')).ok_or_else(|| {
+        SqlError::new(
+            SqlState::CharacterNotInRepertoire,
+            "invalid byte sequence for encoding \"UTF8\"",
+        )
+    })
+}
+
+/// May return text, which the engine converts to `data_type`.
+pub(crate) fn decode_value(
+    bytes: Option<&[u8]>,
+    data_type: Type,
+    format: Format,
+) -> SqlResult<Value> {
+    match (bytes, format) {
+        (None, _) => Ok(Value::Null),
+        (Some(bytes), Format::Text) => utf8(bytes).map(Value::text),
+        (Some(bytes), Format::Binary) => binary::decode(bytes, data_type),
+    }
+}
+
+/// Appends the value after its length, which is -1 for NULL.
+pub(crate) fn put_value(
+    output: &mut BytesMut,
+    value: &Value,
+    data_type: Type,
+    format: Format,
+) -> SqlResult<()> {
+    output.put_i32(-1);
+    let start = output.len();
+    match format {
+        _ if value.is_null() => return Ok(()),
+        Format::Text => output.put_slice(value.to_text(Dialect::Postgres).as_bytes()),
+        Format::Binary => binary::encode(output, value, data_type)?,
+    }
+    let length = (output.len() - start) as i32;
+    output[start - 4..start].copy_from_slice(&length.to_be_bytes());
+    Ok(())
+}

@@ -1,0 +1,5 @@
+//! Tests of the server through its socket.
+
+mod clients;
+mod harness;
+mod protocol;

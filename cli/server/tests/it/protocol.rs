@@ -1,0 +1,170 @@
+//! Transactions, malformed input and dropped connections, without a client library.
+
+use crate::harness::{TestServer, frame, query};
+use std::net::Shutdown;
+use std::thread;
+use std::time::Duration;
+
+const LOCK_ROW: &str = "begin; update t set n = n + 1 where id = 1";
+const LOCKED: &str = "BEGIN, UPDATE 1, in block";
+
+/// Parse, Bind with one binary argument, and Execute.
+fn extended(sql: &str, argument: &[u8], max_rows: u8) -> Vec<u8> {
+    let length = (argument.len() as u32).to_be_bytes();
+    let bind = [&[0, 0, 0, 1, 0, 1, 0, 1][..], &length, argument, &[0, 0]].concat();
+    let parse = frame("P", format!("\0{sql}\0\0\0").as_bytes());
+    [parse, frame("B", &bind), frame("E", &[0, 0, 0, 0, max_rows])].concat()
+}
+
+#[test]
+fn batches_are_atomic() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    assert_eq!(client.run("delete from t; select 1 / 0; select 2"), "DELETE 20, 22012, idle");
+    for id in [21, 1, 22] {
+        client.send(&extended("insert into t values ($1)", &[0, 0, 0, id], 0));
+    }
+    assert_eq!(client.exchange(&frame("S", &[])), "INSERT 0 1, 23505, idle");
+    assert_eq!(client.run("delete from t; begin"), "DELETE 20, BEGIN, in block");
+    assert_eq!(client.run("selec"), "42601, failed");
+    assert_eq!(client.run("commit; select count(*) from t"), "ROLLBACK, 20, SELECT 1, idle");
+    assert_eq!(client.run("begin; drop table t; rollback"), "BEGIN, DROP TABLE, 0A000, idle");
+    server.stop();
+}
+
+#[test]
+fn a_portal_resumes() {
+    let server = TestServer::start();
+    let first = extended("select id from t where id < $1 order by id", &[0, 0, 0, 4], 2);
+    let requests = [first, frame("E", &[0; 5]), frame("S", &[])].concat();
+    assert_eq!(server.connect().exchange(&requests), "1, 2, suspended, 3, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_malformed_message_closes_only_its_connection() {
+    let server = TestServer::start();
+    let mut bystander = server.connect();
+    bystander.run("begin; update t set n = 7 where id = 2");
+    for startup in [b"GET / HTTP/1.1\r\n".to_vec(), frame("", &[]), frame("", &[9; 9])] {
+        assert_eq!(server.open().exchange(&startup), "08P01, closed", "{startup:?}");
+    }
+    for message in [
+        b"Q\x7f\xff\xff\xff".to_vec(),
+        b"Q\0\0\0\x03".to_vec(),
+        frame("Q", b"commit"),
+        frame("?", &[]),
+        frame("B", b"\0\0\xff\xff"),
+    ] {
+        let mut client = server.connect();
+        assert_eq!(client.run(LOCK_ROW), LOCKED);
+        assert_eq!(client.exchange(&message), "08P01, closed", "{message:?}");
+    }
+    assert_eq!(bystander.run("commit; select sum(n) from t"), "COMMIT, 7, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
+fn corrupting_any_byte_leaves_the_server_running() {
+    let server = TestServer::start();
+    let array = [1_i32, 0, 1700, 1, 1, 12, 0x2_0000, 1, 0x7_1388].map(i32::to_be_bytes).concat();
+    let valid = [extended("select $1::numeric[]", &array, 0), frame("S", &[])].concat();
+    for position in 0..valid.len() {
+        for byte in [0, 0x7f, 0xff] {
+            let (mut client, mut corrupt) = (server.connect(), valid.clone());
+            corrupt[position] = byte;
+            client.send(&corrupt);
+            let _ = client.socket.shutdown(Shutdown::Write);
+            client.receive();
+        }
+    }
+    assert_eq!(server.connect().exchange(&valid), "{7.5}, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_dropped_connection_rolls_back() {
+    let server = TestServer::start();
+    let mut holder = server.connect();
+    holder.run("begin; delete from t where id = 2");
+    for last_bytes in [
+        Vec::new(),
+        query("commit")[..8].to_vec(),
+        query("delete from t where id = 2; commit"),
+        [query("copy t from stdin"), frame("d", b"30\t5\n")].concat(),
+    ] {
+        let mut client = server.connect();
+        assert_eq!(client.run(LOCK_ROW), LOCKED);
+        client.send(&last_bytes);
+    }
+    holder.run("update t set n = n + 100 where id = 1");
+    assert_eq!(holder.run("select sum(n) from t"), "100, SELECT 1, in block");
+    server.stop();
+}
+
+#[test]
+fn a_client_that_does_not_read_stalls_only_itself() {
+    let server = TestServer::start();
+    let mut stalled = server.connect();
+    stalled.send(&query(&format!("select '{}' from t, t u", "x".repeat(100_000))));
+    stalled.socket.peek(&mut [0]).unwrap();
+    assert_eq!(server.connect().run("delete from t"), "DELETE 20, idle");
+    server.stop();
+}
+
+#[test]
+fn waits_end_by_timeout_cancellation_or_commit() {
+    let server = TestServer::start();
+    let (mut holder, mut waiter) = (server.connect(), server.connect());
+    holder.run(LOCK_ROW);
+    assert_eq!(waiter.run("set local lock_timeout = 20; delete from t"), "SET, 55P03, idle");
+    let slow = "select count(*) from generate_series(1, 9000) a, generate_series(1, 9000) b where a + b < 0";
+    assert_eq!(
+        waiter.run(&format!("set local statement_timeout = 20; {slow}")),
+        "SET, 57014, idle"
+    );
+    let cancel = frame("", &[&80_877_102_u32.to_be_bytes(), &waiter.key[..]].concat());
+    thread::scope(|scope| {
+        let blocked = scope.spawn(|| waiter.run("delete from t"));
+        while !blocked.is_finished() {
+            assert_eq!(server.open().exchange(&cancel), "closed");
+            thread::sleep(Duration::from_millis(5));
+        }
+        assert_eq!(blocked.join().unwrap(), "57014, idle");
+    });
+    waiter.send(&query("update t set n = n + 1 where id = 1 returning n"));
+    holder.run("commit");
+    assert_eq!(waiter.receive(), "2, UPDATE 1, idle");
+    server.stop();
+}
+
+#[test]
+fn the_report_groups_statements() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("select id from t where n = 1");
+    client.run("select id from t  where n = 2;");
+    client.run("select n from t where id = 1");
+    client.run(
+        &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
+            .map(|id| format!("delete from t where id = {id};"))
+            .concat(),
+    );
+    client.run("copy t to stdout");
+    let expected = "\
+Statements that scatter to all shards: 2 of 16
+  2 calls, up to 4 shards
+    select id from t where n = $1
+Other statements that touch several shards: 0 of 16
+Transactions that write to several shards: 1 of 4
+  1 call, up to 4 shards
+    delete from t where id = $1
+Other transactions that touch several shards: 2 of 4
+  2 calls, up to 4 shards
+    select id from t where n = $1
+Refused statements: 1 of 16
+  1 call, COPY TO is not supported (SQLSTATE 0A000)
+    copy t to stdout
+";
+    assert_eq!(server.stop(), expected);
+}
