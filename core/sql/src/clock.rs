@@ -1,13 +1,15 @@
-//! `now()`, `current_timestamp` and `current_date`.
+//! `now()` and the other functions that read the clock.
 //!
 //! They return 2026-01-01 00:00:00 UTC plus the gateway's wall clock at the start of the
-//! transaction. In a statement or view, the binder replaces them with literals. Defaults and CHECK
-//! constraints are bound only once, so they take the time from the `Settings` of each request.
+//! transaction or statement. In a statement or view, the binder replaces them with literals.
+//! Defaults and CHECK constraints are bound only once, so they take the time from the `Settings` of
+//! each request.
 //!
 //! Invariant: a shard never reads its own clock, so its replicas compute the same rows.
 
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::plan::{Expr, ExprRewriter};
+use crate::value::Type;
 use crate::{Settings, SqlResult, Value};
 use alloc::borrow::Cow;
 use shardlab_base::Time;
@@ -18,8 +20,42 @@ const BASE_MICROS: u64 = 9_497 * MICROS_PER_DAY;
 /// Keeps the timestamp in range under any clock fault.
 const MAX_WALL_MICROS: u64 = 1_000_000 * MICROS_PER_DAY;
 
-/// Stands for `now()` in a `StoredExpr`, which has no enclosing query.
-pub(crate) const CLOCK_SLOT: ColumnSlot = ColumnSlot::Outer { depth: 0, offset: 0 };
+/// Stand for the `readings` in a `StoredExpr`, which has no enclosing query.
+pub(crate) const CLOCK_SLOTS: [ColumnSlot; 2] =
+    [ColumnSlot::Outer { depth: 0, offset: 0 }, ColumnSlot::Outer { depth: 0, offset: 1 }];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockFunction {
+    pub name: &'static str,
+    pub result: Type,
+    /// Written without parentheses, or with a precision in them.
+    pub is_keyword: bool,
+    pub is_per_statement: bool,
+}
+
+impl ClockFunction {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        const FUNCTIONS: [(&str, Type); 8] = [
+            ("now", Type::TimestampTz),
+            ("transaction_timestamp", Type::TimestampTz),
+            ("statement_timestamp", Type::TimestampTz),
+            ("clock_timestamp", Type::TimestampTz),
+            ("current_timestamp", Type::TimestampTz),
+            ("current_date", Type::Date),
+            ("localtimestamp", Type::Timestamp),
+            ("localtime", Type::Time),
+        ];
+        let &(name, result) = FUNCTIONS.iter().find(|it| it.0 == name)?;
+        let is_keyword = name.starts_with("current") || name.starts_with("local");
+        let is_per_statement = matches!(name, "statement_timestamp" | "clock_timestamp");
+        Some(Self { name, result, is_keyword, is_per_statement })
+    }
+}
+
+/// The start times of the transaction and the statement.
+pub(crate) fn readings(settings: &Settings) -> [Value; 2] {
+    [settings.txn_started_at, settings.statement_started_at].map(timestamp_at)
+}
 
 /// The TIMESTAMPTZ for a reading of the wall clock.
 #[must_use]
@@ -39,11 +75,14 @@ impl StoredExpr {
         Self { expr: Expr::Literal(value), reads_clock: false }
     }
 
-    /// `clock_position` is the input column that `expr` reads in place of `now()`, if any.
+    /// `clock_position` is the first of the input columns that stand for the `readings`, if any.
     pub(crate) fn new(mut expr: PhysicalExpr, clock_position: Option<usize>) -> SqlResult<Self> {
-        if let Some(slot) = clock_position.map(ColumnSlot::Local) {
-            expr =
-                expr.rewrite(&mut Substitution { slot, replacement: Expr::Column(CLOCK_SLOT) })?;
+        if let Some(first) = clock_position {
+            let slots = [first, first + 1].map(ColumnSlot::Local);
+            expr = expr.rewrite(&mut Substitution {
+                slots,
+                replacements: CLOCK_SLOTS.map(Expr::Column),
+            })?;
         }
         Ok(Self { expr, reads_clock: clock_position.is_some() })
     }
@@ -53,19 +92,20 @@ impl StoredExpr {
         if !self.reads_clock {
             return Ok(Cow::Borrowed(&self.expr));
         }
-        let replacement = Expr::Literal(timestamp_at(settings.txn_started_at));
-        self.expr.rewrite(&mut Substitution { slot: CLOCK_SLOT, replacement }).map(Cow::Owned)
+        let replacements = readings(settings).map(Expr::Literal);
+        self.expr.rewrite(&mut Substitution { slots: CLOCK_SLOTS, replacements }).map(Cow::Owned)
     }
 }
 
 struct Substitution {
-    slot: ColumnSlot,
-    replacement: PhysicalExpr,
+    slots: [ColumnSlot; 2],
+    replacements: [PhysicalExpr; 2],
 }
 
 impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for Substitution {
     fn column(&mut self, slot: &ColumnSlot) -> SqlResult<PhysicalExpr> {
-        Ok(if *slot == self.slot { self.replacement.clone() } else { Expr::Column(*slot) })
+        let pos = self.slots.iter().position(|it| it == slot);
+        Ok(pos.map_or(Expr::Column(*slot), |pos| self.replacements[pos].clone()))
     }
 
     fn query(&mut self, query: &SubPlan) -> SqlResult<SubPlan> {

@@ -58,6 +58,16 @@ impl Binder<'_> {
             }
             CompositeExpr::Subscript(array, subscripts) => {
                 let mut args = vec![self.bind_expr(array, scope, ctes, calls)?];
+                if self.infer_type(&args[0]) == Some(Type::Jsonb) {
+                    return self.bind_jsonb_subscripts(
+                        args.remove(0),
+                        subscripts,
+                        None,
+                        scope,
+                        ctes,
+                        calls,
+                    );
+                }
                 let element = self.subscripted_type(&args[0], span)?;
                 args.extend(self.bind_subscripts(subscripts, scope, ctes, calls)?);
                 let op =
@@ -69,6 +79,16 @@ impl Binder<'_> {
                     Some(previous) => self.bind_expr(previous, scope, ctes, calls)?,
                     None => Expr::Column(scope.resolve_target_column(column)?),
                 }];
+                if self.infer_type(&args[0]) == Some(Type::Jsonb) {
+                    return self.bind_jsonb_subscripts(
+                        args.remove(0),
+                        subscripts,
+                        Some(value),
+                        scope,
+                        ctes,
+                        calls,
+                    );
+                }
                 args.extend(self.bind_subscripts(subscripts, scope, ctes, calls)?);
                 let value = self.bind_expr(value, scope, ctes, calls)?;
                 self.assign_elements(args, value, is_slice(subscripts), span)
@@ -180,7 +200,7 @@ impl Binder<'_> {
     fn subscripted_type(&self, array: &PlanExpr, span: Span) -> SqlResult<Type> {
         let data_type = self.infer_type(array).unwrap_or(Type::Text);
         data_type.element().ok_or_else(|| match data_type {
-            Type::Jsonb | Type::Name => {
+            Type::Name => {
                 unsupported(format_args!("subscripting {}", data_type.name())).with_span(span)
             }
             _ => SqlError::at(
@@ -222,7 +242,7 @@ impl Binder<'_> {
         Ok(args)
     }
 
-    fn convert_for_assignment(
+    pub(super) fn convert_for_assignment(
         &self,
         expr: PlanExpr,
         target: Type,

@@ -13,9 +13,11 @@ use alloc::vec::Vec;
 impl Binder<'_> {
     pub(super) fn bind_clock(&mut self, function: ClockFunction) -> PlanExpr {
         self.reads_clock = true;
-        match function {
-            ClockFunction::Now | ClockFunction::CurrentTimestamp => self.now.clone(),
-            ClockFunction::CurrentDate => Expr::Cast(self.now.clone().into(), Type::Date),
+        let reading = self.clock[usize::from(function.is_per_statement)].clone();
+        if function.result == Type::TimestampTz {
+            reading
+        } else {
+            Expr::Cast(reading.into(), function.result)
         }
     }
 
@@ -26,7 +28,7 @@ impl Binder<'_> {
         }
         let clock = self.defer_clock();
         let bound = self.bind_scalar(expr, &Scope::default())?;
-        StoredExpr::new(compile_scalar(&bound, &[clock])?, Some(0))
+        StoredExpr::new(compile_scalar(&bound, &clock)?, Some(0))
     }
 
     /// Returns the text and the compiled form of a CHECK constraint on `columns`.
@@ -37,7 +39,7 @@ impl Binder<'_> {
         mut columns: Vec<ColumnId>,
     ) -> SqlResult<(String, StoredExpr)> {
         let clock_position = columns.len();
-        columns.push(self.defer_clock());
+        columns.extend(self.defer_clock());
         let condition = self.bind_predicate(check, scope)?;
         let compiled =
             compile_scalar(&condition, &columns).map_err(|it| it.with_span(check.span))?;
@@ -45,10 +47,12 @@ impl Binder<'_> {
         Ok((format_expr(&condition, &self.columns), stored))
     }
 
-    /// Binds `now()` to a new column from here on, which keeps it from being folded.
-    fn defer_clock(&mut self) -> ColumnId {
-        let column = self.add_computed_column("now()", &self.now.clone());
-        self.now = Expr::Column(column);
-        column
+    /// Binds the clock to new columns from here on, which keeps it from being folded.
+    fn defer_clock(&mut self) -> [ColumnId; 2] {
+        let timestamp = self.clock[0].clone();
+        let columns =
+            ["now()", "statement_timestamp()"].map(|it| self.add_computed_column(it, &timestamp));
+        self.clock = columns.map(Expr::Column);
+        columns
     }
 }

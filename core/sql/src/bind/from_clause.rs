@@ -244,6 +244,9 @@ impl Binder<'_> {
                     None,
                 )
             }
+            TableRefKind::JsonRecords(call) => {
+                return self.bind_json_records(call, lateral_scope, ctes);
+            }
             TableRefKind::Functions { calls, with_ordinality } => {
                 return self.bind_table_functions(
                     source,
@@ -411,7 +414,7 @@ fn outer_join(left: LogicalPlan, right: LogicalPlan, full: bool, on: Vec<PlanExp
 /// Functions in FROM are implicitly lateral.
 fn may_be_lateral(source: &TableRef) -> bool {
     match &source.kind {
-        TableRefKind::Functions { .. } => true,
+        TableRefKind::Functions { .. } | TableRefKind::JsonRecords(_) => true,
         TableRefKind::NestedJoin(from) => {
             may_be_lateral(&from.first) || from.joins.iter().any(|it| may_be_lateral(&it.source))
         }

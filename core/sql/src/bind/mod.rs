@@ -11,6 +11,7 @@ mod expression;
 mod from_clause;
 mod group;
 mod grouping_sets;
+mod json;
 mod key_list;
 mod limit;
 mod locking;
@@ -45,7 +46,7 @@ use super::optimizer::compile_scalar;
 use super::parse::ast::{Cte, Expr, Ident, Query};
 use super::plan::{ColumnId, ColumnInfo, ColumnSet, LogicalOp, LogicalPlan, PlanExpr};
 use super::value::{Type, Value};
-use crate::clock::timestamp_at;
+use crate::clock::readings;
 use crate::shard::TableColumn;
 use crate::{Settings, SqlState};
 use alloc::format;
@@ -62,8 +63,8 @@ use shardlab_base::text::nearest;
 pub struct Binder<'c> {
     catalog: &'c Catalog,
     dialect: Dialect,
-    /// The replacement for `now()`.
-    now: PlanExpr,
+    /// The start times of the transaction and the statement.
+    clock: [PlanExpr; 2],
     /// Whether an expression bound so far depends on the time.
     pub(crate) reads_clock: bool,
     /// Column metadata, indexed by `ColumnId`.
@@ -119,7 +120,7 @@ impl<'c> Binder<'c> {
         Self {
             catalog,
             dialect: settings.dialect,
-            now: PlanExpr::Literal(timestamp_at(settings.txn_started_at)),
+            clock: readings(settings).map(PlanExpr::Literal),
             reads_clock: false,
             columns: Vec::new(),
             named_columns: Vec::new(),

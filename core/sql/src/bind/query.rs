@@ -59,6 +59,7 @@ impl Binder<'_> {
                 self.bind_output_order(bound, &query.order_by, outer_scope, ctes)?
             }
         };
+        self.reject_json_keys(&bound.plan)?;
         let (limit, offset) = self.eval_limit_and_offset(query, outer_scope, ctes)?;
         if limit.is_some() || offset > 0 {
             let columns = bound.plan.columns.clone();

@@ -432,7 +432,7 @@ pub(super) fn default_column_name(expr: &ast::Expr) -> String {
             }
             _ => "?column?".into(),
         },
-        ExprKind::Clock(function) => function.name().into(),
+        ExprKind::Clock(function) => function.name.into(),
         ExprKind::Case { .. } => "case".into(),
         ExprKind::Exists(_) => "exists".into(),
         _ => "?column?".into(),

@@ -200,6 +200,7 @@ impl Binder<'_> {
             }
         }
         let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
+        super::json::reject_json_comparison(left.or(right)).map_err(|it| it.with_span(span))?;
         // The types are known now, so casts of string literals have served their purpose too.
         for side in [&mut *lhs, &mut *rhs] {
             if let Expr::Cast(inner, data_type) = side

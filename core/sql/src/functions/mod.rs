@@ -11,7 +11,7 @@ mod datetime;
 mod double_double;
 mod float;
 mod format;
-mod json;
+pub(crate) mod json;
 mod names;
 mod number_format;
 mod numeric;

@@ -11,7 +11,7 @@ use super::state::JobState;
 use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Table};
-use crate::clock::CLOCK_SLOT;
+use crate::clock::CLOCK_SLOTS;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::limits;
@@ -47,7 +47,7 @@ impl DroppedColumn {
 impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
     fn column(&mut self, column: &ColumnSlot) -> SqlResult<PhysicalExpr> {
         match *column {
-            CLOCK_SLOT => Ok(Expr::Column(CLOCK_SLOT)),
+            slot if CLOCK_SLOTS.contains(&slot) => Ok(Expr::Column(slot)),
             // `Local` is a column of the current row, as opposed to that of an enclosing query.
             ColumnSlot::Local(position) if position != self.0 => {
                 Ok(Expr::Column(ColumnSlot::Local(position - usize::from(position > self.0))))

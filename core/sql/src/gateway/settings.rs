@@ -22,6 +22,7 @@ pub struct Settings {
     pub bugs: PlantedBugs,
     /// The wall clock at the start of the executing transaction. The gateway maintains it.
     pub txn_started_at: Time,
+    pub statement_started_at: Time,
 }
 
 impl Settings {
@@ -60,6 +61,7 @@ impl Default for Settings {
             local_timestamps: false,
             bugs: PlantedBugs::default(),
             txn_started_at: Time::ZERO,
+            statement_started_at: Time::ZERO,
         }
     }
 }

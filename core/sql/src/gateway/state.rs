@@ -81,6 +81,8 @@ impl Gateway {
             self.session.txn_started_at = self.wall_clock;
             self.settings.txn_started_at = self.wall_clock;
         }
+        self.session.statement_started_at = self.wall_clock;
+        self.settings.statement_started_at = self.wall_clock;
         if let Statement::Transaction(control) = &*statement {
             return self.control_transaction(control);
         }

@@ -39,6 +39,7 @@ pub(super) struct Session {
     pub(super) last_commit: Timestamp,
     /// The wall clock at the start of the latest transaction.
     pub(super) txn_started_at: Time,
+    pub(super) statement_started_at: Time,
     pub(super) trace: TxnTrace,
 }
 
@@ -238,6 +239,7 @@ impl Gateway {
     ) -> T {
         core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
         self.settings.txn_started_at = self.session.txn_started_at;
+        self.settings.statement_started_at = self.session.statement_started_at;
         let result = action(self);
         core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
         result

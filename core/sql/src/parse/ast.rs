@@ -6,6 +6,7 @@
 
 use super::TypeName;
 use super::statement::Statement;
+pub use crate::clock::ClockFunction;
 use crate::error::Span;
 use crate::operator::{BinaryOp, Comparison};
 use crate::value::Value;
@@ -102,25 +103,6 @@ pub enum ExprKind {
     Row(Vec<Expr>),
     /// The DEFAULT keyword in VALUES or SET.
     Default,
-}
-
-/// A function that returns the start time of the transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClockFunction {
-    Now,
-    CurrentTimestamp,
-    CurrentDate,
-}
-
-impl ClockFunction {
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Now => "now",
-            Self::CurrentTimestamp => "current_timestamp",
-            Self::CurrentDate => "current_date",
-        }
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -448,6 +430,17 @@ pub enum TableRefKind {
         calls: Vec<Expr>,
         with_ordinality: bool,
     },
+    JsonRecords(Box<JsonRecords>),
+}
+
+/// `json_to_record(document) AS alias (name type, …)` or one of its variants.
+#[derive(Clone, Debug, PartialEq)]
+pub struct JsonRecords {
+    pub document: Expr,
+    pub document_type: crate::value::Type,
+    pub is_set: bool,
+    pub alias: Ident,
+    pub columns: Vec<(Ident, TypeName)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -33,6 +33,8 @@ enum Operator {
     SimilarTo,
     Cast,
     Collate,
+    AtTimeZone,
+    Overlaps,
 }
 
 const OR_PRECEDENCE: u8 = 1;
@@ -41,6 +43,7 @@ const NOT_PRECEDENCE: u8 = 3;
 const IS_PRECEDENCE: u8 = 4;
 const BUILTIN_PRECEDENCE: u8 = 7;
 const POWER_PRECEDENCE: u8 = 10;
+const TIME_ZONE_PRECEDENCE: u8 = 11;
 const UNARY_PRECEDENCE: u8 = 12;
 /// `::` and COLLATE.
 const POSTFIX_PRECEDENCE: u8 = 13;
@@ -219,6 +222,12 @@ impl Parser<'_> {
             2 if is_keyword("or") => (Operator::Or, OR_PRECEDENCE),
             2 if is_keyword("is") => (Operator::Is, IS_PRECEDENCE),
             2 if is_keyword("in") => (Operator::In, precedences.in_like_between),
+            2 if is_keyword("at")
+                && self.is_keyword_at(2, "zone")
+                && self.is_keyword_at(1, "time") =>
+            {
+                (Operator::AtTimeZone, TIME_ZONE_PRECEDENCE)
+            }
             3 if is_keyword("and") => (Operator::And, AND_PRECEDENCE),
             4 if is_keyword("like") => {
                 (Operator::Like { case_insensitive: is_sqlite }, precedences.in_like_between)
@@ -234,6 +243,7 @@ impl Parser<'_> {
             }
             7 if is_keyword("notnull") => (Operator::NotNull, IS_PRECEDENCE),
             7 if is_keyword("collate") => (Operator::Collate, POSTFIX_PRECEDENCE),
+            8 if is_keyword("overlaps") && !is_sqlite => (Operator::Overlaps, POSTFIX_PRECEDENCE),
             _ => return None,
         };
         let may_be_negated = matches!(
@@ -280,6 +290,12 @@ impl Parser<'_> {
                 self.make_call(symbol, vec![left, right], start)
             }
             Operator::SimilarTo => self.parse_similar_to(left, negated),
+            Operator::AtTimeZone => {
+                self.pos += 2;
+                let zone = self.parse_subexpr(precedence + 1)?;
+                self.make_call("timezone", vec![zone, left], start)
+            }
+            Operator::Overlaps => self.parse_overlaps(left),
             Operator::Is => self.parse_is(left),
             Operator::IsNull => self.make_expr(
                 ExprKind::IsNull { operand: left.into(), negated: false },

@@ -144,6 +144,8 @@ impl Parser<'_> {
                 self.expect_symbol(")")?;
                 TableRefKind::NestedJoin(inner.into())
             }
+        } else if let Some(call) = self.parse_json_records()? {
+            TableRefKind::JsonRecords(call.into())
         } else if self.at_table_functions() {
             self.parse_table_functions()?
         } else {

@@ -8,6 +8,7 @@ mod array;
 pub mod ast;
 mod copy;
 mod cte;
+mod datetime;
 mod ddl;
 mod dml;
 mod escapes;

@@ -11,7 +11,7 @@ use super::lexer::TokenKind;
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
-use crate::value::{Decimal, Type, Value, cast, decode_hex};
+use crate::value::{Decimal, Value, decode_hex};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec;
@@ -140,6 +140,12 @@ impl Parser<'_> {
         let word = self.peek_word().to_ascii_lowercase();
         let is_call = matches!(self.peek_nth(1).kind, TokenKind::Symbol("("));
         let is_typed_literal = matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_));
+        if let Some(function) = ClockFunction::from_name(&word)
+            && (is_call || function.is_keyword)
+            && !self.dialect.is_sqlite()
+        {
+            return self.parse_clock(function);
+        }
         match word.as_str() {
             "null" | "true" | "false" => {
                 self.pos += 1;
@@ -204,19 +210,12 @@ impl Parser<'_> {
                 self.parse_temporal_literal(start)
             }
             _ if self.at_typed_literal() => self.parse_typed_literal(),
-            "now" | "current_timestamp" | "current_date"
-                if (is_call || word != "now") && !self.dialect.is_sqlite() =>
-            {
-                self.pos += 1;
-                if self.eat_symbol("(") {
-                    self.expect_symbol(")")?;
-                }
-                let function = match &*word {
-                    "now" => ClockFunction::Now,
-                    "current_date" => ClockFunction::CurrentDate,
-                    _ => ClockFunction::CurrentTimestamp,
-                };
-                self.make_expr(ExprKind::Clock(function), start, 0)
+            "age" if is_call && !self.dialect.is_sqlite() => self.parse_age(start),
+            "make_interval" if is_call && !self.dialect.is_sqlite() => {
+                self.parse_make_interval(start)
+            }
+            "current_time" if !self.dialect.is_sqlite() => {
+                Err(crate::functions::unsupported("type time with time zone").with_span(start))
             }
             "extract" if is_call && !self.dialect.is_sqlite() => self.parse_extract(start),
             "overlay" | "position" | "substring" | "trim"
@@ -232,60 +231,6 @@ impl Parser<'_> {
             }
             _ => self.parse_column_ref(),
         }
-    }
-
-    /// Parses `DATE '2024-01-31'` or `INTERVAL '3' MONTH`.
-    fn parse_temporal_literal(&mut self, start: Span) -> SqlResult<Expr> {
-        let data_type = self.parse_data_type()?.builtin().unwrap_or(Type::Interval);
-        let TokenKind::StringLiteral(text) = &self.peek().kind else {
-            return Err(self.unexpected("a string literal"));
-        };
-        let mut text = text.clone();
-        self.pos += 1;
-        let units = ["year", "month", "day", "hour", "minute", "second"];
-        if let (Type::Interval, Some(unit)) =
-            (data_type, units.iter().find(|it| self.at_keyword(it)))
-        {
-            self.pos += 1;
-            if self.at_keyword("to") || !is_integer(&text) {
-                let message = format!(
-                    "interval qualifier {} is only supported on its own, after an integer",
-                    unit.to_uppercase()
-                );
-                return Err(SqlError::at(
-                    SqlState::FeatureNotSupported,
-                    start.through(self.prev_span()),
-                    message,
-                )
-                .hint("put the units in the string, as in INTERVAL '3 days 04:05'"));
-            }
-            text = format!("{} {unit}", text.trim());
-        }
-        let value = cast(&Value::text(&text), data_type, self.dialect);
-        let span = start.through(self.prev_span());
-        let value = value.map_err(|it| it.with_span(span))?;
-        self.make_expr(ExprKind::Literal(value), start, 0)
-    }
-
-    /// Rewrites `EXTRACT(field FROM x)` to `extract('field', x)`.
-    fn parse_extract(&mut self, start: Span) -> SqlResult<Expr> {
-        let name = Ident { text: "extract".into(), span: start };
-        self.pos += 2;
-        let span = self.peek().span;
-        let field = match &self.peek().kind {
-            TokenKind::StringLiteral(field) => field.to_lowercase(),
-            TokenKind::Word => self.peek_word().to_lowercase(),
-            _ => return Err(self.unexpected("a field name such as YEAR")),
-        };
-        self.pos += 1;
-        let field = self.make_expr(ExprKind::Literal(Value::text(&field)), span, 0)?;
-        self.expect_keyword("from")?;
-        let time = self.parse_expr()?;
-        self.expect_symbol(")")?;
-        let height = time.height;
-        let arguments = vec![field, time];
-        let call = FunctionCall::new(name, arguments);
-        self.make_expr(ExprKind::Call(call.into()), start, height)
     }
 
     fn parse_column_ref(&mut self) -> SqlResult<Expr> {
@@ -369,8 +314,4 @@ impl Parser<'_> {
         }
         Ok(())
     }
-}
-
-fn is_integer(text: &str) -> bool {
-    text.trim().parse::<i64>().is_ok()
 }

@@ -1,10 +1,11 @@
 //! Function calls in FROM.
 
 use super::Parser;
-use super::ast::{Expr, ExprKind, TableRefKind};
+use super::ast::{Expr, ExprKind, JsonRecords, TableRefKind};
 use super::lexer::TokenKind;
 use crate::SqlResult;
 use crate::functions::unsupported;
+use crate::value::Type;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -26,6 +27,27 @@ impl Parser<'_> {
         };
         let with_ordinality = self.eat_keywords(&["with", "ordinality"]);
         Ok(TableRefKind::Functions { calls, with_ordinality })
+    }
+
+    pub(super) fn parse_json_records(&mut self) -> SqlResult<Option<JsonRecords>> {
+        if self.dialect.is_sqlite() || !self.at_table_functions() {
+            return Ok(None);
+        }
+        let document_type = match &*self.peek_word().to_ascii_lowercase() {
+            "json_to_record" | "json_to_recordset" => Type::Json,
+            "jsonb_to_record" | "jsonb_to_recordset" => Type::Jsonb,
+            _ => return Ok(None),
+        };
+        let function = self.parse_ident("a function")?;
+        let is_set = function.text.ends_with("set");
+        let document = self.parse_parenthesized()?;
+        self.eat_keyword("as");
+        let alias = self.eat_ident().unwrap_or(function);
+        self.expect_symbol("(")?;
+        let columns = self
+            .parse_comma_separated(|it| Ok((it.parse_ident("a column")?, it.parse_data_type()?)))?;
+        self.expect_symbol(")")?;
+        Ok(Some(JsonRecords { document, document_type, is_set, alias, columns }))
     }
 
     /// Expands `unnest(a, b)` to `unnest(a), unnest(b)`.

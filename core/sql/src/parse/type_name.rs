@@ -2,6 +2,7 @@
 
 use super::Parser;
 use super::ast::{Expr, ExprKind, Ident};
+use super::datetime::INTERVAL_FIELDS;
 use super::lexer::TokenKind;
 use crate::functions::unsupported;
 use crate::value::{Type, Value};
@@ -11,7 +12,6 @@ use alloc::format;
 use alloc::vec::Vec;
 
 const MAX_STRING_LENGTH: i64 = 10_485_760;
-const INTERVAL_FIELDS: [&str; 6] = ["year", "month", "day", "hour", "minute", "second"];
 
 /// A type as written. `Catalog::resolve_type` resolves it.
 #[derive(Clone, Debug, PartialEq)]
@@ -109,7 +109,7 @@ impl Parser<'_> {
     }
 
     /// A modifier that is not an integer becomes `i64::MIN`, which no type accepts.
-    fn parse_type_modifiers(&mut self) -> SqlResult<Vec<i64>> {
+    pub(super) fn parse_type_modifiers(&mut self) -> SqlResult<Vec<i64>> {
         if !self.eat_symbol("(") {
             return Ok(Vec::new());
         }
@@ -179,7 +179,7 @@ impl Parser<'_> {
     }
 }
 
-fn apply_modifiers(data_type: Type, modifiers: &[i64]) -> SqlResult<TypeName> {
+pub(super) fn apply_modifiers(data_type: Type, modifiers: &[i64]) -> SqlResult<TypeName> {
     let has_seconds =
         matches!(data_type, Type::Timestamp | Type::TimestampTz | Type::Time | Type::Interval);
     Ok(TypeName::from(match (data_type, modifiers) {

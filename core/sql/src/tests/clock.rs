@@ -69,3 +69,13 @@ fn index_predicate_cannot_depend_on_the_time() {
         "create table t (id int, day date); create index i on t (id) where day < current_date";
     assert_eq!(cluster(1, Dialect::Postgres).run(sql).unwrap_err().state.code(), "42P17");
 }
+
+#[test]
+fn statement_time_advances_within_a_transaction() {
+    let db = &mut cluster(2, Dialect::Postgres);
+    run_at(db, 0, "create table t (id int, elapsed interval default (clock_timestamp() - now()))");
+    run_at(db, 1, "begin");
+    run_at(db, 3, "insert into t (id) values (1)");
+    let query = "select elapsed, statement_timestamp()::time, localtime from t";
+    assert_eq!(run_at(db, 7, query), "00:00:02 00:00:07 00:00:01");
+}

@@ -3,6 +3,7 @@
 mod clock;
 mod errors;
 mod foreign_keys;
+mod json;
 mod limits;
 mod locking;
 mod mysql_dml;

@@ -215,6 +215,16 @@ fn type_modifiers() {
 }
 
 #[test]
+fn json() {
+    check_fixture("json", include_str!("postgres_fixtures/json.sql"));
+}
+
+#[test]
+fn datetime() {
+    check_fixture("datetime", include_str!("postgres_fixtures/datetime.sql"));
+}
+
+#[test]
 fn time_zones() {
     check_fixture("zones", include_str!("postgres_fixtures/zones.sql"));
 }

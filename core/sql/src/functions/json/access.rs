@@ -88,7 +88,7 @@ fn raw(text: &str) -> Value {
     Value::Json(text.into())
 }
 
-fn type_name(document: &Value) -> SqlResult<&'static str> {
+pub(super) fn type_name(document: &Value) -> SqlResult<&'static str> {
     Ok(match Node::of(document)? {
         Node::Tree(json) => json.type_name(),
         Node::Raw(node) => node.type_name(),
@@ -96,7 +96,7 @@ fn type_name(document: &Value) -> SqlResult<&'static str> {
 }
 
 /// Unquotes a string, and turns a JSON null into NULL.
-fn as_text(document: &Value) -> SqlResult<Value> {
+pub(super) fn as_text(document: &Value) -> SqlResult<Value> {
     if document.is_null() {
         return Ok(Value::Null);
     }
@@ -108,7 +108,7 @@ fn as_text(document: &Value) -> SqlResult<Value> {
     })
 }
 
-fn child(args: &[Value]) -> SqlResult<Value> {
+pub(super) fn child(args: &[Value]) -> SqlResult<Value> {
     let child = match (Node::of(&args[0])?, &args[1]) {
         (node, Value::Text(key)) => node.field(key),
         // PostgreSQL stores a scalar as an array of one element, which shows here.
@@ -144,7 +144,7 @@ fn path_text(args: &[Value]) -> SqlResult<Value> {
     as_text(&path(args)?)
 }
 
-fn elements(document: &Value) -> SqlResult<Vec<Value>> {
+pub(super) fn elements(document: &Value) -> SqlResult<Vec<Value>> {
     match Node::of(document)? {
         Node::Tree(Json::Array(items)) => Ok(items.iter().map(tree).collect()),
         Node::Raw(RawNode::Array(items)) => Ok(items.into_iter().map(raw).collect()),

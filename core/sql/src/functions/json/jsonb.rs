@@ -2,11 +2,13 @@
 
 use super::{JSONB, flag_arg, invalid, list_arg};
 use crate::functions::args::{Args, mismatch};
-use crate::functions::{BOOL, Builtin, INT, TEXT, TEXT_ARRAY};
+use crate::functions::{BOOL, Builtin, INT, Param, TEXT, TEXT_ARRAY};
 use crate::value::json::{Edit, Json, check_size};
+use crate::value::{Type, cast};
 use crate::{Dialect, SqlError, SqlResult, SqlState, Value};
 use alloc::collections::BTreeSet;
 use alloc::format;
+use alloc::vec::Vec;
 
 pub(crate) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("@>", &[JSONB, JSONB], BOOL, |args| contains(args, 0, 1)),
@@ -134,4 +136,22 @@ fn pretty(args: &[Value]) -> SqlResult<Value> {
     // Indentation adds up to one header's size per node and level.
     check_size(json.size_bytes() * json.depth() as u64)?;
     Ok(Value::text(&format!("{json:#}")))
+}
+
+/// Subscript assignment, which only the binder calls. Takes a document, a value and the subscripts.
+pub(crate) static ASSIGN: Builtin =
+    Builtin::scalar("jsonb_assign", &[JSONB, JSONB, Param::Any], JSONB, assign)
+        .variadic()
+        .non_strict();
+
+fn assign(args: &[Value]) -> SqlResult<Value> {
+    let path = args[2..].iter().map(|it| cast(it, Type::Text, Dialect::Postgres));
+    let path = path.collect::<SqlResult<Vec<_>>>()?;
+    let json = match args {
+        [Value::Null, _, Value::Integer(_), ..] => &Json::Array([].into()),
+        [Value::Null, ..] => &Json::Object([].into()),
+        _ => document(args, 0)?,
+    };
+    let value = if args[1].is_null() { &Json::Null } else { document(args, 1)? };
+    Edit::Assign(value).apply(json, &path)?.into_value()
 }

@@ -2,7 +2,8 @@
 
 pub(super) mod access;
 pub(super) mod build;
-pub(super) mod jsonb;
+pub(crate) mod jsonb;
+pub(crate) mod record;
 
 use super::Param;
 use super::args::mismatch;
