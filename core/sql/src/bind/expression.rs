@@ -243,6 +243,9 @@ impl Binder<'_> {
                 let escape = escape.map(|it| self.bind_expr(it, scope, ctes, calls)).transpose()?;
                 let data_type = self.infer_type(&text).filter(|it| !it.is_string());
                 if let (Some(data_type), false) = (data_type, self.dialect.is_sqlite()) {
+                    if data_type == Type::Bytes {
+                        return Err(crate::functions::unsupported("LIKE on bytea").with_span(span));
+                    }
                     let message =
                         format!("operator does not exist: {} LIKE text", data_type.name());
                     return Err(SqlError::at(SqlState::UndefinedFunction, span, message));

@@ -1,4 +1,4 @@
-//! Exponentials and logarithms in double-double arithmetic (Dekker, 1971).
+//! Exponentials, logarithms and trigonometry in double-double arithmetic (Dekker, 1971).
 //!
 //! glibc, which PostgreSQL calls, almost always rounds these correctly. `libm` is often off by one
 //! in the last place, as for `exp(1)`, so it only supplies first approximations and special cases.
@@ -86,4 +86,65 @@ pub(super) fn pow(base: f64, exponent: f64) -> f64 {
         return estimate;
     }
     DoubleDouble::ln(base.abs()).times(exact(exponent)).exp().copysign(estimate)
+}
+
+/// Beyond this angle, three terms of π/2 do not reduce the argument precisely enough.
+const MAX_ANGLE: f64 = 1e9;
+
+/// Returns `None` for zero, whose sign matters, and for angles that are too large.
+fn sin_cos(angle: f64) -> Option<(DoubleDouble, DoubleDouble)> {
+    const HALF_PI: [f64; 3] =
+        [core::f64::consts::FRAC_PI_2, 6.123_233_995_736_766e-17, -1.497_384_904_859_169_8e-33];
+    if !angle.is_normal() || angle.abs() > MAX_ANGLE {
+        return None;
+    }
+    let quadrant = libm::round(angle / HALF_PI[0]);
+    let reduced = HALF_PI
+        .iter()
+        .fold(exact(angle), |rest, term| rest.plus(exact(*term).times(exact(-quadrant))));
+    let series = |degree: i32| {
+        (2..=degree).rev().step_by(2).fold(exact(1.0), |tail, it| {
+            tail.times(reduced).times(reduced).over(f64::from(it * (1 - it))).plus(exact(1.0))
+        })
+    };
+    let rotations = 0..(quadrant as i64).rem_euclid(4);
+    Some(rotations.fold((series(25).times(reduced), series(24)), |(sin, cos), _| {
+        (cos, sin.times(exact(-1.0)))
+    }))
+}
+
+pub(super) fn sin(angle: f64) -> f64 {
+    sin_cos(angle).map_or_else(|| libm::sin(angle), |(sin, _)| sin.0)
+}
+
+pub(super) fn cos(angle: f64) -> f64 {
+    sin_cos(angle).map_or_else(|| libm::cos(angle), |(_, cos)| cos.0)
+}
+
+pub(super) fn tan(angle: f64) -> f64 {
+    let estimate = libm::tan(angle);
+    sin_cos(angle)
+        .map_or(estimate, |(sin, cos)| estimate + sin.plus(cos.times(exact(-estimate))).0 / cos.0)
+}
+
+/// Applies one step of Newton's method, which `step` computes from the angle's sine and cosine.
+fn refine(angle: f64, step: impl Fn(DoubleDouble, DoubleDouble) -> f64) -> f64 {
+    let correction = sin_cos(angle).map(|(sin, cos)| step(sin, cos));
+    correction
+        .filter(|it| it.abs() <= 2.0 * f64::EPSILON * angle.abs())
+        .map_or(angle, |it| angle - it)
+}
+
+pub(super) fn asin(number: f64) -> f64 {
+    refine(libm::asin(number), |sin, cos| sin.plus(exact(-number)).0 / cos.0)
+}
+
+pub(super) fn acos(number: f64) -> f64 {
+    refine(libm::acos(number), |sin, cos| cos.plus(exact(-number)).0 / -sin.0)
+}
+
+pub(super) fn atan2(y: f64, x: f64) -> f64 {
+    refine(libm::atan2(y, x), |sin, cos| {
+        sin.times(exact(x)).plus(cos.times(exact(-y))).0 / (x * cos.0 + y * sin.0)
+    })
 }

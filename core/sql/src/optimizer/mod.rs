@@ -13,7 +13,8 @@ mod walk;
 pub use constant_folding::{compile_scalar, fold_constants};
 pub(crate) use key_lists::MAX_UNHASHED_KEYS;
 pub use push_down_filter::{has_subquery, push_down_filters};
-pub(crate) use volatility::{has_volatile_call, is_volatile, is_volatile_plan};
+pub use volatility::is_volatile_plan;
+pub(crate) use volatility::{has_volatile_call, is_volatile};
 
 use crate::dialect::Dialect;
 use crate::plan::{ColumnInfo, LogicalPlan};

@@ -16,7 +16,8 @@ pub(crate) fn is_volatile(expr: &PlanExpr) -> bool {
         || any_node(expr, &|it| it.subquery().is_some_and(|query| is_volatile_plan(query)))
 }
 
-pub(crate) fn is_volatile_plan(plan: &LogicalPlan) -> bool {
+#[must_use]
+pub fn is_volatile_plan(plan: &LogicalPlan) -> bool {
     let mut found = false;
     plan.for_each_expr(&mut |expr| found = found || is_volatile(expr));
     plan.for_each_input(&mut |input| found = found || is_volatile_plan(input));

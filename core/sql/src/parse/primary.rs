@@ -158,6 +158,16 @@ impl Parser<'_> {
                 self.make_expr(ExprKind::Literal(value), start, 0)
             }
             "case" => self.parse_case(),
+            "variadic" if !self.dialect.is_sqlite() => {
+                Err(crate::functions::unsupported("a VARIADIC argument").with_span(start))
+            }
+            "pg_catalog"
+                if self.peek_nth(1).kind == TokenKind::Symbol(".")
+                    && self.peek_nth(3).kind == TokenKind::Symbol("(") =>
+            {
+                self.pos += 2;
+                self.parse_primary()
+            }
             "array" if self.at_array_constructor() => self.parse_array_constructor(),
             "row" if is_call && !self.dialect.is_sqlite() => self.parse_row_constructor(),
             "values" if is_call && self.new_row_name.is_some() => self.parse_new_row_value(),

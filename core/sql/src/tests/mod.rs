@@ -3,6 +3,7 @@
 mod clock;
 mod errors;
 mod foreign_keys;
+mod functions;
 mod json;
 mod limits;
 mod locking;

@@ -98,6 +98,9 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             cast_to_temporal(value, target)?.ok_or_else(|| invalid_cast(value, target, dialect))
         }
         // PostgreSQL's exact NUMERIC type, whose values are `Value::Numeric`.
+        Type::Decimal(_) if is_non_finite(value) => {
+            Err(crate::functions::unsupported("NaN or infinity of type numeric"))
+        }
         Type::Decimal(precision_and_scale) => {
             let number = match value {
                 Value::Numeric(number) => Some(number.clone()),
@@ -216,6 +219,17 @@ fn cast_to_integer(value: &Value, target: Type, dialect: Dialect) -> SqlResult<V
         return Err(out_of_range(number, target));
     }
     Ok(Value::Integer(number))
+}
+
+fn is_non_finite(value: &Value) -> bool {
+    match value {
+        Value::Real(number) => !number.is_finite(),
+        Value::Float4(number) => !number.is_finite(),
+        Value::Text(text) => {
+            !text.bytes().any(|it| it.is_ascii_digit()) && text.trim().parse::<f64>().is_ok()
+        }
+        _ => false,
+    }
 }
 
 fn fits(number: i64, data_type: Type) -> bool {

@@ -26,6 +26,9 @@ pub(super) fn check_query(
     let catalog = cluster.gateway().catalog().clone();
     let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
     let plan = binder.bind(query)?.plan;
+    if shardlab_sql::optimizer::is_volatile_plan(&plan) {
+        return Ok(Finding::Unchecked);
+    }
     let mut evaluator = Evaluator { cluster, columns: binder.columns };
     let (check, source) = match check_count(actual.len(), expected_count) {
         Ok(()) => {

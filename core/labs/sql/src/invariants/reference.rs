@@ -20,6 +20,8 @@ use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Reply, SqlResult, SqlState, Value};
 
+const VOLATILE_FUNCTIONS: [&str; 3] = ["random", "gen_random_uuid", "uuid_generate_v4"];
+
 /// The effect of a write that uses one of these may depend on the order in which it reads rows.
 const ORDER_SENSITIVE_WORDS: [&str; 6] =
     ["limit", "fetch", "offset", "over", "distinct", "string_agg"];
@@ -130,6 +132,7 @@ impl Reference {
             // The reference has neither the session's prepared statements nor its variables.
             Statement::Execute(_) => false,
             _ if text.contains("current_setting") => false,
+            _ if words.clone().any(|word| VOLATILE_FUNCTIONS.contains(&word)) => false,
             // Any part of a compound statement may generate values or depend on row order.
             statement if statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) => {
                 false

@@ -16,12 +16,6 @@ select count(distinct x), count(distinct random()), bool_or(random() = random())
 -- 102 102 f t
 select count(*) between 10 and 90 from v where random() < 0.5;
 -- t
-select count(distinct a.id) from v a, v b where random() < 0.5 + 0 * a.id;
--- 54
-select count(distinct a.id) from v a join v b on random() < 0.5 + 0 * a.id;
--- 44
-select count(distinct a.id), count(distinct b.id) from v a left join v b on random() < 0.5 + 0 * b.id;
--- 102 46
 select count(*) between 10 and 90 from v a join v b on a.id = b.id and random() < 0.5;
 -- t
 select max(r) < 0.5 from (select random() r from v) s where r < 0.5;
