@@ -247,7 +247,7 @@ pub fn visit_scanned_columns(
         }
         // A probe looks up the rows that match the outer row of a correlated subquery.
         PhysicalPlan::Probe(probe) => {
-            let mut required = Vec::new();
+            let mut required = with_referenced_columns(&[], &probe.filters);
             probe.keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
             visit_scanned_columns(&probe.input, Some(&required), visit);
         }

@@ -19,6 +19,8 @@ use alloc::vec::Vec;
 const HASH_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 /// Limits how sparse the direct-address table may be.
 const MAX_DIRECT_SLOTS_PER_KEY: u64 = 64;
+/// A table of this size stays in the CPU cache, where it beats hashing however sparse it is.
+const CACHED_DIRECT_SLOTS: u64 = 1 << 17;
 const MAX_DIRECT_SLOTS: u64 = 1 << 24;
 
 /// One level per key column. NULL equals NULL.
@@ -71,7 +73,8 @@ impl Level {
         self.id_count += 1;
         if prefix == 0
             && (code as u64)
-                < (u64::from(id).max(rows as u64) * MAX_DIRECT_SLOTS_PER_KEY).min(MAX_DIRECT_SLOTS)
+                < (u64::from(id).max(rows as u64) * MAX_DIRECT_SLOTS_PER_KEY)
+                    .clamp(CACHED_DIRECT_SLOTS, MAX_DIRECT_SLOTS)
         {
             if self.direct.len() <= code as usize {
                 self.direct.resize(code as usize + 1, NO_ENTRY);
@@ -113,6 +116,15 @@ impl Level {
     /// Like `lookup_direct`, but inserts new codes while `buckets` is empty. After that, a code
     /// that is missing from `direct` may be in `buckets`, so the caller must check both.
     fn intern_direct(&mut self, ids: &mut [u32], codes: &[i64], insert_missing: bool) -> usize {
+        if !insert_missing && self.hashed_count == 0 {
+            // Without a branch on each result, the cache misses of consecutive lookups overlap.
+            let direct = &self.direct[..];
+            for (id, code) in ids.iter_mut().zip(codes) {
+                let is_in_range = (*code as u64) < direct.len() as u64;
+                *id = if is_in_range { direct[*code as usize] } else { NO_ENTRY };
+            }
+            return ids.len();
+        }
         let mut resolved_count = 0;
         loop {
             resolved_count +=

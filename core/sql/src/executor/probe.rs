@@ -1,6 +1,7 @@
 //! Hash lookups for correlated subqueries. The subquery's input is hashed once and probed for
 //! each outer row, instead of being rescanned.
 
+use super::batch::Batch;
 use super::join::{JoinHashTable, NO_ENTRY};
 use super::vectorized_join::JoinIndex;
 use super::{
@@ -9,7 +10,7 @@ use super::{
 use crate::error::SqlResult;
 use crate::operator::Comparison;
 use crate::plan::Expr;
-use crate::shard::AccessPath;
+use crate::shard::{AccessPath, Chunk};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -20,6 +21,8 @@ pub struct SubqueryProbe {
     pub(super) input: PhysicalPlan,
     /// Equality keys as (outer, inner).
     pub(super) keys: Vec<(PhysicalExpr, PhysicalExpr)>,
+    /// Conditions that are the same for all outer rows. Rows that fail them need not be indexed.
+    pub(super) filters: Vec<PhysicalExpr>,
 }
 
 /// Each probe with the hash table built for it.
@@ -28,9 +31,13 @@ pub(super) type ProbeTables = Vec<(Rc<SubqueryProbe>, ProbeTable)>;
 #[derive(Clone, Debug)]
 pub(super) enum ProbeTable {
     Rows(Rc<JoinHashTable>),
-    /// An index over a table's chunks (batches of rows), which avoids copying the rows. It numbers
-    /// rows across all chunks; the vector holds the number of each chunk's first row.
-    Chunks(JoinIndex, Vec<usize>),
+    /// An index over a table's chunks (batches of rows), which avoids copying the rows. The vector
+    /// locates each indexed row as (chunk, position).
+    Chunks(JoinIndex, Vec<(u32, u32)>),
+}
+
+fn is_local_comparison(condition: &PhysicalExpr) -> bool {
+    matches!(condition.as_column_comparison(), Some((ColumnSlot::Local(_), ..)))
 }
 
 impl SubqueryProbe {
@@ -58,7 +65,10 @@ impl SubqueryProbe {
             input,
             PhysicalPlan::Scan(_, AccessPath::FullScan, _) | PhysicalPlan::StageOutput(_)
         );
-        (is_uncorrelated && !keys.is_empty()).then(|| Self { input: input.clone(), keys })
+        (is_uncorrelated && !keys.is_empty()).then(|| {
+            let filters = conditions.iter().filter(|it| is_local_comparison(it)).cloned().collect();
+            Self { input: input.clone(), keys, filters }
+        })
     }
 }
 
@@ -98,9 +108,9 @@ impl Executor<'_> {
                     drop(guard);
                     sink(RowRef::shared(&row))?
                 }
-                ProbeTable::Chunks(index, offsets) => {
-                    let chunk = offsets.partition_point(|it| *it <= row_index) - 1;
-                    let row = &chunks[chunk].rows[row_index - offsets[chunk]];
+                ProbeTable::Chunks(index, locations) => {
+                    let (chunk, position) = locations[row_index];
+                    let row = &chunks[chunk as usize].rows[position as usize];
                     next_match = index.next_in_chain[row_index];
                     drop(guard);
                     sink(RowRef::shared(row))?
@@ -113,6 +123,25 @@ impl Executor<'_> {
         Ok(RowFlow::Continue)
     }
 
+    fn index_chunks(&self, probe: &SubqueryProbe, chunks: &[Rc<Chunk>]) -> SqlResult<ProbeTable> {
+        let (mut keys, mut locations) =
+            (vec![ColumnVector::default(); probe.keys.len()], Vec::new());
+        for (number, chunk) in (0..).zip(chunks) {
+            self.charge_rows(chunk.rows.len())?;
+            let batch = self.filter_batch(&probe.filters, Batch::from_chunk(chunk))?;
+            self.charge_memory(batch.len * keys.len())?;
+            for (vector, (_, key)) in keys.iter_mut().zip(&probe.keys) {
+                vector.append(&self.evaluate_vector(key, &batch)?);
+            }
+            locations
+                .extend((0..batch.len).map(|pos| (number, batch.inputs[0].row_index(pos) as u32)));
+        }
+        Ok(ProbeTable::Chunks(
+            JoinIndex::new(keys, locations.len(), /* untyped */ false),
+            locations,
+        ))
+    }
+
     /// Builds the table on first use and returns its index.
     fn ensure_probe_table(&self, probe: &Rc<SubqueryProbe>) -> SqlResult<usize> {
         let tables = &self.meter.probe_tables;
@@ -123,22 +152,16 @@ impl Executor<'_> {
         if let Some(chunks) = self.full_scan_chunks(&probe.input) {
             // If vectorized execution fails or is disabled, `table` stays `None`.
             self.try_vectorized(&mut || {
-                let mut offsets = vec![0];
-                chunks
-                    .iter()
-                    .for_each(|it| offsets.push(offsets[offsets.len() - 1] + it.rows.len()));
-                let (_, index) = self.build_join_index(
-                    &probe.input,
-                    /* columns to copy */ &[],
-                    &probe.keys,
-                )?;
-                table = Some(ProbeTable::Chunks(index, offsets));
+                table = Some(self.index_chunks(probe, chunks)?);
                 Ok(())
             });
         }
         let table = match table {
             Some(table) => table,
-            None => ProbeTable::Rows(self.build_hash_table(&probe.input, &probe.keys)?.into()),
+            None => {
+                let input = PhysicalPlan::Filter(probe.input.clone().into(), probe.filters.clone());
+                ProbeTable::Rows(self.build_hash_table(&input, &probe.keys)?.into())
+            }
         };
         let mut tables = tables.borrow_mut();
         tables.push((Rc::clone(probe), table));

@@ -35,16 +35,19 @@ pub(super) struct JoinIndex {
 
 impl JoinIndex {
     /// With `untyped`, keys are compared as general values instead of as primitives of one type.
-    fn new(keys: Vec<ColumnVector<'static>>, len: usize, untyped: bool) -> Self {
+    pub(super) fn new(keys: Vec<ColumnVector<'static>>, len: usize, untyped: bool) -> Self {
         let mut interner = BatchInterner::new(&keys, untyped);
         let insert_missing = true;
         let ids = interner.key_ids(&keys, len, insert_missing);
         let (mut chain_heads, mut next_in_chain) =
             (vec![NO_ENTRY; interner.len()], vec![NO_ENTRY; len]);
         let mut is_unique = chain_heads.len() == len;
+        let may_have_nulls = !keys
+            .iter()
+            .all(|it| matches!(it, ColumnVector::Primitive(vector) if vector.nulls.is_empty()));
         for pos in (0..len).rev() {
             // NULL keys never match.
-            if keys.iter().any(|vector| vector.is_null(pos)) {
+            if may_have_nulls && keys.iter().any(|vector| vector.is_null(pos)) {
                 is_unique = false;
             } else {
                 next_in_chain[pos] =
@@ -100,7 +103,7 @@ impl HashJoin {
 
 impl Executor<'_> {
     /// Materializes `columns` and indexes the rows on the right expression of each key.
-    pub(super) fn build_join_index(
+    fn build_join_index(
         &self,
         source: &PhysicalPlan,
         columns: &[usize],

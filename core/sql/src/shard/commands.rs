@@ -214,6 +214,7 @@ impl ShardStore {
     /// Locks the unique keys of the new rows. Returns false if any is locked or already exists.
     fn claim_keys(&mut self, context: &TxnContext, write: &TableWrite) -> SqlResult<bool> {
         let table = Rc::clone(self.require_partition(&write.table)?.table());
+        self.cache_own_writes(context, &write.table);
         let deleted: BTreeSet<i64> =
             write.rows.iter().filter(|(_, it)| it.row().is_none()).map(|(id, _)| *id).collect();
         for (position, index) in table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {

@@ -1,7 +1,9 @@
 //! The uncommitted state of one transaction on one shard.
 
+use super::read_view::Overlay;
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{LockTarget, RowWrite, SchemaOp, ShardResponse, TableWrite};
+use crate::catalog::Table;
 use crate::txn::{SeqSet, Timestamp, TxnRef};
 use crate::value::Row;
 use alloc::collections::BTreeMap;
@@ -13,11 +15,16 @@ use smallvec::SmallVec;
 /// are kept, because a rollback to a savepoint may expose them again.
 type IntentChain = SmallVec<[(u32, RowWrite); 1]>;
 
+/// Fewer intents are indexed anew by each statement that reads their table.
+const MIN_CACHED_INTENTS: usize = 32;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct ShardTxn {
     pub(super) txn: TxnRef,
     /// By table and row ID.
     intents: BTreeMap<Rc<str>, BTreeMap<i64, IntentChain>>,
+    /// Indexed copies of `intents`, without which a long transaction would take quadratic time.
+    overlays: BTreeMap<Rc<str>, Rc<Overlay>>,
     /// The rows locked for writing, with the locks' sequence numbers. A statement locks all its rows
     /// before writing any, but uniqueness checks wait as if it wrote them one by one.
     pub(super) write_locks: BTreeMap<LockTarget, u32>,
@@ -44,6 +51,25 @@ impl ShardTxn {
             chain.retain(|(written, _)| *written != seq);
             chain.push((seq, row.clone()));
         }
+        if let Some(overlay) = self.overlays.get_mut(&write.table).map(Rc::make_mut) {
+            write.rows.iter().for_each(|(row_id, write)| overlay.set(*row_id, write.row()));
+        }
+    }
+
+    pub(super) fn cache_overlay(&mut self, table: &Rc<Table>) {
+        let name = table.name.as_str();
+        if self.intents.get(name).is_some_and(|it| it.len() >= MIN_CACHED_INTENTS)
+            && !self.overlays.contains_key(name)
+        {
+            let mut overlay = Overlay::new(table);
+            self.writes(name).for_each(|(row_id, write)| overlay.set(row_id, write.row()));
+            self.overlays.insert(name.into(), Rc::new(overlay));
+        }
+    }
+
+    /// The cached equivalent of `writes_except`.
+    pub(super) fn overlay(&self, table: &str, rolled_back: &SeqSet) -> Option<&Rc<Overlay>> {
+        self.overlays.get(table).filter(|_| *rolled_back == self.rolled_back)
     }
 
     pub(super) fn import(&mut self, write: &TableWrite) {
@@ -58,6 +84,7 @@ impl ShardTxn {
 
     pub(super) fn roll_back(&mut self, rolled_back: &SeqSet) {
         self.rolled_back = rolled_back.clone();
+        self.overlays.clear();
         self.write_locks.retain(|_, seq| !rolled_back.contains(*seq));
         for chains in self.intents.values_mut() {
             chains.retain(|_, chain| {

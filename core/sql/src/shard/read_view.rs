@@ -19,30 +19,45 @@ use core::ops::Range;
 pub(super) type RowOverrides<'r> = BTreeMap<i64, Option<&'r Row>>;
 
 #[derive(Clone, Debug)]
-struct Overlay {
+pub(super) struct Overlay {
     /// IDs of the overridden base rows.
     hidden_row_ids: BTreeSet<i64>,
     /// The replacement rows, with their own indexes.
     partition: TablePartition,
 }
 
+impl Overlay {
+    pub(super) fn new(table: &Rc<Table>) -> Self {
+        Self { hidden_row_ids: BTreeSet::new(), partition: TablePartition::empty(Rc::clone(table)) }
+    }
+
+    pub(super) fn set(&mut self, row_id: i64, row: Option<&Row>) {
+        self.hidden_row_ids.insert(row_id);
+        self.partition.replace(row_id, row);
+    }
+}
+
 /// Overlays by table name.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Overlays(BTreeMap<String, Overlay>);
+pub(super) struct Overlays(BTreeMap<String, Rc<Overlay>>);
 
 impl Overlays {
     pub(super) fn contains(&self, table: &str) -> bool {
         self.0.contains_key(table)
     }
 
-    pub(super) fn insert(&mut self, table: &Rc<Table>, overrides: &RowOverrides<'_>) {
-        let mut overlay = Overlay {
-            hidden_row_ids: BTreeSet::new(),
-            partition: TablePartition::empty(Rc::clone(table)),
-        };
-        for (row_id, row) in overrides.iter() {
-            overlay.hidden_row_ids.insert(*row_id);
-            overlay.partition.replace(*row_id, *row);
+    /// The rows in `own_writes` take precedence over `overrides`.
+    pub(super) fn insert(
+        &mut self,
+        table: &Rc<Table>,
+        own_writes: Option<&Rc<Overlay>>,
+        overrides: &RowOverrides<'_>,
+    ) {
+        let mut overlay = own_writes.map_or_else(|| Rc::new(Overlay::new(table)), Rc::clone);
+        for (row_id, row) in overrides {
+            if !overlay.hidden_row_ids.contains(row_id) {
+                Rc::make_mut(&mut overlay).set(*row_id, *row);
+            }
         }
         self.0.insert(table.name.clone(), overlay);
     }
@@ -89,7 +104,7 @@ impl<'s> ReadView<'s> {
         Some(TableReadView {
             time_range: ALL_PARTITIONS,
             partition,
-            overlay: self.overlays.0.get(table),
+            overlay: self.overlays.0.get(table).map(Rc::as_ref),
         })
     }
 }

@@ -119,7 +119,10 @@ impl ShardStore {
                 self.check_columns(&context.named_columns, request)?;
                 self.run(context, fragment, inputs, &meter)
             }
-            ShardRequest::Probe { table, index, keys } => self.probe(context, table, *index, keys),
+            ShardRequest::Probe { table, index, keys } => {
+                self.cache_own_writes(context, table);
+                self.probe(context, table, *index, keys)
+            }
             ShardRequest::AwaitLock(_) => {
                 Ok(match self.txn_refs(&self.state.locks.waits_for(context.txn.id)) {
                     blockers if blockers.is_empty() => ShardResponse::Done,
@@ -253,14 +256,28 @@ impl ShardStore {
         });
     }
 
-    fn overlays(&self, context: &TxnContext, fragment: &PhysicalPlan, role: ScanRole) -> Overlays {
+    fn overlays(
+        &mut self,
+        context: &TxnContext,
+        fragment: &PhysicalPlan,
+        role: ScanRole,
+    ) -> Overlays {
         let mut overlays = Overlays::default();
         if !self.history.is_empty() || !self.state.active.is_empty() {
             fragment.for_each_scan(&mut |table, _| {
+                self.cache_own_writes(context, table);
                 self.add_overlay(&mut overlays, context, table, context.snapshot, role);
             });
         }
         overlays
+    }
+
+    pub(super) fn cache_own_writes(&mut self, context: &TxnContext, table: &str) {
+        if let Some(txn) = self.state.active.get_mut(&context.txn.id)
+            && let Some(partition) = self.partitions.get(table)
+        {
+            txn.cache_overlay(partition.table());
+        }
     }
 
     /// Undoes the commits after `snapshot`, then applies the transaction's own intents.
@@ -286,18 +303,22 @@ impl ShardStore {
         for row_id in rechecked.flat_map(|(_, row_ids)| row_ids) {
             overrides.remove(row_id);
         }
+        let mut cached = None;
         if let Some(txn) = self.state.active.get(&context.txn.id) {
             let mut hidden = context.rolled_back.clone();
             // Uniqueness checks, which read at `MAX`, do see the running statement's writes.
             if let Some(seq) = context.read_seq.filter(|_| snapshot != Timestamp::MAX) {
                 hidden.insert(seq + 1..u32::MAX);
             }
-            overrides.extend(
-                txn.writes_except(table, &hidden).map(|(row_id, write)| (row_id, write.row())),
-            );
+            cached = txn.overlay(table, &hidden);
+            if cached.is_none() {
+                overrides.extend(
+                    txn.writes_except(table, &hidden).map(|(row_id, write)| (row_id, write.row())),
+                );
+            }
         }
-        if !overrides.is_empty() {
-            overlays.insert(partition.table(), &overrides);
+        if cached.is_some() || !overrides.is_empty() {
+            overlays.insert(partition.table(), cached, &overrides);
         }
     }
 

@@ -145,6 +145,11 @@ fn update_from_and_delete_using() {
 }
 
 #[test]
+fn inferred_filters() {
+    check_fixture("inferred_filters", include_str!("postgres_fixtures/inferred_filters.sql"));
+}
+
+#[test]
 fn on_conflict() {
     check_fixture("conflict", include_str!("postgres_fixtures/conflict.sql"));
 }

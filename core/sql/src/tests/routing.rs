@@ -149,3 +149,12 @@ fn analyze_estimates_skewed_columns() {
         assert!(estimate.is_some_and(|it| it.abs_diff(actual) < actual / 8), "{actual}\n{plan}");
     }
 }
+
+#[test]
+fn large_transaction_sees_its_latest_writes() {
+    let setup = "CREATE TABLE t (id INT PRIMARY KEY); BEGIN;
+        INSERT INTO t SELECT i FROM generate_series(1, 100) i;
+        DELETE FROM t WHERE id > 90; SAVEPOINT s; DELETE FROM t WHERE id > 80; ROLLBACK TO s;
+        INSERT INTO t VALUES (95); UPDATE t SET id = 0 WHERE id = 1";
+    super::assert_on_all_layouts(setup, "SELECT count(*), min(id), max(id) FROM t", &["91 0 95"]);
+}
