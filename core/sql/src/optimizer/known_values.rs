@@ -1,8 +1,9 @@
 //! Finds the columns that can hold only a few known values.
 
+use crate::dialect::Dialect;
 use crate::operator::Comparison;
 use crate::plan::{ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
-use crate::value::{Type, Value};
+use crate::value::{Type, Value, cast};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -107,9 +108,13 @@ impl KnownValues {
         match expr {
             Expr::Literal(value) => value_list([Some(value)]),
             Expr::Column(id) => self.get(*id).cloned(),
-            Expr::Cast(operand, Type::Integer | Type::BigInt) => self
-                .values_of(operand)
-                .filter(|values| values.iter().all(|it| matches!(it, Value::Integer(_)))),
+            Expr::Cast(operand, to @ (Type::Integer | Type::BigInt | Type::Uuid)) => {
+                // Where these casts succeed in PostgreSQL, they do not depend on the dialect.
+                let convert = |it| cast(it, *to, Dialect::Postgres).ok();
+                let values = self.values_of(operand)?;
+                let converted: Vec<_> = values.iter().map(convert).collect();
+                value_list(converted.iter().map(Option::as_ref))
+            }
             Expr::ScalarSubquery(query) => Self::of_first_column(query),
             _ => None,
         }

@@ -89,6 +89,7 @@ fn key_values_pass_through_joins() {
         ("SELECT * FROM (VALUES (11), (21)) x (k) LEFT JOIN t USING (k)", "s1, s2", 20),
         ("SELECT * FROM unnest('{11, 21}'::bigint[]) x (k) JOIN t USING (k)", "s1, s2", 20),
         ("UPDATE t SET v = n FROM (VALUES (11::bigint, 1)) x (k, n) WHERE t.k = x.k", "s1", 10),
+        ("DELETE FROM t USING (VALUES ('11')) x (k) WHERE t.k = x.k::bigint", "s1", 10),
         ("DELETE FROM t USING u WHERE t.k = u.k AND u.k IN (11, 12)", "s1", 20),
         ("SELECT (SELECT count(*) FROM u WHERE u.k = t.k) FROM t WHERE k = 11", "s1", 10),
         (
