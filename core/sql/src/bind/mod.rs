@@ -81,8 +81,7 @@ pub struct Binder<'c> {
     cte_columns: Vec<Range<ColumnId>>,
     /// The output columns of the substatements bound so far.
     substatement_outputs: Vec<(Span, Vec<ColumnInfo>)>,
-    /// Accepts substatements without their rows. The plan then gives only names and types.
-    pub(crate) is_describing: bool,
+
     /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
     row_comparison_count: usize,
     /// Nesting depth of view and CTE expansion.
@@ -130,7 +129,7 @@ impl<'c> Binder<'c> {
             from_items: Vec::new(),
             cte_columns: Vec::new(),
             substatement_outputs: Vec::new(),
-            is_describing: false,
+
             row_comparison_count: 0,
             depth: 0,
             next_recursive_cte_id: 0,

@@ -72,7 +72,7 @@ impl Binder<'_> {
         bind: impl FnOnce(&mut Self) -> SqlResult<(Substatement, Vec<ColumnInfo>)>,
     ) -> SqlResult<BoundQuery> {
         let substatements = &self.catalog.substatements;
-        if substatements.mode != SubstatementMode::Run && !self.is_describing {
+        if substatements.mode != SubstatementMode::Run {
             let message = format!("{feature} is not supported in DDL, EXPLAIN or ON SHARD");
             return Err(SqlError::at(SqlState::FeatureNotSupported, id, message));
         }
@@ -80,7 +80,7 @@ impl Binder<'_> {
             Some((_, outputs)) => outputs.clone(),
             None => {
                 let (substatement, outputs) = bind(self)?;
-                if substatements.rows(id).is_none() && !self.is_describing {
+                if substatements.rows(id).is_none() {
                     substatements.requested.get_or_init(|| (id, substatement));
                 }
                 self.substatement_outputs.push((id, outputs.clone()));

@@ -191,7 +191,14 @@ impl KnownValues {
                 self.narrow_operand(&operands.1, self.values_of(&operands.0));
             }
             Expr::InSubquery { operand, query, negated: false } => {
-                self.narrow_operand(operand, Self::of_first_column(query));
+                let operands = match &**operand {
+                    Expr::Call(_, members) if query.columns.len() > 1 => members,
+                    scalar => core::slice::from_ref(scalar),
+                };
+                let known = Self::of_output(query);
+                for (operand, id) in operands.iter().zip(&query.columns) {
+                    self.narrow_operand(operand, known.get(*id).cloned());
+                }
             }
             Expr::Exists(query) => self.assume_has_rows(query),
             _ => {}

@@ -54,6 +54,7 @@ pub enum Expr<C, Q> {
     },
     /// Whether the operands form one of the keys, which contain no NULL. NULL if any operand is.
     InKeys(Vec<Self>, Rc<KeyInterner>),
+    /// If `query` has several columns, `operand` is a call that packs as many values into a record.
     InSubquery {
         operand: Box<Self>,
         query: Q,

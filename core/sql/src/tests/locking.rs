@@ -67,3 +67,14 @@ fn limited_delete_moves_on_after_a_wait() {
         &["ok", "3", "waits", "ok", "ok", "2: 2"],
     );
 }
+
+#[test]
+fn locked_rows_prune_the_shards_of_the_main_statement() {
+    let script = "create table q (tenant int, id int) shard by hash (tenant);
+        insert into q values (1, 1), (1, 2), (2, 1);
+        set scatter = off;
+        with next as (select * from q where tenant = 1 order by id desc limit 1 for update)
+        delete from q where (tenant, id) in (table next) returning *";
+    let mut cluster = super::cluster(/* shards */ 4, crate::Dialect::Postgres);
+    assert_eq!(super::query_rows(&mut cluster, script), ["1 2"]);
+}
