@@ -137,7 +137,7 @@ impl<'e> Connection<'e> {
                 _ => settings.push((&**name, &**value)),
             }
         }
-        let variables = Variables::for_client(user, database.unwrap_or(user), &settings)?;
+        let variables = Variables::for_client(self.id, user, database.unwrap_or(user), &settings)?;
         *self.cluster().variables(self.id) = Rc::new(variables);
         if startup.protocol_number_minor > 0 || !extensions.is_empty() {
             let version = pgwire::messages::ProtocolVersion::PROTOCOL3_0;

@@ -171,11 +171,13 @@ impl Binder<'_> {
                 let operand = self.bind_expr(operand, scope, ctes, calls)?;
                 Ok(self.bind_null_test(operand, *negated))
             }
-            ExprKind::IsTruth { operand, truth, negated } => Ok(Expr::IsTruth {
-                operand: self.bind_boxed(operand, scope, ctes, calls)?,
-                truth: *truth,
-                negated: *negated,
-            }),
+            ExprKind::IsTruth { operand, truth, negated } => {
+                let mut operand = self.bind_boxed(operand, scope, ctes, calls)?;
+                if !self.dialect.is_sqlite() {
+                    self.coerce_literal(&mut operand, Type::Boolean, span)?;
+                }
+                Ok(Expr::IsTruth { operand, truth: *truth, negated: *negated })
+            }
             ExprKind::IsDistinct { operands, negated } => {
                 let mut lhs = self.bind_expr(&operands.0, scope, ctes, calls)?;
                 let mut rhs = self.bind_expr(&operands.1, scope, ctes, calls)?;

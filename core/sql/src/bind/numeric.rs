@@ -130,6 +130,7 @@ impl Binder<'_> {
         types: &[Option<Type>],
         span: Span,
     ) -> SqlResult<LogicalPlan> {
+        self.infer_output_placeholders(&plan, types);
         let needs_no_cast = |(id, data_type): (&ColumnId, &Option<Type>)| match (
             self.columns[*id as usize].data_type,
             data_type,

@@ -6,7 +6,7 @@
 use super::{Binder, Scope};
 use crate::error::Span;
 use crate::parse::ast::{self, ExprKind, Parameter};
-use crate::plan::{Expr, PlanExpr};
+use crate::plan::{Expr, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value, cast};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
@@ -67,6 +67,16 @@ impl Binder<'_> {
         let placeholder = text.parse().ok().and_then(|it: usize| self.placeholders.get(it));
         let placeholder = placeholder.filter(|it| Rc::ptr_eq(&it.text, text));
         placeholder.inspect(|it| it.parameter.infer(data_type)).is_some()
+    }
+
+    /// Records the types of the placeholders in the select list of `plan`.
+    pub(super) fn infer_output_placeholders(&self, plan: &LogicalPlan, types: &[Option<Type>]) {
+        let LogicalOp::Project(_, exprs) = &plan.operation else { return };
+        for (expr, data_type) in exprs.iter().zip(types) {
+            if let Some(data_type) = data_type {
+                self.infer_placeholder(expr, *data_type);
+            }
+        }
     }
 
     /// Replaces a placeholder with a NULL of `data_type`; leaves other expressions unchanged.

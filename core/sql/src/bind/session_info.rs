@@ -22,6 +22,9 @@ impl<'c> Binder<'c> {
             ("version", []) => (Value::text(VERSION), Type::Text),
             ("pg_is_in_recovery", []) => (Value::Boolean(false), Type::Boolean),
             ("pg_client_encoding" | "getdatabaseencoding", []) => name("UTF8"),
+            ("pg_backend_pid", []) => {
+                (Value::Integer(self.variables(call)?.backend_pid.into()), Type::Integer)
+            }
             ("current_schema", []) => name("public"),
             ("current_database" | "current_catalog", []) => name(self.variables(call)?.database()),
             ("current_user" | "current_role" | "session_user", []) => {

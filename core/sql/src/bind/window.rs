@@ -76,6 +76,11 @@ impl Binder<'_> {
             // The default must have the type of the value.
             self.unify_types(&mut [value, default], span)?;
         }
+        if let ("ntile", [count]) | ("lag" | "lead" | "nth_value", [_, count, ..]) =
+            (&**name, &mut args[..])
+        {
+            self.coerce_placeholder(count, Type::Integer);
+        }
         let mut filter = None;
         if let Some(condition) = &call.filter {
             if aggregate.is_none() {
@@ -188,6 +193,10 @@ impl Binder<'_> {
         let is_integer_range =
             unit == FrameUnit::Range && offset_type.is_some_and(Type::is_integer);
         let mut eval_offset = |offset: &AstExpr| match self.eval_constant(offset)? {
+            Value::Null if self.has_placeholders() => {
+                offset.infer_parameter(offset_type.unwrap_or(Type::BigInt));
+                Ok(Value::Integer(0))
+            }
             Value::Integer(offset) if offset >= 0 => Ok(Value::Integer(offset)),
             Value::Real(offset) if offset >= 0.0 && !offset_type.is_some_and(Type::is_integer) => {
                 Ok(Value::Real(offset))

@@ -20,12 +20,19 @@ pub struct Variables {
     /// Values that last until the end of the transaction.
     local: BTreeMap<String, String>,
     database: Option<String>,
+    pub(crate) backend_pid: u32,
 }
 
 impl Variables {
     /// The variables of a client that connects with these names and settings.
-    pub fn for_client(user: &str, database: &str, settings: &[(&str, &str)]) -> SqlResult<Self> {
-        let mut variables = Self { database: Some(database.into()), ..Self::default() };
+    pub fn for_client(
+        backend_pid: u32,
+        user: &str,
+        database: &str,
+        settings: &[(&str, &str)],
+    ) -> SqlResult<Self> {
+        let mut variables =
+            Self { database: Some(database.into()), backend_pid, ..Self::default() };
         for (name, value) in settings {
             variables.set(name, Some(value), /* is_local */ false)?;
         }
