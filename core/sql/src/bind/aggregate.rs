@@ -59,6 +59,10 @@ impl Binder<'_> {
         if !(min_args..=max_args).contains(&found) || call.within_group && call.order_by.len() > 1 {
             return Err(argument_count_error(name, min_args.max(1), max_args, found, span));
         }
+        if found == 0 && !call.star && !self.dialect.is_sqlite() {
+            let message = "count(*) must be used to call a parameterless aggregate function";
+            return Err(SqlError::at(SqlState::WrongObjectType, span, message));
+        }
         if call.distinct && found == 2 && self.dialect.is_sqlite() {
             let message = "DISTINCT aggregates must have exactly one argument";
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
@@ -148,6 +152,10 @@ impl Binder<'_> {
                 let result = input.array_of().filter(|_| is_list).or(Some(input));
                 (Aggregate::Percentile { continuous, input }, result)
             }
+            Aggregate::Avg | Aggregate::Variance { .. } if input == Type::Float4 => {
+                convert([Type::Real; 2])?;
+                (function, Some(Type::Real))
+            }
             Aggregate::Regression(statistic) => {
                 convert([Type::Real; 2])?;
                 (function, Some(statistic.result_type()))
@@ -175,7 +183,7 @@ impl Binder<'_> {
     fn convert_to_json(&self, args: &mut [PlanExpr], span: Span) -> SqlResult<()> {
         for arg in args {
             let value = core::mem::replace(arg, Expr::Literal(Value::Null));
-            *arg = self.bind_builtin("to_json", vec![value], span)?;
+            *arg = self.bind_builtin("to_json", vec![self.padded(value)], span)?;
         }
         Ok(())
     }

@@ -129,6 +129,9 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
+        if let Some(expanded) = row_comparison::expand_predicate(expr)? {
+            return self.bind_row_comparison(&expanded, scope, ctes, calls);
+        }
         let span = expr.span;
         match &expr.kind {
             ExprKind::Literal(value) => Ok(Expr::Literal(value.clone())),
@@ -342,7 +345,7 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         if let [(BinaryOp::Compare(comparison), right)] = rest
-            && [first, right].iter().any(|it| matches!(it.kind, ExprKind::Row(_)))
+            && [first, right].iter().all(|it| matches!(it.kind, ExprKind::Row(_)))
         {
             let expanded = row_comparison::expand_comparison(*comparison, first, right, span)?;
             return self.bind_row_comparison(&expanded, scope, ctes, calls);
@@ -357,6 +360,8 @@ impl Binder<'_> {
         for (op, operand) in rest {
             chain.push((*op, self.bind_expr(operand, scope, ctes, calls)?));
         }
+        let operands = chain.iter_mut().zip(rest).map(|(bound, source)| (&mut bound.1, &source.1));
+        self.type_text_beside_arrays(operands.chain([(&mut left, first)]).collect());
         self.bind_overloaded_chain(left, chain, span)
     }
 
@@ -522,10 +527,9 @@ impl Binder<'_> {
             }
             return Err(self.unknown_function_error(name));
         };
-        if let Some(context) = calls.forbidden_in {
-            return Err(context.aggregate_error(span));
-        }
-        self.bind_aggregate(function, call, span, scope, ctes, calls)
+        // Binding comes first, to refuse an aggregate that validly belongs to an outer query.
+        let bound = self.bind_aggregate(function, call, span, scope, ctes, calls)?;
+        calls.forbidden_in.map_or(Ok(bound), |context| Err(context.aggregate_error(span)))
     }
 }
 

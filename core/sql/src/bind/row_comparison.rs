@@ -2,8 +2,11 @@
 
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
+use crate::functions::unsupported;
 use crate::operator::{BinaryOp, Comparison};
-use crate::parse::ast::{Expr, ExprKind};
+use crate::parse::ast::{CompositeExpr, Expr, ExprKind};
+use crate::value::Type;
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -15,6 +18,11 @@ fn make_expr(kind: ExprKind, span: Span) -> Expr {
 }
 
 fn compare(op: Comparison, lhs: &Expr, rhs: &Expr, span: Span) -> Expr {
+    // A nested row is compared as a record, in which NULL equals NULL.
+    if matches!(lhs.kind, ExprKind::Row(_)) {
+        let record = make_expr(ExprKind::Cast(lhs.clone().into(), Type::Record.into()), span);
+        return compare(op, &record, rhs, span);
+    }
     // A `Chain` is a first operand followed by (operator, operand) pairs.
     let rest = vec![(BinaryOp::Compare(op), rhs.clone())];
     make_expr(ExprKind::Chain(lhs.clone().into(), rest), span)
@@ -28,20 +36,10 @@ pub(super) fn expand_comparison(
     span: Span,
 ) -> SqlResult<Expr> {
     let (ExprKind::Row(left), ExprKind::Row(right)) = (&left.kind, &right.kind) else {
-        return Err(SqlError::at(
-            SqlState::UndefinedFunction,
-            span,
-            "a row can only be compared with another row",
-        ));
+        // The operands are compared as records.
+        return Ok(compare(op, left, right, span));
     };
-    if left.len() != right.len() {
-        let message = format!(
-            "unequal number of entries in row expressions: {} and {}",
-            left.len(),
-            right.len()
-        );
-        return Err(SqlError::at(SqlState::SyntaxError, span, message));
-    }
+    check_members(left, right, span)?;
     let pairs = || left.iter().zip(right);
     let prefix_equalities = |count: usize| -> Vec<Expr> {
         pairs().take(count).map(|(a, b)| compare(Comparison::Equal, a, b, span)).collect()
@@ -66,6 +64,38 @@ pub(super) fn expand_comparison(
     Ok(make_expr(ExprKind::Or(pairs().enumerate().map(disjunct).collect()), span))
 }
 
+/// Expands BETWEEN or IS DISTINCT FROM on row constructors; `None` for any other expression.
+pub(super) fn expand_predicate(expr: &Expr) -> SqlResult<Option<Expr>> {
+    let span = expr.span;
+    let (kind, negated) = match &expr.kind {
+        ExprKind::Between { operands, negated } if matches!(operands.0.kind, ExprKind::Row(_)) => {
+            let (row, low, high) = &**operands;
+            let low = expand_comparison(Comparison::GreaterEqual, row, low, span)?;
+            let high = expand_comparison(Comparison::LessEqual, row, high, span)?;
+            (ExprKind::And(vec![low, high]), negated)
+        }
+        ExprKind::IsDistinct { operands, negated } => {
+            let (ExprKind::Row(left), ExprKind::Row(right)) = (&operands.0.kind, &operands.1.kind)
+            else {
+                return Ok(None);
+            };
+            check_members(left, right, span)?;
+            let differs = |pair| {
+                make_expr(ExprKind::IsDistinct { operands: Box::new(pair), negated: false }, span)
+            };
+            (
+                ExprKind::Or(
+                    left.iter().cloned().zip(right.iter().cloned()).map(differs).collect(),
+                ),
+                negated,
+            )
+        }
+        _ => return Ok(None),
+    };
+    let expanded = make_expr(kind, span);
+    Ok(Some(if *negated { make_expr(ExprKind::Not(expanded.into()), span) } else { expanded }))
+}
+
 pub(super) fn expand_in_list(
     row: &Expr,
     list: &[Expr],
@@ -76,4 +106,25 @@ pub(super) fn expand_in_list(
     let disjunction =
         make_expr(ExprKind::Or(list.iter().map(equals).collect::<SqlResult<_>>()?), span);
     Ok(if negated { make_expr(ExprKind::Not(disjunction.into()), span) } else { disjunction })
+}
+
+fn check_members(left: &[Expr], right: &[Expr], span: Span) -> SqlResult<()> {
+    let is_star = |it: &Expr| {
+        matches!(
+            it.as_composite(),
+            Some(CompositeExpr::WholeRow(_) | CompositeExpr::Field(_, None))
+        )
+    };
+    if left.iter().chain(right).any(is_star) {
+        return Err(unsupported("\"*\" in a row comparison").with_span(span));
+    }
+    if left.len() != right.len() {
+        let message = format!(
+            "unequal number of entries in row expressions: {} and {}",
+            left.len(),
+            right.len()
+        );
+        return Err(SqlError::at(SqlState::SyntaxError, span, message));
+    }
+    Ok(())
 }

@@ -3,7 +3,9 @@
 use super::expression::{CallCollector, ScalarContext};
 use super::from_clause::split_conjuncts;
 use super::scope::ColumnVisibility;
-use super::set_function::{expand_set_calls, reject_set_calls, take_grouped_calls};
+use super::set_function::{
+    expand_set_calls, reject_postponed_calls, reject_set_calls, take_grouped_calls,
+};
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
@@ -159,6 +161,10 @@ impl Binder<'_> {
             let (calls, ids): (Vec<_>, Vec<_>) = windows.into_iter().unzip();
             let columns = plan.columns.iter().copied().chain(ids).collect();
             plan = LogicalPlan { operation: LogicalOp::Window(plan.into(), calls), columns };
+        }
+        if !distinct_positions.is_empty() && !order.is_empty() {
+            let keys = sort_positions.iter().chain(&distinct_positions).map(|it| &outputs[*it].0);
+            reject_postponed_calls(keys, &set_calls, select.span)?;
         }
         plan = expand_set_calls(plan, set_calls);
         // The extra outputs get a placeholder name.

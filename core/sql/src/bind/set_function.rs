@@ -56,6 +56,18 @@ pub(super) fn reject_set_calls(
     Ok(())
 }
 
+/// PostgreSQL runs the calls after DISTINCT ON if ORDER BY uses none of them.
+pub(super) fn reject_postponed_calls<'e>(
+    mut sort_keys: impl Iterator<Item = &'e PlanExpr>,
+    calls: &[SetCall],
+    span: Span,
+) -> SqlResult<()> {
+    if calls.is_empty() || sort_keys.any(|it| references_any(it, calls)) {
+        return Ok(());
+    }
+    Err(unsupported("DISTINCT ON with a set-returning function outside ORDER BY").with_span(span))
+}
+
 /// Removes the calls that `keys` depend on, which must run before aggregation.
 pub(super) fn take_grouped_calls(calls: &mut Vec<SetCall>, keys: &[PlanExpr]) -> Vec<SetCall> {
     let mut referenced = ColumnSet::default();

@@ -8,7 +8,7 @@ use crate::parse::ast::{
     self, Expr as AstExpr, FrameBound, FrameUnit, FunctionCall, Ident, OrderByExpr, WindowSpec,
 };
 use crate::plan::{Aggregate, ColumnInfo, Expr, PlanExpr, WindowCall, WindowFrame, WindowFunction};
-use crate::value::{Type, Value};
+use crate::value::{Interval, Type, Value};
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::vec::Vec;
@@ -170,8 +170,10 @@ impl Binder<'_> {
                 );
             };
             offset_type = self.infer_type(sort_expr);
-            if offset_type.is_none_or(|it| !it.is_number()) && !self.dialect.is_sqlite() {
-                let message = "RANGE with an offset is only supported for numeric columns";
+            if offset_type.is_none_or(|it| !it.is_number() && !takes_interval_offset(it))
+                && !self.dialect.is_sqlite()
+            {
+                let message = "RANGE with an offset is only supported for numbers and times";
                 return Err(SqlError::at(SqlState::FeatureNotSupported, frame.span, message));
             }
         }
@@ -183,46 +185,57 @@ impl Binder<'_> {
         })
     }
 
+    /// `key_type` is that of the ORDER BY key in a RANGE frame, and otherwise BIGINT.
+    fn eval_frame_offset(
+        &mut self,
+        offset: &AstExpr,
+        unit: FrameUnit,
+        key_type: Option<Type>,
+    ) -> SqlResult<Value> {
+        let (is_sqlite, key_type) = (self.dialect.is_sqlite(), key_type.unwrap_or(Type::Real));
+        let (expected, zero) = match key_type {
+            _ if takes_interval_offset(key_type) => {
+                (Type::Interval, Value::Interval(Interval::default()))
+            }
+            Type::Float4 => (Type::Real, Value::Integer(0)),
+            _ => (key_type.without_precision(), Value::Integer(0)),
+        };
+        let value = self.eval_constant(offset)?;
+        if value.is_null() && self.has_placeholders() {
+            offset.infer_parameter(expected);
+            return Ok(zero);
+        }
+        let has_valid_type = match value {
+            Value::Null | Value::Text(_) => !is_sqlite,
+            Value::Interval(_) => expected == Type::Interval,
+            Value::Integer(_) => expected != Type::Interval,
+            Value::Real(_) if is_sqlite => !expected.is_integer(),
+            Value::Numeric(_) => {
+                !expected.is_integer() && expected.is_number() || unit != FrameUnit::Range
+            }
+            Value::Real(_) | Value::Float4(_) => expected == Type::Real || unit != FrameUnit::Range,
+            _ => false,
+        };
+        let needs_cast = has_valid_type && !is_sqlite && !matches!(value, Value::Integer(_));
+        let value = if needs_cast { self.cast_value(&value, expected)? } else { value };
+        let state = match value {
+            _ if !has_valid_type && !is_sqlite => SqlState::FeatureNotSupported,
+            Value::Null if !is_sqlite => SqlState::NullValueNotAllowed,
+            Value::Real(number) if number.is_nan() => SqlState::InvalidPrecedingOrFollowingSize,
+            _ if !has_valid_type || value < zero => SqlState::InvalidPrecedingOrFollowingSize,
+            _ => return Ok(value),
+        };
+        let message = format!("frame offset must be a non-negative {}", expected.name());
+        Err(SqlError::at(state, offset.span, message))
+    }
+
     fn bind_frame_bound(
         &mut self,
         frame_bound: &FrameBound<AstExpr>,
         unit: FrameUnit,
         offset_type: Option<Type>,
     ) -> SqlResult<FrameBound<Value>> {
-        let is_sqlite = self.dialect.is_sqlite();
-        let is_integer_range =
-            unit == FrameUnit::Range && offset_type.is_some_and(Type::is_integer);
-        let mut eval_offset = |offset: &AstExpr| match self.eval_constant(offset)? {
-            Value::Null if self.has_placeholders() => {
-                offset.infer_parameter(offset_type.unwrap_or(Type::BigInt));
-                Ok(Value::Integer(0))
-            }
-            Value::Integer(offset) if offset >= 0 => Ok(Value::Integer(offset)),
-            Value::Real(offset) if offset >= 0.0 && !offset_type.is_some_and(Type::is_integer) => {
-                Ok(Value::Real(offset))
-            }
-            Value::Numeric(offset)
-                if !offset.is_negative() && !offset_type.is_some_and(Type::is_integer) =>
-            {
-                Ok(Value::Numeric(offset))
-            }
-            value => {
-                let state = match value {
-                    Value::Null if !is_sqlite => SqlState::NullValueNotAllowed,
-                    Value::Real(_) | Value::Numeric(_) if is_integer_range && !is_sqlite => {
-                        SqlState::FeatureNotSupported
-                    }
-                    _ => SqlState::InvalidPrecedingOrFollowingSize,
-                };
-                let expected =
-                    if offset_type.is_some_and(Type::is_integer) { "integer" } else { "number" };
-                Err(SqlError::at(
-                    state,
-                    offset.span,
-                    format!("frame offset must be a non-negative {expected}"),
-                ))
-            }
-        };
+        let mut eval_offset = |offset| self.eval_frame_offset(offset, unit, offset_type);
         Ok(match frame_bound {
             FrameBound::UnboundedPreceding => FrameBound::UnboundedPreceding,
             FrameBound::Preceding(offset) => FrameBound::Preceding(eval_offset(offset)?),
@@ -231,6 +244,10 @@ impl Binder<'_> {
             FrameBound::UnboundedFollowing => FrameBound::UnboundedFollowing,
         })
     }
+}
+
+fn takes_interval_offset(key_type: Type) -> bool {
+    key_type.is_temporal() || key_type == Type::Time
 }
 
 /// Merges `window` with the named window that it references.

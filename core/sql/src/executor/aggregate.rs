@@ -21,7 +21,7 @@ use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use crate::plan::Aggregate;
-use crate::value::{Decimal, Interval, Type, Value, cast, coerce_to_number};
+use crate::value::{Decimal, Interval, Type, Value, binary_op, cast, coerce_to_number};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString;
@@ -90,7 +90,7 @@ pub(super) enum Accumulator {
         count: i64,
         total: Interval,
     },
-    /// The minimum, maximum or first value so far.
+    /// A result of the input type, such as the minimum so far or a sum of REAL values.
     Selected(Option<Value>),
     /// The input so far. Such an aggregate is never computed in two phases.
     Buffered(Vec<BufferedInput>),
@@ -352,9 +352,10 @@ impl Accumulator {
         value: Value,
         dialect: Dialect,
     ) -> SqlResult<()> {
-        // Every sum starts as `Sum`, and switches when it sees an interval or a decimal.
+        // Every sum starts as `Sum`, and switches when it sees another type.
         if let Self::Sum { count, int_sum, float_sum: None } = self {
             match &value {
+                Value::Float4(_) => *self = Self::Selected(None),
                 Value::Interval(_) if *count == 0 => {
                     *self = Self::IntervalSum { count: 0, total: Interval::default() };
                 }
@@ -407,6 +408,9 @@ impl Accumulator {
                     (_, Value::Integer(other)) => *bits ^= other,
                     _ => {}
                 }
+            }
+            Self::Selected(Some(total)) if function == Aggregate::Sum => {
+                *total = binary_op(BinaryOp::Add, total, &value, Dialect::Postgres)?;
             }
             Self::Selected(current) => {
                 let is_better = match (function, current.as_ref()) {
@@ -473,7 +477,7 @@ impl Accumulator {
         };
         let is_sum =
             matches!(self, Self::Sum { .. } | Self::IntervalSum { .. } | Self::DecimalSum { .. });
-        if is_sum && matches!(last, Value::Interval(_) | Value::Numeric(_)) {
+        if is_sum && matches!(last, Value::Interval(_) | Value::Float4(_) | Value::Numeric(_)) {
             // Adding the partial sum as a value also switches the accumulator to its type.
             self.add(function, last.clone(), Dialect::Postgres)?;
             if let (

@@ -1,12 +1,32 @@
 //! Evaluates `CompositeOp`.
 
+use super::Executor;
 use crate::functions::args::{Args, mismatch};
-use crate::plan::{CompositeOp, ElementTest};
+use crate::plan::{CompositeOp, ElementTest, Function};
 use crate::value::record::require_bounded_size;
 use crate::value::{Array, Record, Type, Value, like};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+
+/// Array elements that count as one row of work.
+const ELEMENTS_PER_ROW: usize = 64;
+
+impl Executor<'_> {
+    /// Except for subscripting, a function of an array is assumed to visit all of its elements.
+    pub(super) fn charge_array_arguments(
+        &self,
+        function: Function,
+        args: &[Value],
+    ) -> SqlResult<()> {
+        if matches!(function, Function::Composite(CompositeOp::Element(_))) {
+            return Ok(());
+        }
+        args.iter()
+            .filter_map(Value::as_array)
+            .try_for_each(|it| self.charge_rows(it.elements.len() / ELEMENTS_PER_ROW))
+    }
+}
 
 pub(super) fn call(op: CompositeOp, args: &[Value]) -> SqlResult<Value> {
     Ok(match (op, args) {

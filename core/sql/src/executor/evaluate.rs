@@ -341,6 +341,7 @@ impl Executor<'_> {
                 for arg in args {
                     values.push(self.evaluate(arg, row)?);
                 }
+                self.charge_array_arguments(*function, &values)?;
                 self.charge_value(match function {
                     Function::Builtin(builtin) => {
                         builtin.call_in(&self.meter.call_context, &values)?

@@ -3,10 +3,12 @@
 use super::aggregate::Accumulator;
 use super::window::KeyedRow;
 use super::{Executor, KeyInterner, PhysicalAggregate};
+use crate::Dialect;
 use crate::error::SqlResult;
+use crate::operator::BinaryOp;
 use crate::parse::ast::{FrameBound, FrameExclusion, FrameUnit};
 use crate::plan::WindowFrame;
-use crate::value::{Decimal, Row, Value};
+use crate::value::{Decimal, Interval, Row, Value, binary_op};
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::ops::Range;
@@ -131,7 +133,18 @@ impl<'p> WindowPartition<'p> {
     ) -> usize {
         let key = |it: &KeyedRow| it.keys[self.partition_key_count].clone();
         let subtract = is_preceding != self.descending;
-        let bound = RangeBound::new(&key(&self.rows[pos]), offset, subtract);
+        let current = key(&self.rows[pos]);
+        let bound = match RangeBound::new(&current, offset, subtract) {
+            // As in PostgreSQL, infinity minus infinity admits every number.
+            RangeBound::Real(bound) if bound.is_nan() && current != Value::Real(f64::NAN) => {
+                RangeBound::Real(if is_end == self.descending {
+                    f64::NEG_INFINITY
+                } else {
+                    f64::INFINITY
+                })
+            }
+            bound => bound,
+        };
         let comes_before = |row: &KeyedRow| {
             let order = bound.compare_key(&key(row));
             let order = if self.descending { order.reverse() } else { order };
@@ -146,10 +159,16 @@ enum RangeBound {
     Integer(i128),
     Decimal(Decimal),
     Real(f64),
+    Temporal(Value),
+    /// Out of range, so that every key compares with the bound in this way.
+    Overflow(Ordering),
 }
 
 impl RangeBound {
     fn new(key: &Value, offset: &Value, subtract: bool) -> Self {
+        if let Value::Interval(interval) = offset {
+            return Self::temporal(key, *interval, subtract);
+        }
         if let (Value::Integer(key), Value::Integer(offset)) = (key, offset) {
             let (key, offset) = (i128::from(*key), i128::from(*offset));
             return Self::Integer(if subtract { key - offset } else { key + offset });
@@ -179,10 +198,24 @@ impl RangeBound {
         })
     }
 
+    fn temporal(key: &Value, offset: Interval, subtract: bool) -> Self {
+        let (op, sign) = if subtract { (BinaryOp::Subtract, -1_i64) } else { (BinaryOp::Add, 1) };
+        // Unlike ordinary arithmetic on times, a frame does not wrap around at midnight.
+        if let Value::Time(micros) = key {
+            return Self::Temporal(Value::Time(
+                micros.saturating_add(sign.saturating_mul(offset.micros)),
+            ));
+        }
+        let bound = binary_op(op, key, &Value::Interval(offset), Dialect::Postgres);
+        bound.map_or(Self::Overflow(0.cmp(&sign)), Self::Temporal)
+    }
+
     fn compare_key(&self, key: &Value) -> Ordering {
         match (self, key) {
             (Self::Integer(bound), Value::Integer(key)) => i128::from(*key).cmp(bound),
             (Self::Integer(bound), key) => key.cmp(&Value::Real(*bound as f64)),
+            (Self::Temporal(bound), key) => key.cmp(bound),
+            (Self::Overflow(order), _) => *order,
             (Self::Decimal(bound), key) => key.cmp(&Value::Numeric(bound.clone())),
             (Self::Real(bound), key) => key.cmp(&Value::Real(*bound)),
         }

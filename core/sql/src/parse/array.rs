@@ -140,6 +140,16 @@ impl Parser<'_> {
         self.make_composite(assignment, column.span, height)
     }
 
+    pub(super) fn parse_insert_columns(&mut self) -> SqlResult<Vec<Ident>> {
+        let columns = self.parse_ident_list("a column");
+        if columns.is_err() && self.at_symbol("[") {
+            return Err(
+                unsupported("a subscript in the column list of INSERT").with_span(self.peek().span)
+            );
+        }
+        columns
+    }
+
     pub(super) fn at_quantifier(&self) -> bool {
         matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
             && ["any", "some", "all"].iter().any(|it| self.at_keyword(it))
@@ -160,6 +170,10 @@ impl Parser<'_> {
             ExprKind::Subquery(query) if operator == QuantifiedOperator::Compare(membership) => {
                 let kind = ExprKind::InSubquery { operand: left.into(), query, negated: all };
                 self.make_expr(kind, start, height)
+            }
+            ExprKind::Subquery(_) if matches!(left.kind, ExprKind::Row(_)) => {
+                Err(unsupported("a quantified row comparison other than = ANY and <> ALL")
+                    .with_span(start))
             }
             _ => self.make_composite(
                 CompositeExpr::Quantified { left, operator, all, right },

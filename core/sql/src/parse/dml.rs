@@ -35,7 +35,7 @@ impl Parser<'_> {
         let alias =
             if self.eat_keyword("as") { Some(self.parse_ident("the table alias")?) } else { None };
         let columns = if self.at_symbol("(") && !self.at_query() {
-            self.parse_ident_list("a column")?
+            self.parse_insert_columns()?
         } else {
             Vec::new()
         };

@@ -81,6 +81,14 @@ impl Parser<'_> {
         let is_varying = self.eat_keyword("varying");
         let modifiers = self.parse_type_modifiers()?;
         let Some(mut data_type) = builtin else {
+            // `_int4` is the catalog's name for `int4[]`.
+            let element =
+                name.text.strip_prefix('_').and_then(|it| Type::from_name(it, self.dialect));
+            if let Some(array) = element.and_then(Type::array_of)
+                && modifiers.is_empty()
+            {
+                return Ok(array.into());
+            }
             return Ok(TypeName::Named { name: name.into(), is_array: false });
         };
         self.eat_keyword("unsigned");

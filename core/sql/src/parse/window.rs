@@ -5,7 +5,9 @@ use super::ast::{
     Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Ident, OrderByExpr, WindowSpec,
 };
 use super::lexer::TokenKind;
-use crate::error::SqlResult;
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::collections::BTreeSet;
+use alloc::format;
 use alloc::vec::Vec;
 
 impl WindowSpec {
@@ -77,8 +79,13 @@ impl Parser<'_> {
             return Ok(Vec::new());
         }
         self.pos += 1;
+        let mut names = BTreeSet::new();
         self.parse_comma_separated(|parser| {
             let name = parser.parse_ident("a window")?;
+            if !names.insert(name.text.clone()) && !parser.dialect.is_sqlite() {
+                let message = format!("window \"{}\" is already defined", name.text);
+                return Err(SqlError::at(SqlState::WindowingError, name.span, message));
+            }
             parser.expect_keyword("as")?;
             Ok((name, parser.parse_window_spec()?))
         })

@@ -1,5 +1,6 @@
 //! Tests of the whole engine on an in-process cluster.
 
+mod arrays;
 mod clock;
 mod errors;
 mod foreign_keys;

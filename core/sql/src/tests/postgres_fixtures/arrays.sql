@@ -58,7 +58,7 @@ select id from posts order by grid desc;
 -- 1
 select array[1, null] > array[1, 9], array[1, null] = array[1, null];
 -- t t
-select id, array(select p.id from posts p where p.id < posts.id order by p.id desc) from posts;
+select id, array(select p.id from posts p where p.id < posts.id order by p.id desc) from posts order by id;
 -- 1 {}
 -- 2 {1}
 -- 3 {2,1}
@@ -116,5 +116,15 @@ select r = (1, 2), r in ((1, 2), (3, 4)), r < (1, 3) from (select (id, 2) as r f
 -- f f f
 -- f f f
 -- t t t
-select row(a.*) = row(a.*), a = a from posts a where id = 4;
--- - t
+select a = a, a in (select p from posts p), (1, 2) in (select 1, 2) from posts a where id = 4;
+-- t t t
+create table flags (id int primary key, state varchar(5) check (state::text = any(array['on'::varchar, 'off'::varchar]::text[])), seen _int4 default array[]::int[]);
+insert into flags values (1, 'dim');
+-- ERROR 23514
+insert into flags values (1, 'on') returning *;
+-- 1 on {}
+prepare pick as select id from posts where id = any($1) and id in (select unnest($2::int[])) and id = any(array[$3, 9]);
+execute pick('{1,2}', array[2, 3], 2);
+-- 2
+select (1, 2) between (0, 0) and (1, null), (1, date '2020-01-01') is distinct from (1, '2020-01-01'), ((1, null::int), 2) = ((1, null::int), 2);
+-- - f t

@@ -41,3 +41,25 @@ select var_pop(x) from unnest('{2,infinity}'::float8[]) x;
 -- NaN
 select var_pop(x), stddev(x) from unnest('{300000001,300000002,300000004,300000005}'::float8[]) x;
 -- 2.5 1.8257418583505538
+select sum(seconds::real / 4::real), avg(seconds::real) from laps;
+-- 77 61.6
+select array_agg(id) over (order by date '2024-01-01' + id * id range '8 days' preceding) from laps order by id;
+-- {1}
+-- {1,2}
+-- {1,2,3}
+-- {3,4}
+-- {5}
+-- {6}
+select count(*) over (order by time '00:00' + id * interval '1 hour' desc range between current row and '2 hours' following) from laps order by id;
+-- 1
+-- 2
+-- 3
+-- 3
+-- 3
+-- 3
+select x, count(*) over (order by x range 'infinity' preceding) from unnest('{1,infinity,NaN}'::float8[]) x order by x;
+-- 1 1
+-- Infinity 2
+-- NaN 1
+select count(*) over (order by id * interval '1 day' range '-1 day' preceding) from laps;
+-- ERROR 22013
