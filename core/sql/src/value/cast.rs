@@ -422,7 +422,7 @@ mod tests {
         // 22008 (date/time) and 22003 (number) mean out of range; 22007 and 22P02 mean malformed.
         for (text, data_type, code) in [
             ("2023-02-29", Type::Date, "22008"),
-            ("10000-01-01", Type::Date, "22008"),
+            ("5874898-01-01", Type::Date, "22008"),
             ("2023-01-01 25:00", Type::Timestamp, "22008"),
             ("2023-01-01 12:61", Type::Timestamp, "22008"),
             ("2023-xx-01", Type::Date, "22007"),

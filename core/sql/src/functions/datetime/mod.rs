@@ -33,6 +33,7 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("date_trunc", &[TEXT, TIMESTAMPTZ], TIMESTAMPTZ, truncate),
     Builtin::scalar("date_trunc", &[TEXT, TIMESTAMP], TIMESTAMP, truncate),
     Builtin::scalar("date_trunc", &[TEXT, INTERVAL], INTERVAL, truncate),
+    Builtin::scalar("date_trunc", &[TEXT, TIME], INTERVAL, truncate),
     Builtin::scalar("date_trunc", &[TEXT, TIMESTAMPTZ, TEXT], TIMESTAMPTZ, truncate_in_zone),
     Builtin::scalar("date_bin", &[INTERVAL, TIMESTAMPTZ, TIMESTAMPTZ], TIMESTAMPTZ, date_bin),
     Builtin::scalar("date_bin", &[INTERVAL, TIMESTAMP, TIMESTAMP], TIMESTAMP, date_bin),
@@ -99,7 +100,10 @@ fn interval_arg(args: &[Value], pos: usize) -> SqlResult<Interval> {
 }
 
 fn extract(args: &[Value]) -> SqlResult<Value> {
-    cast(&extract_field(args.text(0)?, &args[1])?, Type::Decimal(None), Dialect::Postgres)
+    match extract_field(args.text(0)?, &args[1])? {
+        Value::Real(_) => Err(unsupported("NUMERIC infinity").hint("use date_part")),
+        field => Ok(field),
+    }
 }
 
 fn date_part(args: &[Value]) -> SqlResult<Value> {

@@ -43,8 +43,12 @@ SELECT make_interval(1, secs => 2.5, weeks => 3), make_date(-7, 2, 3), make_time
 -- 1 year 21 days 00:00:02.5 0007-02-03 BC 04:05:06.5 2031-02-03 02:05:06+00 2030-03-17 17:46:40.25+00
 SELECT to_date('20310309', 'YYYYMMDD'), to_date('2031-10-3', 'IYYY-IW-ID'), to_timestamp('9 mar 31, 7:05:01.5 pm -03', 'DD Mon YY, HH:MI:SS.MS am TZH');
 -- 2031-03-09 2031-03-05 2031-03-09 22:05:01.5+00
-SELECT (d, INTERVAL '2 days') OVERLAPS (DATE '2031-03-10', DATE '2068-03-04'), (t, NULL) OVERLAPS (TIME '05:00', TIME '07:00') FROM ev ORDER BY id;
--- ERROR 42725
+SELECT (d, INTERVAL '2 days') OVERLAPS (DATE '2031-03-10', DATE '2068-03-04'), (t, NULL::time) OVERLAPS (TIME '05:00', TIME '07:00') FROM ev ORDER BY id;
+-- t -
+-- f -
+-- f -
+-- f -
+-- f t
 SELECT localtimestamp = now(), localtime = transaction_timestamp()::time, current_timestamp(0) = now()::timestamptz(0), age(current_date - 3);
 -- t t t 3 days
 SELECT d - d FROM ev WHERE id = 3;

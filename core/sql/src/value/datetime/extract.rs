@@ -143,6 +143,7 @@ pub(crate) fn date_trunc(name: &str, value: &Value) -> SqlResult<Value> {
     let truncated = match *value {
         Value::Timestamp(it) => truncate(it, unit).map(Value::Timestamp),
         Value::TimestampTz(it) => truncate(it, unit).map(Value::TimestampTz),
+        Value::Time(it) => return date_trunc(name, &Value::Interval(Interval::from_time(it))),
         Value::Interval(it) if unit != Unit::Week => Some(Value::Interval(it.truncated(unit))),
         _ => return Err(unsupported_unit(name)),
     };

@@ -20,7 +20,8 @@ pub(super) fn parse(text: &str, target: Type) -> InputResult<Value> {
     let fields = split_fields(&text)?;
     let mut input = Input { is_time_only: target == Type::Time, ..Input::default() };
     match fields[..] {
-        [Field::Compound(_)] if input.is_time_only => return Err(InvalidFormat),
+        [Field::Compound(_), Field::Time(_), ..] => input.read(&fields)?,
+        [Field::Compound(_), ..] if input.is_time_only => return Err(InvalidFormat),
         _ if input.is_time_only => input.read(&fields)?,
         [Field::Word("infinity")] => return Ok(infinity(target, i32::MAX, i64::MAX)),
         [Field::Signed(-1, "infinity")] => return Ok(infinity(target, i32::MIN, i64::MIN)),
@@ -139,6 +140,7 @@ impl Input {
                 Err(Unsupported("date/time strings relative to the current time"))
             }
             "y" | "m" | "d" | "h" | "mm" | "s" => Err(Unsupported("labeled date/time fields")),
+            "epoch" | "infinity" => Err(Unsupported("special values among other date/time fields")),
             _ if is_weekday(word) || matches!(word, "at" | "on") => Ok(()),
             _ => match parse_zone(word) {
                 // Only after a time is an unknown word likely to be a zone.
@@ -171,7 +173,10 @@ impl Input {
             has_month_name = true;
         }
         runs(char::is_ascii_digit).try_for_each(|it| self.read_date_field(it, has_month_name))?;
-        if self.date_field_count() == 3 && self.time.is_none() {
+        if self.date_field_count() == 3
+            && self.time.is_none()
+            && self.is_bc.or(self.is_pm).is_none()
+        {
             Ok(())
         } else {
             Err(InvalidFormat)
