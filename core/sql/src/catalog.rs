@@ -2,17 +2,21 @@
 
 use super::dialect::Dialect;
 use super::error::{SqlError, SqlResult};
-use super::executor::{KeyInterner, PhysicalExpr, evaluate_constant};
-use super::parse::ast::{Cte, Ident, Query};
+use super::executor::{Executor, KeyInterner, PhysicalExpr, evaluate_constant};
+use super::parse::ast::{Cte, Expr, Ident, Query};
 use super::parse::statement::{IndexScope, ReferentialAction};
 use super::partial_index::IndexPredicate;
 use super::shard::{Sharding, ShardingRule};
 use super::value::{Row, Type, Value};
 use crate::clock::StoredExpr;
+use crate::constraints::references;
+use crate::parse::schema::Identity;
+use crate::partitions::PartitionTree;
+use crate::sequence::Sequence;
 use crate::shard::Layout;
 use crate::time_partitions::TimePartitions;
 use crate::txn::Timestamp;
-use crate::types::{Refinement, UserType};
+use crate::types::{DeclaredType, Refinement, UserType};
 use crate::{Settings, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -31,6 +35,7 @@ pub struct Catalog {
     /// Change feeds by name. That of an asynchronous index has the name of the index.
     pub feeds: BTreeMap<String, Feed>,
     pub tables: BTreeMap<String, Rc<Table>>,
+    pub sequences: BTreeMap<String, Rc<Sequence>>,
     pub views: BTreeMap<String, Rc<View>>,
     /// CTEs of the INSERT, UPDATE or DELETE whose names the binder is currently resolving.
     pub statement_ctes: Vec<Cte>,
@@ -46,17 +51,28 @@ pub struct Table {
     pub columns: Vec<Column>,
     /// Includes the primary key.
     pub indexes: Vec<Index>,
-    /// CHECK constraints, as SQL text and compiled. Only FALSE violates one; NULL passes.
-    pub checks: Vec<(String, StoredExpr)>,
+    pub checks: Vec<Check>,
     pub foreign_keys: Vec<ForeignKeyConstraint>,
     pub sharding: Sharding,
     pub time_partitions: Option<TimePartitions>,
+    pub partitions: Rc<PartitionTree>,
+    /// The partition by which a statement refers to the table. Always `None` in the catalog.
+    pub target_partition: Option<String>,
+    pub is_temporary: bool,
     /// The column that aliases the row ID, like SQLite's INTEGER PRIMARY KEY.
     pub rowid_alias: Option<usize>,
     /// Generated row IDs start here.
     pub min_row_id: i64,
     /// Distinguishes the table from dropped ones of the same name.
     pub created_at: Timestamp,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Check {
+    pub name: String,
+    pub text: String,
+    /// Only FALSE violates the constraint; NULL passes.
+    pub condition: StoredExpr,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -76,6 +92,8 @@ pub struct ForeignKeyConstraint {
     pub referenced_columns: Vec<usize>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
+    /// INITIALLY DEFERRED: checked at commit.
+    pub is_deferred: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -85,15 +103,35 @@ pub struct Column {
     pub refinement: Refinement,
     pub not_null: bool,
     pub default: StoredExpr,
-    /// Whether the default is the next sequence value, or a UUID derived from it.
+    pub default_source: Option<Rc<Expr>>,
+    /// Whether the default differs in each row, like `nextval()` or `gen_random_uuid()`.
     pub is_identity: bool,
+    /// GENERATED ... AS IDENTITY.
+    pub identity: Option<Identity>,
+    /// The expression of a stored generated column.
+    pub generated: Option<PhysicalExpr>,
 }
 
 impl Column {
-    /// The default in the current transaction.
+    pub(crate) fn new(name: &str, DeclaredType { data_type, refinement }: DeclaredType) -> Self {
+        Self {
+            name: name.into(),
+            data_type,
+            refinement,
+            not_null: false,
+            default: StoredExpr::constant(Value::Null),
+            default_source: None,
+            is_identity: false,
+            identity: None,
+            generated: None,
+        }
+    }
+
+    /// The default in the current transaction, or NULL if it differs in each row.
     pub fn default_value(&self, settings: &Settings) -> SqlResult<Value> {
         match &*self.default.resolve(settings)? {
             PhysicalExpr::Literal(value) => Ok(value.clone()),
+            _ if self.is_identity => Ok(Value::Null),
             expr => evaluate_constant(expr, settings.dialect),
         }
     }
@@ -104,6 +142,10 @@ pub struct Index {
     pub name: String,
     /// Positions of the key columns.
     pub columns: Vec<usize>,
+    /// The key of an expression index, which has no `columns`. The planner does not use one.
+    pub key_exprs: Vec<PhysicalExpr>,
+    /// Whether the index belongs to a PRIMARY KEY or UNIQUE constraint.
+    pub is_constraint: bool,
     /// Positions of the INCLUDE columns.
     pub included: Vec<usize>,
     pub unique: bool,
@@ -118,6 +160,28 @@ pub struct Index {
 }
 
 impl Index {
+    pub(crate) fn name_suffix(&self) -> &'static str {
+        match (self.primary, self.is_constraint) {
+            (true, _) => "pkey",
+            (_, true) => "key",
+            _ => "idx",
+        }
+    }
+
+    /// Evaluates `key_exprs`, unless the predicate excludes `row`.
+    pub(crate) fn computed_key(&self, row: &[Value]) -> SqlResult<Option<Vec<Value>>> {
+        if !self.predicate.as_ref().map_or(Ok(true), |it| it.matches_row(row))?
+            || self.key_exprs.is_empty()
+        {
+            return Ok(None);
+        }
+        let meter = Settings::default().meter();
+        self.key_exprs
+            .iter()
+            .map(|it| Executor::scalar(Dialect::Postgres, &meter).evaluate(it, row).map(Some))
+            .collect()
+    }
+
     /// Whether `row` satisfies the partial index predicate, if any. Evaluation errors can count as
     /// false because a write or CREATE INDEX that would cause one fails beforehand.
     #[must_use]
@@ -128,6 +192,9 @@ impl Index {
     /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict.
     #[must_use]
     pub fn key(&self, row: &[Value]) -> Vec<Value> {
+        if !self.key_exprs.is_empty() {
+            return self.computed_key(row).ok().flatten().unwrap_or_else(|| [Value::Null].into());
+        }
         let is_indexed = self.includes_row(row);
         self.columns
             .iter()
@@ -140,13 +207,14 @@ impl Index {
     pub fn references_column(&self, column: usize) -> bool {
         self.columns.contains(&column)
             || self.included.contains(&column)
+            || self.key_exprs.iter().any(|it| references(it, column))
             || self.predicate.as_ref().is_some_and(|it| it.columns.contains(&column))
     }
 
     /// Whether the index enforces uniqueness over the whole table.
     #[must_use]
     pub fn is_unique_key(&self) -> bool {
-        self.unique && self.predicate.is_none()
+        self.unique && self.predicate.is_none() && self.key_exprs.is_empty()
     }
 
     /// The entry for `row` in a global index: the indexed, included and shard key columns and the
@@ -258,6 +326,15 @@ impl Table {
             }
         }
         Ok(())
+    }
+
+    /// Whether a foreign key of this table references `parent`.
+    pub(crate) fn references(&self, parent: &str) -> bool {
+        self.foreign_keys.iter().any(|it| it.referenced_table == parent)
+    }
+
+    pub(crate) fn has_generated_columns(&self) -> bool {
+        self.columns.iter().any(|it| it.generated.is_some())
     }
 
     /// Whether any global index has a backing table.

@@ -1,7 +1,7 @@
 //! Type coercion and the constraints that can be checked on a single row.
 
-use crate::catalog::Table;
-use crate::executor::Executor;
+use crate::catalog::{Check, Table};
+use crate::executor::{ColumnSlot, Executor, PhysicalExpr};
 use crate::value::{CastContext, Row, Type, Value, apply_numeric_affinity};
 use crate::{Dialect, Settings, SqlError, SqlResult, SqlState};
 use alloc::format;
@@ -55,26 +55,16 @@ impl Table {
         settings: &Settings,
     ) -> SqlResult<Row> {
         let dialect = settings.dialect;
-        for (value, column) in row.iter_mut().zip(&self.columns) {
-            if value.is_null() {
-                if column.not_null {
-                    let message = format!(
-                        "null value in column \"{}\" of relation \"{}\" violates not-null constraint",
-                        column.name, self.name
-                    );
-                    return Err(SqlError::new(SqlState::NotNullViolation, message));
-                }
-                if column.refinement.user_type().is_none() {
-                    continue;
-                }
+        let meter = settings.meter();
+        let executor = Executor::scalar(dialect, &meter);
+        for position in (0..self.columns.len()).filter(|it| self.columns[*it].generated.is_none()) {
+            row[position] = self.coerce_value(position, &row[position], dialect)?;
+        }
+        for (position, column) in self.columns.iter().enumerate() {
+            if let Some(expr) = &column.generated {
+                row[position] =
+                    self.coerce_value(position, &executor.evaluate(expr, &row)?, dialect)?;
             }
-            *value = if dialect.is_sqlite() {
-                apply_sqlite_affinity(value, column.data_type)
-            } else {
-                let coerced =
-                    column.refinement.convert(value, column.data_type, CastContext::Assignment);
-                coerced.map_err(|it| it.with_context(&column.name))?
-            };
         }
         if let (Some(position), Some(last)) = (self.rowid_alias, row.len().checked_sub(1)) {
             if !matches!(row[position], Value::Integer(_)) {
@@ -83,24 +73,62 @@ impl Table {
             row[last] = row[position].clone();
         }
         self.check_has_partition(&row)?;
-        let meter = settings.meter();
-        let executor = Executor::scalar(dialect, &meter);
-        for (check_text, check) in &self.checks {
-            if executor.evaluate_predicate(&*check.resolve(settings)?, &row)? == Some(false) {
-                return Err(SqlError::new(
-                    SqlState::CheckViolation,
-                    format!(
-                        "new row for relation \"{}\" violates check constraint: {check_text}",
-                        self.name
-                    ),
-                ));
-            }
-        }
-        // Evaluate partial index predicates only to raise their errors before anything is written.
-        for partial in self.indexes.iter().filter_map(|it| it.predicate.as_ref()) {
-            partial.matches_row(&row)?;
-        }
+        self.check_partition_bounds(&row, &executor)?;
+        self.checks.iter().try_for_each(|it| self.enforce_check(it, &row, settings))?;
+        // Evaluate index expressions only to raise their errors before anything is written.
+        self.indexes.iter().try_for_each(|it| it.computed_key(&row).map(drop))?;
         Ok(row.into())
+    }
+
+    pub(crate) fn coerce_value(
+        &self,
+        position: usize,
+        value: &Value,
+        dialect: Dialect,
+    ) -> SqlResult<Value> {
+        self.check_not_null(position, value)?;
+        let column = &self.columns[position];
+        if value.is_null() && column.refinement.user_type().is_none() {
+            Ok(Value::Null)
+        } else if dialect.is_sqlite() {
+            Ok(apply_sqlite_affinity(value, column.data_type))
+        } else {
+            column
+                .refinement
+                .convert(value, column.data_type, CastContext::Assignment)
+                .map_err(|it| it.with_context(&column.name))
+        }
+    }
+
+    pub(crate) fn check_not_null(&self, position: usize, value: &Value) -> SqlResult<()> {
+        let column = &self.columns[position];
+        if !column.not_null || !value.is_null() {
+            return Ok(());
+        }
+        let message = format!(
+            "null value in column \"{}\" of relation \"{}\" violates not-null constraint",
+            column.name, self.name
+        );
+        Err(SqlError::new(SqlState::NotNullViolation, message))
+    }
+
+    pub(crate) fn enforce_check(
+        &self,
+        check: &Check,
+        row: &[Value],
+        settings: &Settings,
+    ) -> SqlResult<()> {
+        let (meter, condition) = (settings.meter(), check.condition.resolve(settings)?);
+        if Executor::scalar(settings.dialect, &meter).evaluate_predicate(&condition, row)?
+            != Some(false)
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "new row for relation \"{}\" violates check constraint: {}",
+            self.name, check.text
+        );
+        Err(SqlError::new(SqlState::CheckViolation, message))
     }
 }
 
@@ -123,4 +151,11 @@ fn apply_sqlite_affinity(value: &Value, data_type: Type) -> Value {
         }
         _ => apply_numeric_affinity(value),
     }
+}
+
+/// Whether a stored expression reads the column at `position`.
+pub(crate) fn references(expr: &PhysicalExpr, position: usize) -> bool {
+    let mut found = *expr == PhysicalExpr::Column(ColumnSlot::Local(position));
+    expr.for_each_child(&mut |child| found |= references(child, position));
+    found
 }

@@ -88,3 +88,11 @@ pub const MAX_SUBSTATEMENTS: usize = 128;
 
 /// Per GROUP BY clause. Each set aggregates the input separately.
 pub const MAX_GROUPING_SETS: usize = 256;
+
+/// Sequence function calls per evaluation of an expression.
+pub const MAX_SEQUENCE_CALLS: usize = 64;
+/// Declarative partitions per table, at all levels.
+pub const MAX_PARTITIONS: usize = 1_024;
+pub const MAX_PARTITION_KEY_COLUMNS: usize = 32;
+/// Constraints and indexes per table.
+pub const MAX_CONSTRAINTS: usize = 500;

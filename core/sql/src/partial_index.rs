@@ -26,6 +26,23 @@ impl IndexPredicate {
         Ok(Self { condition: compile_scalar(condition, ids)?, columns, dialect })
     }
 
+    /// Adds a conjunct on rows of `width` columns.
+    pub(crate) fn restrict(
+        this: Option<Self>,
+        extra: PhysicalExpr,
+        width: usize,
+        dialect: Dialect,
+    ) -> Self {
+        let condition = Expr::And([extra].into_iter().chain(this.map(|it| it.condition)).collect());
+        Self {
+            columns: (0..width)
+                .filter(|it| crate::constraints::references(&condition, *it))
+                .collect(),
+            condition,
+            dialect,
+        }
+    }
+
     pub fn matches_row(&self, row: &[Value]) -> SqlResult<bool> {
         let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
         let executor = Executor {

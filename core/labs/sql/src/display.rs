@@ -110,7 +110,9 @@ pub(crate) fn metadata_request(request: &MetadataRequest) -> &'static str {
         }
         MetadataRequest::Abort(_) => "abort a transaction",
         MetadataRequest::WaitFor { .. } => "update the waits-for graph",
-        MetadataRequest::Allocate { .. } => "reserve sequence values",
+        MetadataRequest::Allocate { .. } | MetadataRequest::UpdateSequence(..) => {
+            "reserve sequence values"
+        }
         MetadataRequest::RegisterPrepared { .. } => "register a prepared transaction",
         MetadataRequest::DecidePrepared { .. } | MetadataRequest::ForgetPrepared(_) => {
             "finish a prepared transaction"

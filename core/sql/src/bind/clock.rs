@@ -3,7 +3,7 @@
 use super::{Binder, Scope};
 use crate::SqlResult;
 use crate::clock::StoredExpr;
-use crate::optimizer::compile_scalar;
+use crate::optimizer::{compile_scalar, has_volatile_call};
 use crate::parse::ast::{self, ClockFunction};
 use crate::plan::{ColumnId, Expr, PlanExpr, format_expr};
 use crate::value::Type;
@@ -22,13 +22,13 @@ impl Binder<'_> {
     }
 
     pub(crate) fn bind_default(mut self, expr: &ast::Expr) -> SqlResult<StoredExpr> {
-        let value = self.eval_constant(expr)?;
-        if !self.reads_clock {
-            return Ok(StoredExpr::constant(value));
+        let is_volatile = has_volatile_call(&self.bind_scalar(expr, &Scope::default())?);
+        if !self.reads_clock && !is_volatile {
+            return self.eval_constant(expr).map(StoredExpr::constant);
         }
         let clock = self.defer_clock();
         let bound = self.bind_scalar(expr, &Scope::default())?;
-        StoredExpr::new(compile_scalar(&bound, &clock)?, Some(0))
+        StoredExpr::new(compile_scalar(&bound, &clock)?, self.reads_clock.then_some(0))
     }
 
     /// Returns the text and the compiled form of a CHECK constraint on `columns`.

@@ -267,6 +267,10 @@ impl Binder<'_> {
             ExprKind::Call(call) if call.name.text == "sum" => {
                 self.bind_call(call, span, scope, ctes, calls).map(|it| self.rounded_sum(it))
             }
+
+            ExprKind::Call(call) if self.is_sequence_function(&call.name.text) => {
+                self.bind_sequence_call(call, scope, ctes, calls)
+            }
             ExprKind::Call(call) if self.is_type_function(call) => {
                 self.bind_type_function(call, span, scope, ctes, calls)
             }

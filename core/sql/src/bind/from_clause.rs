@@ -14,7 +14,6 @@ use crate::plan::{
     ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp, LogicalPlan, OuterJoin, PlanExpr,
 };
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -259,10 +258,10 @@ impl Binder<'_> {
             TableRefKind::Named(name) => match self.bind_cte_or_view(name, ctes)? {
                 Some(bound) => (bound, Some(name.text.clone())),
                 None => {
-                    let Some(table) = self.catalog.tables.get(&name.text) else {
+                    let Some(table) = self.catalog.table(&name.text) else {
                         return Err(self.unknown_table_error(name));
                     };
-                    let table = Rc::clone(table);
+
                     let is_same_table = |it: &ColumnInfo| {
                         it.source.as_ref().is_some_and(|(other, ..)| other.name == table.name)
                     };

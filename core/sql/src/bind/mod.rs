@@ -6,6 +6,7 @@ mod builtin;
 mod cast;
 mod clock;
 mod cte;
+mod definition;
 mod dml;
 mod expression;
 mod from_clause;
@@ -24,6 +25,7 @@ mod recursive;
 mod row_comparison;
 mod scope;
 mod select;
+mod sequence;
 mod session_info;
 mod set_function;
 mod subquery;
@@ -35,6 +37,7 @@ mod window;
 pub use dml::RowProjection;
 pub(crate) use locking::{LockingSelect, RowLockTarget};
 pub use scope::Scope;
+pub(crate) use sequence::DeferredOutputs;
 pub(crate) use substatement::{Substatement, SubstatementMode, Substatements, writing_cte};
 
 use super::catalog::{Catalog, Table};
@@ -67,6 +70,7 @@ pub struct Binder<'c> {
     clock: [PlanExpr; 2],
     /// Whether an expression bound so far depends on the time.
     pub(crate) reads_clock: bool,
+    calls_sequences: bool,
     /// Column metadata, indexed by `ColumnId`.
     pub columns: Vec<ColumnInfo>,
     /// The table columns that expressions refer to by name, as opposed to through `*`.
@@ -121,6 +125,7 @@ impl<'c> Binder<'c> {
             dialect: settings.dialect,
             clock: readings(settings).map(PlanExpr::Literal),
             reads_clock: false,
+            calls_sequences: false,
             columns: Vec::new(),
             named_columns: Vec::new(),
             placeholders: Vec::new(),
@@ -175,7 +180,10 @@ impl<'c> Binder<'c> {
             let name = format!("{}.{name}", table.name);
             columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
         }
-        Ok(LogicalPlan { operation: LogicalOp::Scan(Rc::clone(table)), columns })
+        definition::filter_partition(
+            table,
+            LogicalPlan { operation: LogicalOp::Scan(Rc::clone(table)), columns },
+        )
     }
 
     /// Binds an expression in which aggregates and window functions are not allowed.
@@ -229,6 +237,11 @@ impl<'c> Binder<'c> {
     }
 
     fn unknown_table_error(&self, name: &Ident) -> SqlError {
+        if self.catalog.sequences.contains_key(&name.text) {
+            return crate::functions::unsupported("reading a sequence as a table")
+                .with_span(name.span);
+        }
+
         let error = SqlError::at(
             SqlState::UndefinedTable,
             name.span,

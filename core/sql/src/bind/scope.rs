@@ -45,7 +45,7 @@ pub(super) enum ColumnVisibility {
 impl<'s> Scope<'s> {
     pub(super) fn for_table(table: &Table, alias: Option<&Ident>, columns: &[ColumnId]) -> Self {
         let names = table.columns.iter().map(|it| it.name.as_str());
-        let name = alias.map_or(&table.name, |it| &it.text);
+        let name = alias.map_or(table.relation_name(), |it| &it.text);
         let relation = ScopeRelation::new(Some(name.clone()), names, columns);
         Self { relations: vec![relation], parent: None }
     }

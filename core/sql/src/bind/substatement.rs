@@ -154,7 +154,7 @@ impl Binder<'_> {
             _ => return Ok(Vec::new()),
         };
         let table =
-            self.catalog.tables.get(&name.text).ok_or_else(|| self.unknown_table_error(name))?;
+            &self.catalog.table(&name.text).ok_or_else(|| self.unknown_table_error(name))?;
         let ctes = &CteScope { ctes: write.ctes(), ..CteScope::default() };
         let mut scope = Scope::for_table(table, alias.as_ref(), &self.bind_scan(table)?.columns);
         scope.relations.extend(self.bind_from(from, &Scope::default(), Some(ctes))?.1);

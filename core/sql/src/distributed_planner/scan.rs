@@ -192,7 +192,9 @@ impl Planner<'_> {
         max_lookups: u64,
     ) -> SqlResult<AccessPath> {
         let (mut best_score, mut best_index, mut best_ranges) = (0, 0, Vec::new());
-        for (pos, index) in table.indexes.iter().enumerate() {
+        for (pos, index) in
+            table.indexes.iter().enumerate().filter(|(_, it)| it.key_exprs.is_empty())
+        {
             let (score, ranges) = self.index_ranges(index, columns, conditions, max_lookups);
             // A partial index is selective even without key bounds.
             let score = score + u32::from(index.predicate.is_some());

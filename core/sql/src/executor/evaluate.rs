@@ -327,6 +327,9 @@ impl Executor<'_> {
                 })
             }
             // COALESCE evaluates lazily.
+            Expr::Call(Function::Sequence(function), args) => {
+                self.call_sequence(*function, args, row)
+            }
             Expr::Call(Function::Coalesce, args) => {
                 for arg in args {
                     let value = self.evaluate(arg, row)?;

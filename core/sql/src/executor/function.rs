@@ -23,6 +23,7 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             | Function::Concat
             | Function::TypeOf
             | Function::NullIf
+            | Function::SatisfiesHashPartition
     );
     if !accepts_null && args.iter().any(Value::is_null) {
         return Ok(Value::Null);
@@ -44,6 +45,8 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             _ => first.clone(),
         },
         Function::Coalesce => args.iter().find(|it| !it.is_null()).cloned().unwrap_or(Value::Null),
+        Function::Sequence(_) => return Err(crate::txn::protocol_error()),
+        Function::SatisfiesHashPartition => crate::partitions::satisfies_hash_partition(args),
         Function::Uniform => super::random::uniform(args)?,
         Function::Zipf => super::random::zipf(args)?,
         Function::Length => Value::Integer(text_arg(0).chars().count() as i64),

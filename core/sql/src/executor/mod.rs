@@ -24,6 +24,7 @@ mod probe;
 mod random;
 mod regression;
 mod scans;
+mod sequence_calls;
 mod set;
 mod sketch;
 mod sort;
@@ -43,6 +44,7 @@ pub use join::{HashJoin, JoinType};
 pub use key_interner::KeyInterner;
 pub use probe::SubqueryProbe;
 pub(crate) use scans::{has_subquery, may_satisfy};
+pub(crate) use sequence_calls::Evaluation;
 pub use sort::SortColumn;
 pub use stage_output::{RowBlock, StageOutput};
 pub use window::PhysicalWindow;
@@ -190,6 +192,7 @@ pub struct ResourceMeter {
     buffered_values: Cell<u64>,
     /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
+    sequence_calls: RefCell<sequence_calls::Replay>,
     /// Set once vectorized execution has failed.
     force_row_mode: Cell<bool>,
     /// If present, receives each stored row that a scan visits.
@@ -231,6 +234,7 @@ impl ResourceMeter {
             buffered_values: Cell::new(buffered_values),
             probe_tables: RefCell::default(),
             call_context: Default::default(),
+            sequence_calls: RefCell::default(),
             force_row_mode: Cell::new(false),
             scan_log: None,
             budget: None,

@@ -11,6 +11,7 @@ use shardlab_base::Rng;
 
 pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::new("random", &[], FLOAT8, Body::Volatile(random)),
+    Builtin::new("uuid_generate_v4", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
     Builtin::new("gen_random_uuid", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
 ];
 

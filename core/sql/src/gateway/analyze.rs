@@ -32,7 +32,11 @@ impl Gateway {
         let named = names.iter().filter(|name| !self.catalog.views.contains_key(&name.text));
         self.sample_next(match names {
             [] => self.catalog.tables.values().cloned().collect(),
-            _ => named.map(|name| self.resolve_table(name)).collect::<SqlResult<_>>()?,
+            _ => named
+                .map(|name| {
+                    self.resolve_target(name).map(|it| self.catalog.table(&it.name).unwrap_or(it))
+                })
+                .collect::<SqlResult<_>>()?,
         })
     }
 

@@ -3,10 +3,16 @@
 use super::transaction::{Session, TxnStatus};
 use super::{Cluster, Footprint, PreparedStatement, PreparedStatements};
 use crate::SqlResult;
+use crate::error::Span;
+use crate::parse::ast::Ident;
+use crate::parse::schema::DropOptions;
+use crate::parse::statement::DropStatement;
+use crate::parse::statement::Statement;
 use crate::parse::statement::TransactionModes;
 use crate::value::Type;
 use crate::variables::Variables;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 
 /// The state of an open transaction block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,8 +77,20 @@ impl Cluster {
     /// Cancels the session's statement, rolls back its transaction and forgets its state.
     pub fn close_session(&mut self, session: u32) {
         self.cancel(session);
+        let temporary =
+            self.gateway.with_session(session, |it| it.session.temporary_tables.clone());
         self.gateway.close_session(session);
         self.run_background_jobs();
+        let tables =
+            self.gateway.catalog.tables.values().filter(|it| temporary.contains(&it.created_at));
+        let names: Vec<_> =
+            tables.map(|it| Ident { text: it.name.clone(), span: Span::default() }).collect();
+        if !names.is_empty() {
+            // Like all DDL, this waits for open transactions. If there are any, the tables remain.
+            let options = DropOptions { if_exists: true, cascade: true };
+            self.start(session, &Statement::Drop(DropStatement { kind: "table", names, options }));
+            self.close_session(session);
+        }
     }
 }
 

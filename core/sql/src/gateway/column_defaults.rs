@@ -1,21 +1,67 @@
 //! Replaces the DEFAULT keyword with the column's default value before binding.
 
-use crate::catalog::Table;
+use crate::catalog::{Column, Table};
 use crate::parse::ast::{Expr, ExprKind, Query, QueryTerm};
-use crate::{Settings, SqlResult};
+use crate::parse::schema::{Identity, Overriding};
+use crate::{Settings, SqlError, SqlResult, SqlState};
 use alloc::borrow::Cow;
+use alloc::format;
 
+/// The target position of a value that OVERRIDING USER VALUE discards.
+const DISCARDED: usize = usize::MAX;
+
+/// Fails if the column accepts only DEFAULT.
+fn check_writable(column: &Column, overriding: Option<Overriding>) -> SqlResult<()> {
+    if column.generated.is_none()
+        && (column.identity != Some(Identity::Always) || overriding.is_some())
+    {
+        return Ok(());
+    }
+    let message =
+        format!("column \"{}\" is GENERATED ALWAYS and accepts only DEFAULT", column.name);
+    Err(SqlError::new(SqlState::GeneratedAlways, message))
+}
+
+/// Checks the target columns of an INSERT from `source`, and marks the values to discard.
+pub(super) fn check_targets(
+    source: &Query,
+    table: &Table,
+    positions: &mut [usize],
+    overriding: Option<Overriding>,
+) -> SqlResult<()> {
+    for (i, position) in positions.iter_mut().enumerate() {
+        let column = &table.columns[*position];
+        let is_default = matches!(&source.first, QueryTerm::Values(rows, _) if rows.iter().all(|row| row.get(i).is_some_and(|it| it.kind == ExprKind::Default)));
+        if !is_default {
+            check_writable(column, overriding)?;
+            if column.identity.is_some() && overriding == Some(Overriding::User) {
+                *position = DISCARDED;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn default_expr(keyword: &Expr, column: &Column, settings: &Settings) -> SqlResult<Expr> {
+    match &column.default_source {
+        Some(source) if column.is_identity => {
+            Ok(Expr { span: keyword.span, ..Expr::clone(source) })
+        }
+        _ => Ok(Expr { kind: ExprKind::Literal(column.default_value(settings)?), ..*keyword }),
+    }
+}
+
+/// Expands the right side of an assignment.
 pub(super) fn expand_expr<'e>(
     expr: &'e Expr,
     table: &Table,
     position: usize,
     settings: &Settings,
 ) -> SqlResult<Cow<'e, Expr>> {
-    if !matches!(expr.kind, ExprKind::Default) {
-        return Ok(Cow::Borrowed(expr));
+    match expr.kind {
+        ExprKind::Default => default_expr(expr, &table.columns[position], settings).map(Cow::Owned),
+        _ => check_writable(&table.columns[position], None).map(|()| Cow::Borrowed(expr)),
     }
-    let kind = ExprKind::Literal(table.columns[position].default_value(settings)?);
-    Ok(Cow::Owned(Expr { kind, ..*expr }))
 }
 
 /// Expands DEFAULT in the VALUES list of an INSERT into the columns at `positions`.
@@ -36,8 +82,8 @@ pub(super) fn expand_values<'q>(
     }
     let mut rows = rows.clone();
     for row in &mut rows {
-        for (expr, position) in row.iter_mut().zip(positions) {
-            *expr = expand_expr(expr, table, *position, settings)?.into_owned();
+        for (expr, position) in row.iter_mut().zip(positions).filter(|(it, _)| is_default(it)) {
+            *expr = default_expr(expr, &table.columns[*position], settings)?;
         }
     }
     Ok(Cow::Owned(Query { first: QueryTerm::Values(rows, *span), ..query.clone() }))

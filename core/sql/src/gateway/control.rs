@@ -3,6 +3,7 @@
 use super::Gateway;
 use super::commit::CommitPhase;
 use super::ddl::command_complete;
+use crate::functions::unsupported;
 
 use super::state::JobState;
 use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};
@@ -25,6 +26,15 @@ impl Gateway {
         let (in_block, failed) = (txn.in_block, txn.status == TxnStatus::Failed);
         let then = |phase, tag| JobState::Commit(phase, command_complete(tag).into());
         let tag = match control {
+            // The checks and the commit follow as they do after a statement outside a block.
+            Control::Commit if !failed && !txn.deferred_checks.is_empty() => {
+                txn.in_block = false;
+                self.session.trace.txn = txn.id;
+                "COMMIT"
+            }
+            Control::Prepare(_) if !failed && !txn.deferred_checks.is_empty() => {
+                return Err(unsupported("PREPARE TRANSACTION with deferred constraints"));
+            }
             Control::Commit if !failed => {
                 txn.in_block = false;
                 self.session.trace.txn = txn.id;
@@ -96,7 +106,16 @@ impl Gateway {
         }
         let command = match statement {
             _ if !txn.in_block => return Ok(()),
-            _ if statement.changes_schema() => return Err(in_transaction_error("DDL")),
+            _ if statement.changes_schema() => {
+                return Err(SqlError::new(
+                    SqlState::FeatureNotSupported,
+                    "DDL cannot run inside a transaction block",
+                ));
+            }
+            Statement::Maintenance(it) if it.command_tag == "VACUUM" => {
+                return Err(in_transaction_error("VACUUM"));
+            }
+            Statement::Truncate(_) => "TRUNCATE",
             Statement::RefreshIndex(_) => return Err(in_transaction_error("REFRESH INDEX")),
             Statement::FetchChanges { .. } => return Err(in_transaction_error("FETCH CHANGES")),
             Statement::OnShard(_, inner) if matches!(**inner, Statement::Query(_)) => {

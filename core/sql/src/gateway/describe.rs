@@ -37,7 +37,7 @@ impl JobState {
         match self {
             Self::Done(reply) => (&reply.columns, &reply.column_types),
             Self::Insert(insert) => insert.options.result_columns(),
-            Self::Read(read, next) => match next {
+            Self::Read(read, next) => match next.final_consumer() {
                 Continuation::Return(names) => (names, &read.column_types),
                 Continuation::LockingSelect(lock) => (&lock.column_names, &read.column_types),
                 Continuation::Insert { options, .. }
@@ -126,10 +126,10 @@ impl Gateway {
     /// A parameter that is assigned to a column takes the column's type.
     fn infer_assigned_parameters(&self, statement: &Statement) {
         match statement {
-            Statement::Insert(insert) if let Ok(table) = self.resolve_table(&insert.table) => {
+            Statement::Insert(insert) if let Ok(table) = self.resolve_target(&insert.table) => {
                 infer_inserted(&table, insert);
             }
-            Statement::Update(update) if let Ok(table) = self.resolve_table(&update.table) => {
+            Statement::Update(update) if let Ok(table) = self.resolve_target(&update.table) => {
                 infer_assigned(&table, &update.assignments);
             }
             _ => {}

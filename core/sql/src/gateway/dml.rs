@@ -5,16 +5,18 @@
 //! statement needs (the *read phase*) and then hands them to a `Continuation`. The returned
 //! `JobState` is the statement's next phase. A stored row ends with a hidden row ID.
 
-use super::alter_table::PendingAlter;
+use super::schema_edit::PendingEdit;
+use super::sequence_calls::SequenceCalls;
+use crate::functions::unsupported;
 
+use super::insert::{InsertSource, PendingInsert};
 use super::read::QueryExecution;
 use super::row_locks::{RowLocker, changes_unique_key};
-use super::sequences::{InsertSource, PendingInsert};
 use super::state::JobState;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Reply, column_defaults};
 use crate::SqlState;
-use crate::bind::{Binder, LockingSelect};
+use crate::bind::{Binder, DeferredOutputs, LockingSelect};
 use crate::catalog::Table;
 use crate::distributed_planner::Planner;
 use crate::error::{SqlError, SqlResult};
@@ -43,7 +45,9 @@ pub(super) enum Continuation {
         remaining: Vec<Rc<Table>>,
     },
     /// Validate or rewrite a table, given all its rows.
-    AlterTable(Box<PendingAlter>),
+    EditSchema(Box<PendingEdit>),
+    /// Complete the rows before running the wrapped continuation.
+    CallSequences(Rc<DeferredOutputs>, Box<Self>),
     /// Return the rows of a `SELECT ... FOR UPDATE`, applying OFFSET and LIMIT after locking.
     LockingSelect(Box<LockingSelect>),
     /// Lock the rows before running the wrapped continuation.
@@ -155,7 +159,8 @@ impl Gateway {
             return Ok(state);
         }
         let mut binder = Binder::new(&self.catalog, &self.settings);
-        let bound = binder.bind(query)?;
+        let mut bound = binder.bind(query)?;
+        let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);
         let may_be_stale = !self.is_serializable()
             && !self.session.txn.has_foreign_key_actions
@@ -166,7 +171,10 @@ impl Gateway {
             self.cache_plan(query, &read, &bound.output_names);
         }
         Ok(match explain {
-            None => JobState::Read(read.into(), Continuation::Return(bound.output_names)),
+            None => JobState::Read(
+                read.into(),
+                Continuation::Return(bound.output_names).after_sequence_calls(deferred),
+            ),
             Some(explain) if explain.analyze => {
                 JobState::Read(read.with_stats().into(), Continuation::ExplainAnalyze(explain))
             }
@@ -176,14 +184,23 @@ impl Gateway {
         })
     }
 
-    /// Resolves the target of a write. Views are not updatable.
+    /// Resolves a table that is not a partition.
     pub(super) fn resolve_table(&self, name: &Ident) -> SqlResult<Rc<Table>> {
-        if let Some(table) = self.catalog.tables.get(&name.text) {
-            return Ok(Rc::clone(table));
+        let table = Some(self.resolve_target(name)?).filter(|it| it.target_partition.is_none());
+        table.ok_or_else(|| {
+            unsupported(format_args!("this operation on partition \"{}\"", name.text))
+                .with_span(name.span)
+        })
+    }
+
+    /// Resolves a table or partition. Views are not updatable.
+    pub(super) fn resolve_target(&self, name: &Ident) -> SqlResult<Rc<Table>> {
+        if let Some(table) = self.catalog.table(&name.text) {
+            return Ok(table);
         }
         if self.catalog.views.contains_key(&name.text) {
             let message = format!("cannot modify view \"{}\"", name.text);
-            return Err(SqlError::at(SqlState::WrongObjectType, name.span, message));
+            return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
         }
         let error = SqlError::at(
             SqlState::UndefinedTable,
@@ -197,7 +214,7 @@ impl Gateway {
     }
 
     pub(super) fn plan_insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
-        let table = self.resolve_table(&insert.table)?;
+        let table = self.resolve_target(&insert.table)?;
         let on_conflict = insert.on_conflict.as_ref();
         let alias = insert.alias.as_ref();
         let returning = if insert.returning.is_empty() {
@@ -216,17 +233,17 @@ impl Gateway {
                 .map(|it| self.bind_on_conflict(&table, alias, it))
                 .transpose()?,
             returning,
-            reads_full_rows: false,
+            ..WriteOptions::default()
         };
-        let positions = if insert.columns.is_empty() {
-            (0..table.columns.len()).collect()
-        } else {
-            insert
-                .columns
-                .iter()
-                .map(|name| column_position(&table, name))
-                .collect::<SqlResult<Vec<usize>>>()?
-        };
+        let mut positions = column_positions(&table, &insert.columns)?;
+        if positions.is_empty() {
+            // COPY omits generated columns, and DEFAULT VALUES omits all.
+            let is_target = |it: &usize| {
+                insert.rows.is_some()
+                    || insert.csv.is_some() && table.columns[*it].generated.is_none()
+            };
+            positions.extend((0..table.columns.len()).filter(is_target));
+        }
         for (i, name) in insert.columns.iter().enumerate() {
             if positions[..i].contains(&positions[i]) && !self.settings.dialect.is_sqlite() {
                 let message = format!("column \"{}\" specified more than once", name.text);
@@ -250,7 +267,7 @@ impl Gateway {
         // Leave string literals in VALUES untyped, so that the target columns determine their
         // types.
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
-        let bound = binder.bind(&*column_defaults::expand_values(
+        let mut bound = binder.bind(&*column_defaults::expand_values(
             rows,
             &table,
             &positions,
@@ -276,9 +293,15 @@ impl Gateway {
             )?;
         }
         self.session.txn.named_columns.append(&mut binder.named_columns);
+        positions.truncate(value_count);
+        column_defaults::check_targets(rows, &table, &mut positions, insert.overriding)?;
+        let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         let is_explain = false;
         let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;
-        Ok(JobState::Read(read.into(), Continuation::Insert { table, positions, options }))
+        Ok(JobState::Read(
+            read.into(),
+            Continuation::Insert { table, positions, options }.after_sequence_calls(deferred),
+        ))
     }
 
     pub(super) fn continue_with_rows(
@@ -306,7 +329,10 @@ impl Gateway {
                     "EXPLAIN ANALYZE has no plan to report",
                 ));
             }
-            Continuation::AlterTable(alteration) => return self.alter_table(*alteration, rows),
+            Continuation::EditSchema(edit) => return edit.resume(self, rows),
+            Continuation::CallSequences(outputs, next) => {
+                return Ok(SequenceCalls::start(outputs, rows, *next));
+            }
             Continuation::LockingSelect(lock) => {
                 // Columns after `output_width` were read only for locking.
                 let (output_width, offset) = (lock.column_names.len(), lock.offset as usize);
@@ -336,7 +362,15 @@ impl Gateway {
                     options,
                 ));
             }
-            Continuation::Update { table, positions, options } => {
+            Continuation::Update { table, positions, mut options } => {
+                if let Some(outputs) = options.deferred_outputs.take() {
+                    return Ok(SequenceCalls::start(
+                        outputs,
+                        rows,
+                        Continuation::Update { table, positions, options },
+                    ));
+                }
+                change.writes_unique_keys = table.has_generated_columns();
                 let width = table.columns.len();
                 let needs_old_rows = self.is_serializable()
                     || self.catalog.has_foreign_key_links(&table.name)
@@ -399,6 +433,10 @@ pub(super) fn with_filter(plan: LogicalPlan, condition: PlanExpr) -> LogicalPlan
 
 pub(super) fn as_row_id(value: &Value) -> i64 {
     if let Value::Integer(number) = value { *number } else { 0 }
+}
+
+pub(super) fn column_positions(table: &Table, names: &[Ident]) -> SqlResult<Vec<usize>> {
+    names.iter().map(|it| column_position(table, it)).collect()
 }
 
 pub(super) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {

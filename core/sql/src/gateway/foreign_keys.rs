@@ -7,13 +7,14 @@ use super::Gateway;
 use super::write::RowChanges;
 use crate::SqlState;
 use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
-use crate::error::{Span, SqlError, SqlResult};
+use crate::error::{Span, SqlError};
 use crate::executor::KeyInterner;
 use crate::parse::ast::{
     Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
     SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
 use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
+use crate::parse::{parse_expression, quote_ident};
 use crate::value::{Row, Value};
 use alloc::format;
 use alloc::rc::Rc;
@@ -26,6 +27,17 @@ pub(super) struct ForeignKeyAction {
     pub(super) statement: Statement,
     /// For a check: the required row count, and the error to raise otherwise.
     pub(super) row_count_check: Option<(usize, SqlError)>,
+    pub(super) is_deferred: bool,
+}
+
+impl ForeignKeyAction {
+    pub(super) fn run(statement: Statement) -> Self {
+        Self { statement, row_count_check: None, is_deferred: false }
+    }
+
+    fn check(statement: Statement, required_rows: usize, error: SqlError) -> Self {
+        Self { row_count_check: Some((required_rows, error)), ..Self::run(statement) }
+    }
 }
 
 impl Catalog {
@@ -73,7 +85,7 @@ fn key_predicate(table: &Table, columns: &[usize], keys: &[Vec<Value>]) -> Expr 
 fn select_for_key_share(
     table: &Table,
     columns: &[usize],
-    keys: &[Vec<Value>],
+    filter: Expr,
     limit: Option<i64>,
 ) -> Statement {
     let span = Span::default();
@@ -87,7 +99,7 @@ fn select_for_key_share(
             .map(|position| SelectItem::Expr(column(table, *position), None))
             .collect(),
         from: vec![TableWithJoins { first: source, joins: Vec::new() }],
-        filter: Some(key_predicate(table, columns, keys)),
+        filter: Some(filter),
         group_by: Vec::new(),
         grouping_sets: Vec::new(),
         having: None,
@@ -121,7 +133,7 @@ fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> State
 }
 
 /// Returns the distinct keys without NULLs, as a list and as a set.
-fn distinct_keys<'r>(
+pub(super) fn distinct_keys<'r>(
     rows: impl Iterator<Item = &'r Row>,
     columns: &[usize],
 ) -> (Vec<Vec<Value>>, KeyInterner) {
@@ -139,6 +151,198 @@ fn distinct_keys<'r>(
     (keys, seen)
 }
 
+pub(super) fn missing_parent_error(child: &Table, key: &ForeignKeyConstraint) -> SqlError {
+    let message = format!(
+        "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
+        child.name, key.name
+    );
+    SqlError::new(SqlState::ForeignKeyViolation, message)
+        .hint(format!("the key is not present in table \"{}\"", key.referenced_table))
+}
+
+/// A foreign key with its two tables. Its methods return actions in reverse order of execution.
+struct Link<'c> {
+    child: &'c Table,
+    parent: &'c Table,
+    key: &'c ForeignKeyConstraint,
+}
+
+impl Link<'_> {
+    fn after_child_write(&self, change: &RowChanges) -> Vec<ForeignKeyAction> {
+        // A key that the old rows also had has been checked already.
+        let (_, old_keys) = distinct_keys(change.before_update.iter(), &self.key.columns);
+        let (mut keys, _) = distinct_keys(change.inserted.iter(), &self.key.columns);
+        keys.retain(|key| old_keys.find(key).is_none());
+        if keys.is_empty() {
+            return Vec::new();
+        }
+        let error = missing_parent_error(self.child, self.key);
+        if self.key.is_deferred {
+            return self.check_at_commit(&keys, error);
+        }
+        vec![ForeignKeyAction::check(self.lock_parents(&keys), keys.len(), error)]
+    }
+
+    fn lock_parents(&self, keys: &[Vec<Value>]) -> Statement {
+        let columns = &self.key.referenced_columns;
+        select_for_key_share(
+            self.parent,
+            columns,
+            key_predicate(self.parent, columns, keys),
+            /* limit */ None,
+        )
+    }
+
+    fn forbid_children(&self, filter: Expr, error: SqlError) -> ForeignKeyAction {
+        ForeignKeyAction::check(
+            select_for_key_share(self.child, &self.key.columns, filter, Some(1)),
+            0,
+            error,
+        )
+    }
+
+    /// Locks the parents that exist by then, and looks for children without one.
+    fn check_at_commit(&self, keys: &[Vec<Value>], error: SqlError) -> Vec<ForeignKeyAction> {
+        let [parent, child, alias] =
+            [&self.parent.name, &self.child.name, &format!("_{}", self.child.name)]
+                .map(|it| quote_ident(it));
+        let pairs = self.key.columns.iter().zip(&self.key.referenced_columns);
+        let equalities: Vec<_> = pairs
+            .map(|(a, b)| {
+                format!(
+                    "{child}.{} = {alias}.{}",
+                    quote_ident(&self.child.columns[*a].name),
+                    quote_ident(&self.parent.columns[*b].name)
+                )
+            })
+            .collect();
+        let is_orphan = parse_expression(&format!(
+            "NOT EXISTS (SELECT 1 FROM {parent} {alias} WHERE {})",
+            equalities.join(" AND ")
+        ));
+        let filter =
+            expr(ExprKind::And([self.children_of(keys)].into_iter().chain(is_orphan).collect()));
+        [self.forbid_children(filter, error), ForeignKeyAction::run(self.lock_parents(keys))]
+            .map(|it| ForeignKeyAction { is_deferred: true, ..it })
+            .into()
+    }
+
+    fn children_of(&self, keys: &[Vec<Value>]) -> Expr {
+        key_predicate(self.child, &self.key.columns, keys)
+    }
+
+    fn parent_key(&self, row: &Row) -> Vec<Value> {
+        self.key.referenced_columns.iter().map(|it| row[*it].clone()).collect()
+    }
+
+    fn after_parent_write(&self, change: &RowChanges, is_delete: bool) -> Vec<ForeignKeyAction> {
+        let images = change.before_update.iter().zip(&change.after_update);
+        let rekeyed: Vec<_> = images
+            .filter(|(old, new)| {
+                self.parent_key(old) != self.parent_key(new)
+                    && !self.parent_key(old).iter().any(Value::is_null)
+            })
+            .collect();
+        let (keys, key_set) = distinct_keys(
+            rekeyed.iter().map(|(old, _)| *old).chain(&change.deleted_rows),
+            &self.key.referenced_columns,
+        );
+        match if is_delete { self.key.on_delete } else { self.key.on_update } {
+            _ if keys.is_empty() => Vec::new(),
+            ReferentialAction::NoAction => self.check_no_action(change, keys),
+            ReferentialAction::Restrict => {
+                vec![self.forbid_children(self.children_of(&keys), self.still_referenced_error())]
+            }
+            ReferentialAction::SetNull => {
+                vec![self.update_children(&keys, |_| ExprKind::Literal(Value::Null))]
+            }
+            ReferentialAction::SetDefault => {
+                let update = self.update_children(&keys, |_| ExprKind::Default);
+                self.check_no_action(change, keys).into_iter().chain([update]).collect()
+            }
+            ReferentialAction::Cascade if is_delete => vec![self.delete_children(&keys)],
+            // If one row takes another's old key, separate updates would move its children twice.
+            ReferentialAction::Cascade
+                if rekeyed.iter().any(|(_, new)| key_set.find(&self.parent_key(new)).is_some()) =>
+            {
+                vec![self.cascade_update(&rekeyed)]
+            }
+            ReferentialAction::Cascade => {
+                rekeyed.chunks(1).map(|it| self.cascade_update(it)).collect()
+            }
+        }
+    }
+
+    fn check_no_action(
+        &self,
+        change: &RowChanges,
+        mut keys: Vec<Vec<Value>>,
+    ) -> Vec<ForeignKeyAction> {
+        let (_, surviving) = distinct_keys(change.inserted.iter(), &self.key.referenced_columns);
+        keys.retain(|key| surviving.find(key).is_none());
+        if keys.is_empty() {
+            Vec::new()
+        } else if self.key.is_deferred {
+            self.check_at_commit(&keys, self.still_referenced_error())
+        } else {
+            vec![self.forbid_children(self.children_of(&keys), self.still_referenced_error())]
+        }
+    }
+
+    fn still_referenced_error(&self) -> SqlError {
+        let message = format!(
+            "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
+            self.parent.name, self.key.name, self.child.name
+        );
+        SqlError::new(SqlState::ForeignKeyViolation, message)
+    }
+
+    fn delete_children(&self, keys: &[Vec<Value>]) -> ForeignKeyAction {
+        ForeignKeyAction::run(Statement::Delete(Delete {
+            with: Vec::new(),
+            table: ident(&self.child.name),
+            alias: None,
+            using: Vec::new(),
+            filter: Some(self.children_of(keys)),
+            returning: Vec::new(),
+        }))
+    }
+
+    /// `value` maps the index of a key column to its new value.
+    fn update_children(
+        &self,
+        keys: &[Vec<Value>],
+        value: impl Fn(usize) -> ExprKind,
+    ) -> ForeignKeyAction {
+        let assignments = self
+            .key
+            .columns
+            .iter()
+            .enumerate()
+            .map(|(i, position)| (ident(&self.child.columns[*position].name), expr(value(i))));
+        ForeignKeyAction::run(update(self.child, assignments.collect(), self.children_of(keys)))
+    }
+
+    fn cascade_update(&self, images: &[(&Row, &Row)]) -> ForeignKeyAction {
+        let keys: Vec<_> = images.iter().map(|(old, _)| self.parent_key(old)).collect();
+        self.update_children(&keys, |i| {
+            let value = |new: &Row| ExprKind::Literal(new[self.key.referenced_columns[i]].clone());
+            if let [(_, new)] = images {
+                return value(new);
+            }
+            let arms = keys
+                .chunks(1)
+                .zip(images)
+                .map(|(key, (_, new))| (self.children_of(key), expr(value(new))));
+            ExprKind::Case {
+                operand: None,
+                arms: arms.collect(),
+                else_result: Some(column(self.child, self.key.columns[i]).into()),
+            }
+        })
+    }
+}
+
 impl Gateway {
     /// Returns the checks and cascades that `change` requires, first with `table` as the child and
     /// then as the parent. `command` names the statement that made the change, such as `DELETE`.
@@ -148,200 +352,21 @@ impl Gateway {
         change: &RowChanges,
         command: &str,
     ) -> Vec<ForeignKeyAction> {
-        let mut actions = Vec::new();
-        // `change.inserted` also holds the new images of updated rows.
-        let old_rows = || change.before_update.iter().chain(&change.deleted_rows);
-        for foreign_key in &table.foreign_keys {
-            let Some(parent) = self.catalog.tables.get(&foreign_key.referenced_table) else {
-                continue;
-            };
-            // A key that the old rows also had is known to exist in the parent.
-            let (_, old_keys) = distinct_keys(old_rows(), &foreign_key.columns);
-            let (mut new_keys, _) = distinct_keys(change.inserted.iter(), &foreign_key.columns);
-            new_keys.retain(|key| old_keys.find(key).is_none());
-            if !new_keys.is_empty() {
-                let message = format!(
-                    "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
-                    table.name, foreign_key.name
-                );
-                let hint = format!("the key is not present in table \"{}\"", parent.name);
-                let row_count_check = Some((
-                    new_keys.len(),
-                    SqlError::new(SqlState::ForeignKeyViolation, message).hint(hint),
-                ));
-                let statement = select_for_key_share(
-                    parent,
-                    &foreign_key.referenced_columns,
-                    &new_keys,
-                    /* limit */ None,
-                );
-                actions.push(ForeignKeyAction { statement, row_count_check });
-            }
-        }
-        for (child, foreign_key) in self.catalog.referencing(&table.name) {
-            let (_, surviving_keys) =
-                distinct_keys(change.inserted.iter(), &foreign_key.referenced_columns);
-            let removed_rows: Vec<&Row> = old_rows()
-                .filter(|row| {
-                    let key = foreign_key
-                        .referenced_columns
-                        .iter()
-                        .map(|position| row[*position].clone())
-                        .collect::<Vec<_>>();
-                    surviving_keys.find(&key).is_none()
-                })
-                .collect();
-            let (removed_keys, _) =
-                distinct_keys(removed_rows.iter().copied(), &foreign_key.referenced_columns);
-            if removed_keys.is_empty() {
-                continue;
-            }
-            let is_delete = command == "DELETE";
-            let action = if is_delete { foreign_key.on_delete } else { foreign_key.on_update };
-            match action {
-                ReferentialAction::Restrict => {
-                    let message = format!(
-                        "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
-                        table.name, foreign_key.name, child.name
-                    );
-                    // No child row may reference a removed key, so finding one is enough.
-                    let statement =
-                        select_for_key_share(child, &foreign_key.columns, &removed_keys, Some(1));
-                    actions.push(ForeignKeyAction {
-                        statement,
-                        row_count_check: Some((
-                            0,
-                            SqlError::new(SqlState::ForeignKeyViolation, message),
-                        )),
-                    });
-                }
-                ReferentialAction::SetNull => {
-                    let assignments = foreign_key.columns.iter().map(|position| {
-                        (
-                            ident(&child.columns[*position].name),
-                            expr(ExprKind::Literal(Value::Null)),
-                        )
-                    });
-                    let filter = key_predicate(child, &foreign_key.columns, &removed_keys);
-                    let statement = update(child, assignments.collect(), filter);
-                    actions.push(ForeignKeyAction { statement, row_count_check: None });
-                }
-                ReferentialAction::Cascade if is_delete => {
-                    let filter = Some(key_predicate(child, &foreign_key.columns, &removed_keys));
-                    let table = ident(&child.name);
-                    let (using, returning) = (Vec::new(), Vec::new());
-                    let delete =
-                        Delete { with: Vec::new(), table, alias: None, using, filter, returning };
-                    actions.push(ForeignKeyAction {
-                        statement: Statement::Delete(delete),
-                        row_count_check: None,
-                    });
-                }
-                ReferentialAction::Cascade => {
-                    for row in removed_rows {
-                        // `row` is an old image. Find its position in `before_update` by its row
-                        // ID, the hidden last column; the new image is at the same position.
-                        let mut images = change.before_update.iter().zip(&change.after_update);
-                        let Some((_, new)) = images.find(|(old, _)| old.last() == row.last())
-                        else {
-                            continue;
-                        };
-                        let assignments =
-                            foreign_key.columns.iter().zip(&foreign_key.referenced_columns).map(
-                                |(position, target)| {
-                                    let value = expr(ExprKind::Literal(new[*target].clone()));
-                                    (ident(&child.columns[*position].name), value)
-                                },
-                            );
-                        let old = foreign_key
-                            .referenced_columns
-                            .iter()
-                            .map(|position| row[*position].clone())
-                            .collect();
-                        let filter = key_predicate(child, &foreign_key.columns, &[old]);
-                        let statement = update(child, assignments.collect(), filter);
-                        actions.push(ForeignKeyAction { statement, row_count_check: None });
-                    }
-                }
-            }
-        }
-        actions
-    }
-
-    /// Resolves the table and column names in the foreign keys of a CREATE TABLE statement.
-    pub(super) fn bind_foreign_keys(
-        &self,
-        table: &Table,
-        create: &crate::parse::statement::CreateTable,
-    ) -> SqlResult<Vec<ForeignKeyConstraint>> {
-        let mut constraints = Vec::with_capacity(create.foreign_keys.len());
-        for spec in &create.foreign_keys {
-            let is_self_reference = spec.referenced_table.text == table.name;
-            let parent = if is_self_reference {
-                Rc::new(table.clone())
-            } else {
-                self.resolve_table(&spec.referenced_table)?
-            };
-            let columns = spec.columns.iter().map(|it| super::dml::column_position(table, it));
-            let columns = columns.collect::<SqlResult<Vec<usize>>>()?;
-            let parent_columns = if spec.referenced_columns.is_empty() {
-                let primary = parent.indexes.iter().find(|it| it.primary);
-                primary.map_or_else(Vec::new, |it| it.columns.clone())
-            } else {
-                let targets = spec
-                    .referenced_columns
-                    .iter()
-                    .map(|it| super::dml::column_position(&parent, it));
-                targets.collect::<SqlResult<Vec<usize>>>()?
-            };
-            let matches_targets = |columns: &[usize]| {
-                columns.len() == parent_columns.len()
-                    && parent_columns.iter().all(|it| columns.contains(it))
-            };
-            let is_unique =
-                parent.indexes.iter().any(|it| it.is_unique_key() && matches_targets(&it.columns));
-            if !is_unique || parent_columns.len() != columns.len() {
-                let message = format!(
-                    "there is no unique constraint matching given keys for \
-                 referenced table \"{}\"",
-                    parent.name
-                );
-                return Err(SqlError::at(
-                    SqlState::InvalidForeignKey,
-                    spec.referenced_table.span,
-                    message,
-                )
-                .hint("a foreign key must reference a primary key or unique columns"));
-            }
-            let names: Vec<&str> = spec.columns.iter().map(|it| it.text.as_str()).collect();
-            let name = format!("{}_{}_fkey", table.name, names.join("_"));
-            let (on_delete, on_update) = (spec.on_delete, spec.on_update);
-            let referenced_table = parent.name.clone();
-            constraints.push(ForeignKeyConstraint {
-                name,
-                columns,
-                referenced_table,
-                referenced_columns: parent_columns,
-                on_delete,
-                on_update,
-            });
-        }
-        Ok(constraints)
-    }
-
-    pub(super) fn check_not_referenced(&self, table: &Ident) -> SqlResult<()> {
-        let mut referencing =
-            self.catalog.referencing(&table.text).filter(|(it, _)| it.name != table.text);
-        match referencing.next() {
-            None => Ok(()),
-            Some((child, _)) => {
-                let message = format!(
-                    "cannot drop table \"{}\" because table \"{}\" references it",
-                    table.text, child.name
-                );
-                Err(SqlError::at(SqlState::DependentObjectsStillExist, table.span, message)
-                    .hint("drop the referencing table first"))
-            }
-        }
+        let parents = table.foreign_keys.iter().filter_map(|key| {
+            Some(Link {
+                child: table,
+                parent: self.catalog.tables.get(&key.referenced_table)?,
+                key,
+            })
+        });
+        let children = self.catalog.referencing(&table.name).map(|(child, key)| Link {
+            child,
+            parent: table,
+            key,
+        });
+        parents
+            .flat_map(|it| it.after_child_write(change))
+            .chain(children.flat_map(|it| it.after_parent_write(change, command == "DELETE")))
+            .collect()
     }
 }

@@ -1,8 +1,10 @@
 //! Runs a statement or a background task as a state machine without I/O.
 
+use super::ddl::command_complete;
 use super::dml::Continuation;
 use super::foreign_keys::ForeignKeyAction;
 use super::read::{QueryExecution, QueryStep};
+use super::schema_edit::TableFill;
 use super::state::{JobState, ShardRequests};
 use super::transaction::{Session, Transaction, TxnStatus};
 use super::{Gateway, Reply, ReshardProgress, Traffic, TxnTrace};
@@ -34,6 +36,9 @@ pub struct Job {
     row_count_check: Option<(usize, SqlError)>,
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
+    /// The rest of a `JobState::Script`, last statement first.
+    script: Vec<Statement>,
+    fill: Option<TableFill>,
     column_types: Vec<Type>,
     traffic: Traffic,
     rows_processed: u64,
@@ -119,6 +124,8 @@ impl Job {
             foreign_key_actions: Vec::new(),
             row_count_check: None,
             pending_reply: None,
+            script: Vec::new(),
+            fill: None,
             column_types: Vec::new(),
             traffic: Traffic::default(),
             rows_processed: 0,
@@ -208,7 +215,7 @@ impl Job {
         gateway: &mut Gateway,
         responses: Responses,
     ) -> SqlResult<JobStep> {
-        let step = self
+        let mut step = self
             .absorb(gateway, &responses)
             .and_then(|()| gateway.check_schema_version())
             .and_then(|()| self.advance(gateway, responses));
@@ -223,6 +230,11 @@ impl Job {
             }
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
+            if let Some(drop) = self.fill.as_mut().and_then(|it| it.finish(&mut step)) {
+                self.state = JobState::Start(Rc::new(drop));
+                return self.step_statement(gateway, Responses::default());
+            }
+
             self.trace = gateway.session.take_trace();
         }
         step
@@ -282,6 +294,16 @@ impl Job {
                 JobState::Plan(statement) => self.plan_statement(gateway, &statement)?,
                 JobState::Read(read, next) => self.advance_read(gateway, read, next, input)?,
                 JobState::Insert(insert) => insert.advance(gateway, &input)?,
+                JobState::CallSequences(calls) => calls.advance(gateway)?,
+                JobState::AwaitSequence(request, next) => request.advance(gateway, *next, &input),
+                JobState::Script(statements, command_tag) => {
+                    self.script.extend(statements.into_iter().rev());
+                    command_complete(command_tag)
+                }
+                JobState::FillTable(name, insert) => {
+                    (self.fill, self.stale_retry) = (Some(TableFill::Inserting(name)), None);
+                    JobState::Start(insert)
+                }
                 JobState::LockRows(locker) => locker.advance(gateway, input.shards)?,
                 JobState::LockWait(wait, next) => wait.advance(gateway, *next, input.shards),
                 JobState::Write(write) => {
@@ -399,6 +421,13 @@ impl Job {
         }
     }
 
+    fn next_action(&mut self, txn: &mut Transaction) -> Option<ForeignKeyAction> {
+        txn.deferred_checks.extend(self.foreign_key_actions.extract_if(.., |it| it.is_deferred));
+        let immediate =
+            self.script.pop().map(ForeignKeyAction::run).or_else(|| self.foreign_key_actions.pop());
+        immediate.or_else(|| txn.deferred_checks.pop_if(|_| !txn.in_block))
+    }
+
     /// Follows the statement, or one of its foreign key actions, with the next action or the commit.
     fn after_result(&mut self, gateway: &mut Gateway, mut reply: Reply) -> SqlResult<JobState> {
         pad_rows(&mut reply.rows, &reply.column_types)?;
@@ -408,8 +437,8 @@ impl Job {
             return Err(error);
         }
         let reply = self.pending_reply.take().unwrap_or(reply);
-        if let Some(ForeignKeyAction { statement, row_count_check }) =
-            self.foreign_key_actions.pop()
+        if let Some(ForeignKeyAction { statement, row_count_check, .. }) =
+            self.next_action(&mut gateway.session.txn)
         {
             let required_rows = row_count_check.as_ref().map(|(count, _)| *count);
             (self.pending_reply, self.row_count_check) = (Some(reply), row_count_check);

@@ -3,7 +3,6 @@
 //!
 //! `Cluster` drives one gateway in process. The SQL lab drives many over the simulated network.
 
-mod alter_table;
 mod analyze;
 mod change_feed;
 mod client_session;
@@ -19,10 +18,12 @@ mod explain;
 mod footprint;
 mod foreign_keys;
 mod global_index;
+mod insert;
 mod job;
 mod key_locks;
 mod local;
 mod lock_wait;
+mod maintenance;
 mod on_conflict;
 mod on_shard;
 mod options;
@@ -37,7 +38,8 @@ mod reply;
 mod reshard;
 mod row_locks;
 mod schema_change;
-mod sequences;
+mod schema_edit;
+mod sequence_calls;
 mod session_commands;
 mod settings;
 mod sharding;
@@ -99,8 +101,9 @@ pub struct Gateway {
     /// Set while a statement with ON SHARD is being planned.
     target_shard: Option<usize>,
     estimates: Rc<Estimates>,
-    /// The unused part of this gateway's block of each sequence.
-    sequences: BTreeMap<SequenceId, Range<i64>>,
+    /// The unused part of this gateway's block of each table's row IDs.
+    row_ids: BTreeMap<Timestamp, Range<i64>>,
+    sequence_blocks: BTreeMap<SequenceId, sequence_calls::SequenceBlock>,
     plan_cache: Vec<plan_cache::CachedPlan>,
     /// The session of the executing job.
     session: Box<Session>,
@@ -154,9 +157,9 @@ impl Gateway {
             self.catalog = (*reply.catalog).clone();
             self.settings.shards = reply.catalog.layout.shard_count();
             self.plan_cache.clear();
-            self.sequences.retain(|(table, _), _| {
-                reply.catalog.tables.values().any(|it| it.created_at == *table)
-            });
+            self.release_values(&reply.catalog);
+            self.row_ids
+                .retain(|table, _| reply.catalog.tables.values().any(|it| it.created_at == *table));
         }
         if let Ok(MetadataResponse::Gossip { is_grant, .. }) = reply.response {
             self.grant.renew(reply.now, is_grant);

@@ -1,14 +1,15 @@
 //! `ON SHARD s0 statement`: maintenance of one shard, like shard targeting in Vitess.
 
 use super::Gateway;
-use super::alter_table::drop_column;
 use super::ddl::command_complete;
 use super::dml::column_position;
+use super::schema_edit::drop_column;
 use super::state::JobState;
 use crate::catalog::{Catalog, Table};
 use crate::distributed_planner::{Stage, StageKind};
 use crate::parse::ast::Ident;
-use crate::parse::statement::{AlterTableAction, CreateTable, Statement};
+use crate::parse::schema::AlterTableAction;
+use crate::parse::statement::{CreateTable, Statement};
 use crate::shard::{ColumnName, ShardRequest};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::{format, vec};
@@ -37,7 +38,10 @@ impl Gateway {
             return Err(SqlError::new(SqlState::UndefinedObject, message));
         }
         match inner {
-            Statement::AlterTable(name, action) => self.plan_alter_shard(shard, name, action),
+            Statement::AlterTable(alter) => match &alter.actions[..] {
+                [action] => self.plan_alter_shard(shard, &alter.name, action),
+                _ => unsupported("ON SHARD takes a single action"),
+            },
             Statement::Query(_) | Statement::Update(_) | Statement::Delete(_) => {
                 self.plan_shard_rows(shard, inner)
             }
@@ -74,15 +78,21 @@ impl Gateway {
             AlterTableAction::Add(element) => {
                 (reserved_position(&self.catalog, &table, element)?, true)
             }
-            AlterTableAction::DropColumn(column) => {
+            AlterTableAction::DropColumn(column, _) => {
                 // A dry run rejects the columns that the cluster as a whole could not drop.
-                drop_column(&mut self.catalog.clone(), &mut (*table).clone(), column)?;
+                drop_column(
+                    &mut self.catalog.clone(),
+                    &mut (*table).clone(),
+                    column,
+                    /* cascade */ false,
+                )?;
                 (column_position(&table, column)?, false)
             }
             AlterTableAction::Reserve(_) => return unsupported("RESERVE cannot run ON SHARD"),
             AlterTableAction::Partitions(..) => {
                 return unsupported("partitions cannot change ON SHARD");
             }
+            _ => return unsupported("ON SHARD can only add or drop a column"),
         };
         let request = ShardRequest::AlterColumn { name: ColumnName::new(&table, position), exists };
         Ok(JobState::send(vec![(shard, request)], command_complete("ALTER TABLE")))

@@ -9,6 +9,7 @@ use super::row_locks::with_row_locks;
 use super::state::JobState;
 use super::{Gateway, Reply};
 use crate::catalog::Table;
+use crate::constraints::references;
 use crate::distributed_planner::{DistributedPlan, StageKind};
 use crate::executor::{PhysicalPlan, has_subquery};
 use crate::optimizer::has_volatile_call;
@@ -54,6 +55,7 @@ fn as_fragment(plan: &DistributedPlan) -> Option<(PhysicalPlan, Vec<usize>)> {
 /// Whether updating the column can involve other rows or other shards.
 fn is_constrained(table: &Table, column: usize) -> bool {
     table.sharding.columns.contains(&column)
+        || table.columns.iter().flat_map(|it| &it.generated).any(|it| references(it, column))
         || table.foreign_keys.iter().any(|key| key.columns.contains(&column))
         || table
             .indexes
@@ -89,7 +91,8 @@ impl Gateway {
     ) -> Option<(Modification, Vec<usize>, Vec<String>)> {
         let (table, options, assigned) = match next {
             Continuation::Update { table, positions, options }
-                if !positions.iter().any(|it| is_constrained(table, *it)) =>
+                if options.deferred_outputs.is_none()
+                    && !positions.iter().any(|it| is_constrained(table, *it)) =>
             {
                 (table, options, Some(positions.clone()))
             }

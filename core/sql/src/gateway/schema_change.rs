@@ -134,6 +134,8 @@ impl Gateway {
             }
             SchemaPhase::Commit(catalog, next) => {
                 txn.status = TxnStatus::InDoubt;
+                let releases = self.release_values(&catalog);
+                self.session.txn.notifications.extend(releases);
                 JobState::ask(
                     MetadataRequest::CommitSchema { txn: id, catalog },
                     JobState::Schema(SchemaPhase::Committed(next)),

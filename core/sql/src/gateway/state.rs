@@ -3,22 +3,24 @@
 use super::change_feed::FeedRead;
 use super::commit::{Cleanup, CommitPhase};
 use super::dml::Continuation;
+use super::insert::PendingInsert;
 use super::lock_wait::LockWait;
 use super::pushdown::Pushdown;
 use super::read::QueryExecution;
 use super::reshard::Reshard;
 use super::row_locks::RowLocker;
 use super::schema_change::SchemaPhase;
-use super::sequences::PendingInsert;
+use super::sequence_calls::{SequenceCalls, SequenceRequest};
 use super::snapshot::SnapshotPhase;
 use super::write::WriteExecution;
 use super::{Gateway, Reply};
 use crate::metadata::MetadataRequest;
-use crate::parse::ast::CteBody;
+use crate::parse::ast::{CteBody, Ident};
 use crate::parse::statement::Statement;
 use crate::shard::ShardRequest;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
@@ -38,6 +40,12 @@ pub(super) enum JobState {
     /// A running query, and the consumer of its rows.
     Read(Box<QueryExecution>, Continuation),
     Insert(Box<PendingInsert>),
+    CallSequences(Box<SequenceCalls>),
+    AwaitSequence(SequenceRequest, Box<Self>),
+    /// Runs statements in order, before their foreign key actions, and replies with the command tag.
+    Script(Vec<Statement>, &'static str),
+    /// Runs the INSERT of CREATE TABLE AS, and drops the table if that fails.
+    FillTable(Ident, Rc<Statement>),
     LockRows(Box<RowLocker>),
     LockWait(LockWait, Box<Self>),
     Write(Box<WriteExecution>),
@@ -142,15 +150,17 @@ impl Gateway {
                 unsupported("EXPLAIN supports only queries, UPDATE and DELETE")
             }
             Statement::Insert(insert) => self.with_ctes(&insert.with, |it| it.plan_insert(insert)),
-            Statement::CreateTable(create) => self.create_table(create),
+            Statement::CreateTable(_)
+            | Statement::AlterTable(_)
+            | Statement::DefineSequence(_)
+            | Statement::Drop(_) => self.edit_schema(statement, BTreeMap::new()),
             Statement::CreateIndex(create) => self.create_index(create),
             Statement::Type(statement) => self.plan_type_statement(statement),
             Statement::CreateView(create) => self.create_view(create),
             Statement::CreateFeed { name, table } => self.create_feed(name, table),
-            Statement::Drop(drop) => self.drop_object(drop),
+            Statement::Truncate(truncate) => self.plan_truncate(truncate),
             Statement::Analyze(tables) => self.plan_analyze(tables),
-            Statement::Reindex(name) => self.reindex(name.as_ref()),
-            Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
+            Statement::Maintenance(maintenance) => self.plan_maintenance(maintenance),
             Statement::OnShard(shard, inner) => self.plan_on_shard(*shard, inner),
             Statement::Reshard(action) => self.plan_reshard(action),
             Statement::CancelResharding => Ok(JobState::ask(

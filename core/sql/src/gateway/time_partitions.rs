@@ -1,15 +1,13 @@
 //! PARTITION BY, and the statements that drop old partitions or move them to the cold tier.
 
 use super::Gateway;
-use super::ddl::command_complete;
 use super::dml::column_position;
-use super::state::JobState;
 use crate::bind::Binder;
 use crate::catalog::{Index, Table};
 use crate::clock::timestamp_at;
+use crate::executor::{ColumnSlot, PhysicalExpr};
 use crate::parse::ast::{Expr, Ident};
 use crate::parse::statement::{IndexScope, PartitionAction, PartitionBy};
-use crate::shard::SchemaOp;
 use crate::time_partitions::{MAX_PARTITIONS, TimePartitions, position};
 use crate::value::{MICROS_PER_DAY, Type, Value, cast};
 use crate::{SqlError, SqlResult, SqlState};
@@ -22,12 +20,17 @@ const MAX_POSITION: u64 = 1 << 62;
 
 /// As in PostgreSQL, no index spans partitions.
 pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
+    let mut keys = table.partitions.keys.values().flat_map(|it| &it.exprs);
+    let is_indexed = |key: &PhysicalExpr| matches!(key, PhysicalExpr::Column(ColumnSlot::Local(it)) if index.columns.contains(it));
     let message = match table.time_partitions {
         Some(_) if index.scope != IndexScope::Local => {
             "a partitioned table cannot have a global index"
         }
         Some(it) if index.unique && !index.columns.contains(&it.column) => {
             "unique constraint on partitioned table must include the partitioning column"
+        }
+        _ if index.unique && !table.partitions.owns_index(&index.name) && !keys.all(is_indexed) => {
+            "unique constraint on partitioned table must include all partitioning columns"
         }
         _ => return Ok(()),
     };
@@ -96,7 +99,7 @@ impl Gateway {
         name: &Ident,
         action: PartitionAction,
         bound: &Expr,
-    ) -> SqlResult<JobState> {
+    ) -> SqlResult<()> {
         let table = self.resolve_table(name)?;
         let Some(old) = table.time_partitions else {
             let message = format!("table \"{}\" is not partitioned", table.name);
@@ -115,10 +118,10 @@ impl Gateway {
             (new.start, new.end) = (boundary, boundary + MAX_PARTITIONS * old.width);
         }
         if new == old {
-            return Ok(command_complete("ALTER TABLE"));
+            return Ok(());
         }
         let table = Rc::new(Table { time_partitions: Some(new), ..(*table).clone() });
-        self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
-        Ok(self.change_schema(self.schema_ops([SchemaOp::Define(table)]), "ALTER TABLE"))
+        self.catalog.tables.insert(table.name.clone(), table);
+        Ok(())
     }
 }

@@ -3,7 +3,9 @@
 //! Locks and intents live on the shards, each under a sequence number. A partial rollback adds
 //! numbers to `rolled_back`, which every later request carries, so it need not wait for the shards.
 
+use super::foreign_keys::ForeignKeyAction;
 use super::options::SessionOptions;
+use super::sequence_calls::SessionSequences;
 use super::state::JobState;
 use super::substatements::CompoundStatement;
 use super::{Footprint, Gateway, PreparedStatements};
@@ -35,6 +37,9 @@ pub(super) struct Session {
     pub(super) statements: PreparedStatements,
     pub(super) footprint: Footprint,
     pub(super) txn: Transaction,
+    pub(super) sequences: SessionSequences,
+    /// By `Table::created_at`.
+    pub(super) temporary_tables: Vec<Timestamp>,
     /// Stale reads never go back before this, so that the session reads its own writes.
     pub(super) last_commit: Timestamp,
     /// The wall clock at the start of the latest transaction.
@@ -97,6 +102,8 @@ pub(super) struct Transaction {
     pub(super) is_waiting: bool,
     /// A write needed foreign key actions, so no write can tell that it is the last.
     pub(super) has_foreign_key_actions: bool,
+    /// Foreign key checks to run before the commit.
+    pub(super) deferred_checks: Vec<ForeignKeyAction>,
     /// A check for referencing rows is running, which may lock rows that `conflict_snapshot` misses.
     pub(super) is_checking_children: bool,
     pub(super) snapshot: Timestamp,

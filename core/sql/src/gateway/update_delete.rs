@@ -35,7 +35,7 @@ impl Gateway {
         update: &Update,
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
-        let table = self.resolve_table(&update.table)?;
+        let table = self.resolve_target(&update.table)?;
         if let (Some(from), true) =
             (update.from.first(), update.conflict_resolution != ConflictResolution::Fail)
         {
@@ -47,7 +47,7 @@ impl Gateway {
             binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &update.returning)?;
-        let options = WriteOptions {
+        let mut options = WriteOptions {
             default_resolution: update.conflict_resolution,
             returning,
             ..WriteOptions::default()
@@ -93,7 +93,8 @@ impl Gateway {
             exprs.extend(joined_columns.iter().map(|id| Expr::Column(*id)));
             columns.extend(joined_columns);
         }
-        let plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
+        let mut plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
+        options.deferred_outputs = binder.defer_sequence_calls(&mut plan)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);
         let read = self.plan_read_with(
             plan,
@@ -112,7 +113,7 @@ impl Gateway {
         delete: &Delete,
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
-        let table = self.resolve_table(&delete.table)?;
+        let table = self.resolve_target(&delete.table)?;
         let mut binder = Binder::new(&self.catalog, &self.settings);
         let (mut plan, scope) =
             binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.using)?;

@@ -13,7 +13,7 @@ use super::on_conflict::{BoundOnConflict, RowConflict};
 use super::state::{JobState, ShardRequests};
 use super::{Gateway, Reply};
 use crate::SqlState;
-use crate::bind::RowProjection;
+use crate::bind::{DeferredOutputs, RowProjection};
 use crate::catalog::{Index, Table};
 use crate::error::{SqlError, SqlResult};
 use crate::executor::KeyInterner;
@@ -60,6 +60,8 @@ pub(super) struct WriteOptions {
     pub(super) returning: Option<Rc<RowProjection>>,
     /// Whether a DELETE reads whole rows instead of only shard keys and row IDs.
     pub(super) reads_full_rows: bool,
+    /// The sequence calls of an UPDATE, which run once its rows are locked.
+    pub(super) deferred_outputs: Option<Rc<DeferredOutputs>>,
 }
 
 impl WriteOptions {

@@ -7,9 +7,11 @@
 mod liveness;
 mod prepared;
 mod schema_lock;
+mod sequences;
 mod ssi;
 mod wire;
 
+pub use sequences::SequenceUpdate;
 pub(crate) use ssi::predicate_locks;
 pub use ssi::{PredicateLock, WrittenRow};
 pub use wire::{
@@ -36,8 +38,9 @@ pub struct Metadata {
     pub catalog: Rc<Catalog>,
     /// The number of logical shards that must exist, including one that resharding is filling.
     pub required_shards: usize,
-    /// The first unreserved value of each sequence.
-    sequences: BTreeMap<SequenceId, i64>,
+    /// The first unreserved row ID of each table.
+    row_ids: BTreeMap<Timestamp, i64>,
+    sequence_states: BTreeMap<SequenceId, sequences::SequenceState>,
     feed_cursors: BTreeMap<String, Timestamp>,
     prepared: BTreeMap<String, prepared::Registration>,
     schema_lock: schema_lock::SchemaLock,
@@ -164,8 +167,9 @@ impl MetadataService {
                 Ok(Response::Outcome(self.abort_schema_change(*txn)))
             }
             Request::WaitFor { txn, blockers } => self.wait_for(*txn, blockers).map(done),
-            Request::Allocate { sequence, min_end, count } => {
-                let next = self.durable_mut().sequences.entry(sequence.clone()).or_insert(1);
+            Request::UpdateSequence(sequence, update) => self.update_sequence(sequence, *update),
+            Request::Allocate { table, min_end, count } => {
+                let next = self.durable_mut().row_ids.entry(*table).or_insert(1);
                 let start = *next;
                 *next = start.max(*min_end).saturating_add(*count);
                 Ok(Response::Block(start..*next))

@@ -120,9 +120,10 @@ impl MetadataService {
         let durable = self.durable_mut();
         durable.catalog = Rc::clone(catalog);
         durable.schema_lock = SchemaLock { latest: txn, is_held: false, last_committed: txn };
+        durable.sequence_states.retain(|id, _| catalog.sequences.values().any(|it| it.id == *id));
         durable
-            .sequences
-            .retain(|(table, _), _| catalog.tables.values().any(|it| it.created_at == *table));
+            .row_ids
+            .retain(|table, _| catalog.tables.values().any(|it| it.created_at == *table));
         durable.feed_cursors.retain(|name, _| catalog.feeds.contains_key(name));
         Ok(())
     }

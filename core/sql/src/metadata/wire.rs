@@ -1,8 +1,9 @@
 //! Requests to the metadata service. All are safe to retransmit.
 
-use super::{PredicateLock, WrittenRow};
+use super::{PredicateLock, SequenceUpdate, WrittenRow};
 use crate::SqlResult;
 use crate::catalog::Catalog;
+use crate::sequence::{Position, Sequence};
 use crate::statistics::Estimates;
 use crate::txn::{GcHorizon, LiveTxns, Outcome, Timestamp, TxnContext, TxnId};
 use alloc::collections::BTreeSet;
@@ -37,9 +38,11 @@ pub enum MetadataRequest {
         txn: TxnId,
         blockers: Vec<TxnId>,
     },
-    /// Reserves a block of a sequence that reaches at least `count` values beyond `min_end`.
+    UpdateSequence(Rc<Sequence>, SequenceUpdate),
+    /// Reserves a block of row IDs that reaches at least `count` values beyond `min_end`.
     Allocate {
-        sequence: SequenceId,
+        /// `Table::created_at`.
+        table: Timestamp,
         min_end: i64,
         count: i64,
     },
@@ -86,7 +89,7 @@ pub enum SerializableMode {
     Deferrable,
 }
 
-/// A table's creation timestamp and an identity column's name, which is empty for row IDs.
+/// A sequence's creation timestamp and original name.
 pub type SequenceId = (Timestamp, String);
 
 /// The shards on which a transaction has state.
@@ -127,6 +130,7 @@ pub enum MetadataResponse {
     Timestamp(Timestamp),
     Outcome(Outcome),
     Block(Range<i64>),
+    SequencePosition(Position),
     Prepared(Rc<PreparedTxn>),
     Gossip {
         estimates: Rc<Estimates>,

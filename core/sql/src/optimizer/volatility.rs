@@ -5,10 +5,10 @@ use crate::plan::{Expr, Function, LogicalPlan, PlanExpr};
 
 /// Ignores subqueries.
 pub(crate) fn has_volatile_call<C, Q>(expr: &Expr<C, Q>) -> bool {
-    any_node(
-        expr,
-        &|it| matches!(it, Expr::Call(Function::Builtin(builtin), _) if matches!(builtin.body, Body::Volatile(_))),
-    )
+    any_node(expr, &|it| match it {
+        Expr::Call(Function::Builtin(builtin), _) => matches!(builtin.body, Body::Volatile(_)),
+        _ => matches!(it, Expr::Call(Function::Sequence(_), _)),
+    })
 }
 
 pub(crate) fn is_volatile(expr: &PlanExpr) -> bool {

@@ -6,6 +6,7 @@
 
 use super::Parser;
 use super::ast::{ExprKind, Ident, SelectItem};
+use super::schema::Overriding;
 use super::statement::{
     Assignment, ConflictResolution, ConflictTarget, Delete, Insert, OnConflictClause, Statement,
     Update,
@@ -39,6 +40,10 @@ impl Parser<'_> {
         } else {
             Vec::new()
         };
+        let overriding = self.eat_choice(&[
+            ("overriding system value", Overriding::System),
+            ("overriding user value", Overriding::User),
+        ]);
         let rows = if self.eat_keywords(&["default", "values"]) {
             None
         } else {
@@ -54,6 +59,7 @@ impl Parser<'_> {
         }
         let returning = self.parse_returning()?;
         Ok(Statement::Insert(Insert {
+            overriding,
             csv: None, // Only COPY, which is also an `Insert`, carries CSV data.
             with: Vec::new(),
             table,

@@ -332,6 +332,7 @@ impl Parser<'_> {
                     height,
                 )
             }
+            Operator::Cast if self.eat_sequence_regclass() => Ok(left),
             Operator::Cast => {
                 let data_type = self.parse_data_type()?;
                 self.make_expr(ExprKind::Cast(left.into(), data_type), start, height)

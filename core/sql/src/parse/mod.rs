@@ -4,9 +4,12 @@
 //! `at_*` tests the next token, `eat_*` consumes it if it matches, and `expect_*` fails if it does
 //! not. Nesting is bounded, so no input overflows the stack.
 
+mod alter_table;
 mod array;
 pub mod ast;
+mod clauses;
 mod copy;
+mod create_table;
 mod cte;
 mod datetime;
 mod ddl;
@@ -16,18 +19,21 @@ mod expression;
 mod from_clause;
 mod group_by;
 mod lexer;
+mod maintenance;
 mod mysql;
 mod normalize;
 mod parameter;
+mod partitions;
 mod primary;
 mod query;
 mod requote;
 mod reshard;
+pub mod schema;
+mod sequence;
 mod session;
 pub mod statement;
 mod string_syntax;
 mod table_function;
-mod time_partitions;
 mod transaction;
 pub mod type_ddl;
 mod type_name;
@@ -47,6 +53,7 @@ use lexer::{Token, TokenKind};
 pub use normalize::normalize;
 pub(crate) use parameter::parse_with_parameters;
 pub use requote::{find_identifier, without_double_quotes};
+pub(crate) use requote::{quote_ident, quote_regclass, relation_name};
 use shardlab_base::text::nearest;
 use statement::Statement;
 pub use type_name::TypeName;
@@ -57,6 +64,10 @@ const MAX_EXCERPT_CHARS: usize = 40;
 /// Parses semicolon-separated statements.
 pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> {
     Parser::new(text, dialect)?.parse_script()
+}
+
+pub(crate) fn parse_expression(text: &str) -> SqlResult<ast::Expr> {
+    Parser::new(text, Dialect::Postgres)?.parse_expr()
 }
 
 struct Parser<'t> {
@@ -232,7 +243,7 @@ impl<'t> Parser<'t> {
             "reset" | "show" | "discard" | "deallocate" => self.parse_session_command(&word),
             "prepare" if !self.is_keyword_at(1, "transaction") => self.parse_prepare(),
             "execute" => self.parse_execute(),
-            "refresh" => {
+            "refresh" if !self.is_keyword_at(1, "materialized") => {
                 // REFRESH INDEX brings an asynchronously maintained global index up to date.
                 self.pos += 1;
                 self.expect_keyword("index")?;
@@ -241,36 +252,21 @@ impl<'t> Parser<'t> {
             "insert" | "replace" => self.parse_insert(),
             "update" => self.parse_update(),
             "delete" => self.parse_delete(),
-            "truncate" => {
-                // TRUNCATE is treated as an unconditional DELETE.
-                self.pos += 1;
-                self.eat_keyword("table");
-                let (with, using, returning) = (Vec::new(), Vec::new(), Vec::new());
-                let (table, alias, filter) = (self.parse_table_name()?, None, None);
-                Ok(Statement::Delete(statement::Delete {
-                    with,
-                    table,
-                    alias,
-                    using,
-                    filter,
-                    returning,
-                }))
-            }
-            "reindex" => {
-                self.pos += 1;
-                let is_named = !self.at_symbol(";") && self.peek().kind != TokenKind::Eof;
-                let name =
-                    if is_named { Some(self.parse_ident("an index or a table")?) } else { None };
-                Ok(Statement::Reindex(name))
-            }
+            "truncate" => self.parse_truncate(),
+            "reindex" => self.parse_maintenance("REINDEX"),
+            "vacuum" => self.parse_maintenance("VACUUM"),
+            "checkpoint" => self.parse_maintenance("CHECKPOINT"),
+            "comment" if self.eat_keywords(&["comment", "on"]) => self.parse_comment(),
             "with" => self.parse_with_statement(/* is_top_level */ true),
-            "select" | "values" | "table" => Ok(Statement::Query(self.parse_query()?)),
+            "select" => self.parse_select_statement(),
+            "values" | "table" => Ok(Statement::Query(self.parse_query()?)),
             "begin" | "start" | "set" | "commit" | "end" | "rollback" | "abort" | "savepoint"
             | "release" | "prepare" => {
                 Ok(Statement::Transaction(self.parse_transaction_control(&word)?))
             }
             _ if self.at_symbol("(") => Ok(Statement::Query(self.parse_query()?)),
             _ => {
+                self.refuse_other_statements()?;
                 let error = SqlError::at(
                     SqlState::SyntaxError,
                     self.peek().span,
@@ -387,10 +383,12 @@ impl<'t> Parser<'t> {
 
     /// Accepts an optional `public.` qualifier; there is no other schema.
     fn parse_table_name(&mut self) -> SqlResult<Ident> {
-        if self.at_keyword("public") && matches!(self.peek_nth(1).kind, TokenKind::Symbol(".")) {
-            self.pos += 2;
+        self.skip_schema("public");
+        let name = self.parse_ident("a table")?;
+        if self.at_symbol(".") {
+            return Err(self.refusal(&format!("schema \"{}\"", name.text)));
         }
-        self.parse_ident("a table")
+        Ok(name)
     }
 
     /// Parses `(a, b, …)`.

@@ -50,6 +50,21 @@ pub fn without_double_quotes(text: &str) -> String {
     rewritten + &text[pos..].replace('"', "")
 }
 
+/// The identifier as a string literal, as `nextval` takes it.
+pub(crate) fn quote_regclass(name: &str) -> String {
+    format!("'{}'", quote_ident(name).replace('\'', "''"))
+}
+
+pub(crate) fn quote_ident(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// The relation that a string such as `public."Orders"` names.
+pub(crate) fn relation_name(text: &str) -> crate::SqlResult<String> {
+    let name = super::Parser::new(text, Dialect::Postgres)?.parse_table_name()?;
+    Ok(if name.span.end as usize == text.trim_end().len() { name.text } else { text.into() })
+}
+
 #[cfg(test)]
 mod tests {
     use super::without_double_quotes;

@@ -3,6 +3,10 @@
 use super::TypeName;
 use super::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
 pub use super::copy::{CopyIn, CopyOptions};
+use super::schema::{
+    AlterTable, BoundSpec, ColumnDefault, DefineSequence, DropOptions, LikeClause, Maintenance,
+    Overriding, PartitionStrategy, Truncate, UniqueConstraint,
+};
 pub use super::session::{Execute, Prepare, SessionCommand};
 use super::type_ddl::TypeStatement;
 use crate::error::Span;
@@ -16,7 +20,7 @@ pub enum Statement {
     /// SELECT, VALUES or WITH.
     Query(Query),
     Explain(ExplainOptions, Box<Self>),
-    CreateTable(CreateTable),
+    CreateTable(Box<CreateTable>),
     CreateIndex(CreateIndex),
     /// CREATE, ALTER or DROP of an enum type or a domain.
     Type(Box<TypeStatement>),
@@ -28,10 +32,11 @@ pub enum Statement {
     Delete(Delete),
     /// ANALYZE of these tables, or of all if there are none.
     Analyze(Vec<Ident>),
-    /// REINDEX. A no-op, since indexes never need rebuilding.
-    Reindex(Option<Ident>),
+    Truncate(Truncate),
+    Maintenance(Maintenance),
+    DefineSequence(DefineSequence),
     Transaction(TransactionControl),
-    AlterTable(Ident, AlterTableAction),
+    AlterTable(AlterTable),
     /// `ON SHARD s0 statement`
     OnShard(usize, Box<Self>),
     Reshard(ReshardAction),
@@ -58,17 +63,6 @@ pub enum Statement {
     Prepare(Prepare),
     Execute(Execute),
     CopyIn(CopyIn),
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum AlterTableAction {
-    /// ADD COLUMN or ADD CONSTRAINT, represented as a table with only that element.
-    Add(Box<CreateTable>),
-    /// RESERVE COLUMN: the catalog gets one plain column, which each shard has yet to add.
-    Reserve(Box<CreateTable>),
-    DropColumn(Ident),
-    /// Applies to the time partitions before a bound.
-    Partitions(PartitionAction, Expr),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,6 +128,7 @@ impl Statement {
                 | Self::CreateView(_)
                 | Self::CreateFeed { .. }
                 | Self::Drop(_)
+                | Self::DefineSequence(_)
                 | Self::AlterTable(..)
                 | Self::Reshard(_)
         )
@@ -221,12 +216,23 @@ pub struct CreateTable {
     pub name: Ident,
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDef>,
-    /// The columns of each unique constraint, and whether it is the primary key.
-    pub unique_constraints: Vec<(Vec<Ident>, bool)>,
-    pub checks: Vec<Expr>,
+    pub is_temporary: bool,
+    pub like: Option<LikeClause>,
+    pub unique_constraints: Vec<UniqueConstraint>,
+    /// Each with its name, if any.
+    pub checks: Vec<(Option<Ident>, Expr)>,
+    /// NOT VALID: existing rows are exempt from the constraint.
+    pub skips_validation: bool,
     pub foreign_keys: Vec<ForeignKey>,
     pub sharding: Option<ShardBy>,
+    /// Time partitions.
     pub partition_by: Option<Box<PartitionBy>>,
+    /// Declarative partitions.
+    pub partition_key: Option<(PartitionStrategy, Vec<Expr>)>,
+    pub partition_of: Option<(Ident, BoundSpec)>,
+    /// Names for the columns of `query`.
+    pub column_aliases: Vec<Ident>,
+    pub with_no_data: bool,
     /// The query of CREATE TABLE ... AS SELECT.
     pub query: Option<Box<Query>>,
 }
@@ -234,14 +240,14 @@ pub struct CreateTable {
 impl CreateTable {
     /// The only element, if that is a column without a default or constraints.
     pub(crate) fn plain_column(&self) -> Option<&ColumnDef> {
-        let [column @ ColumnDef { is_identity: false, not_null: false, default: None, .. }] =
-            &self.columns[..]
-        else {
+        let [column @ ColumnDef { not_null: false, default: None, .. }] = &self.columns[..] else {
             return None;
         };
-        let constraints =
-            self.unique_constraints.len() + self.checks.len() + self.foreign_keys.len();
-        (constraints == 0).then_some(column)
+        (!self.has_constraints()).then_some(column)
+    }
+
+    pub(crate) fn has_constraints(&self) -> bool {
+        self.unique_constraints.len() + self.checks.len() + self.foreign_keys.len() > 0
     }
 
     /// An empty table definition.
@@ -256,6 +262,13 @@ impl CreateTable {
             foreign_keys: Vec::new(),
             sharding: None,
             partition_by: None,
+            partition_key: None,
+            partition_of: None,
+            column_aliases: Vec::new(),
+            with_no_data: false,
+            is_temporary: false,
+            like: None,
+            skips_validation: false,
             query: None,
         }
     }
@@ -263,6 +276,7 @@ impl CreateTable {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ForeignKey {
+    pub name: Option<Ident>,
     pub columns: Vec<Ident>,
     /// The referenced table.
     pub referenced_table: Ident,
@@ -270,29 +284,29 @@ pub struct ForeignKey {
     pub referenced_columns: Vec<Ident>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
+    pub is_deferred: bool,
 }
 
 /// The action of ON DELETE or ON UPDATE.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReferentialAction {
-    /// NO ACTION or RESTRICT: the statement fails.
+    /// Fails unless another row now has the referenced key.
     #[default]
+    NoAction,
     Restrict,
     Cascade,
     SetNull,
+    SetDefault,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ColumnDef {
     pub name: Ident,
     pub data_type: TypeName,
-    /// Whether the column aliases the row ID when it is the primary key: SQLite's INTEGER,
-    /// PostgreSQL's SERIAL.
+    /// Whether the column aliases the row ID when it is the primary key: SQLite's INTEGER.
     pub can_alias_rowid: bool,
-    /// SERIAL, AS IDENTITY, or DEFAULT gen_random_uuid().
-    pub is_identity: bool,
     pub not_null: bool,
-    pub default: Option<Expr>,
+    pub default: Option<ColumnDefault>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -324,12 +338,14 @@ pub enum ShardMethod {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateIndex {
-    pub name: Ident,
+    pub name: Option<Ident>,
     pub if_not_exists: bool,
     pub unique: bool,
     pub scope: IndexScope,
     pub table: Ident,
-    pub columns: Vec<Ident>,
+    pub keys: Vec<Expr>,
+    /// False for access methods such as GIN, which the planner does not use.
+    pub is_searchable: bool,
     /// INCLUDE columns.
     pub included: Vec<Ident>,
     /// WHERE.
@@ -348,17 +364,10 @@ pub struct CreateView {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct DropStatement {
-    pub object_type: ObjectType,
-    pub name: Ident,
-    pub if_exists: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ObjectType {
-    Table,
-    View,
-    Index,
-    Feed,
+    /// As in `Catalog::relation_kind`.
+    pub kind: &'static str,
+    pub names: Vec<Ident>,
+    pub options: DropOptions,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -372,6 +381,7 @@ pub struct Insert {
     pub rows: Option<Query>,
     /// Set for COPY.
     pub csv: Option<CopyData>,
+    pub overriding: Option<Overriding>,
     /// Applies to unique violations that `on_conflict` does not handle. Set by SQLite's `INSERT OR
     /// IGNORE`, `INSERT OR REPLACE` and `REPLACE INTO`.
     pub default_resolution: ConflictResolution,
@@ -398,6 +408,7 @@ impl Insert {
             columns: Vec::new(),
             rows: None,
             csv: None,
+            overriding: None,
             default_resolution: ConflictResolution::Fail,
             on_conflict: None,
             returning: Vec::new(),

@@ -3,6 +3,7 @@
 use super::CompositeOp;
 use crate::dialect::Dialect;
 use crate::functions::{Builtin, builtins};
+use crate::sequence::SequenceFunction;
 use crate::value::Type;
 
 /// The dialects that provide a function.
@@ -26,6 +27,8 @@ impl Dialects {
 /// A scalar function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
+    Sequence(SequenceFunction),
+    SatisfiesHashPartition,
     Builtin(&'static Builtin),
     Composite(CompositeOp),
     Abs,
@@ -121,11 +124,12 @@ impl Function {
 
     #[must_use]
     pub fn name(self) -> &'static str {
-        if let Self::Builtin(builtin) = self {
-            return builtin.name;
-        }
-        if let Self::Composite(op) = self {
-            return op.name();
+        match self {
+            Self::Composite(op) => return op.name(),
+            Self::Builtin(builtin) => return builtin.name,
+            Self::Sequence(function) => return function.name(),
+            Self::SatisfiesHashPartition => return "satisfies_hash_partition",
+            _ => {}
         }
         FUNCTIONS.iter().find(|(_, function, ..)| *function == self).map_or("", |(name, ..)| name)
     }

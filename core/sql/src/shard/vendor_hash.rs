@@ -78,9 +78,7 @@ impl VendorHash {
                 return (u64::from(token) / ((1 << 32) / shards).max(1)).min(shards - 1);
             }
             (Self::Postgres, _) => {
-                return postgres_hash(&key, key_type, PARTITION_SEED)
-                    .wrapping_add(HASH_COMBINE_CONSTANT)
-                    % shards;
+                return partition_hash([(&key, key_type)].into_iter()) % shards;
             }
             (Self::VitessHash, Value::Integer(key)) => vitess_hash(*key),
             (Self::VitessNumeric, Value::Integer(key)) => *key as u64,
@@ -93,6 +91,15 @@ impl VendorHash {
         let bits = if shards <= 256 { 8 } else { 16 };
         (((keyspace_id >> (64 - bits)) + 1) * shards - 1) >> bits
     }
+}
+
+/// The hash by which PostgreSQL assigns a row to a partition. NULL keys are skipped.
+pub(crate) fn partition_hash<'v>(keys: impl Iterator<Item = (&'v Value, Type)>) -> u64 {
+    keys.filter(|(key, _)| !key.is_null()).fold(0, |hash: u64, (key, key_type)| {
+        hash ^ [HASH_COMBINE_CONSTANT, hash << 54, hash >> 7]
+            .into_iter()
+            .fold(postgres_hash(key, key_type, PARTITION_SEED), u64::wrapping_add)
+    })
 }
 
 /// DES with a key of zeros.

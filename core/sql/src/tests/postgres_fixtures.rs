@@ -200,6 +200,26 @@ fn volatile_functions() {
 }
 
 #[test]
+fn sequences() {
+    check_fixture("sequences", include_str!("postgres_fixtures/sequences.sql"));
+}
+
+#[test]
+fn referential_actions() {
+    check_fixture("referential_actions", include_str!("postgres_fixtures/referential_actions.sql"));
+}
+
+#[test]
+fn partitions() {
+    check_fixture("partitions", include_str!("postgres_fixtures/partitions.sql"));
+}
+
+#[test]
+fn migrations() {
+    check_fixture("migrations", include_str!("postgres_fixtures/migrations.sql"));
+}
+
+#[test]
 fn add_and_drop_column() {
     check_fixture("alter", include_str!("postgres_fixtures/alter.sql"));
 }

@@ -143,7 +143,7 @@ fn vocabulary_text(table: &Table, position: usize) -> Option<String> {
 pub(super) fn from_checks(table: &Table, position: usize) -> Option<String> {
     let column = &table.columns[position];
     let is_separator = |it: char| !it.is_alphanumeric() && it != '_' && it != '-';
-    let checks = table.checks.iter().map(|(text, _)| text.as_str());
+    let checks = table.checks.iter().map(|it| it.text.as_str());
     let checks = checks.filter(|it| it.split(is_separator).any(|it| it == column.name));
     let text = checks.collect::<Vec<_>>().join(" ");
     if column.data_type.is_string() {

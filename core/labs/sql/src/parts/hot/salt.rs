@@ -19,7 +19,7 @@ pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
     let is_constrained = table.is_unique_column(position)
         || table.indexes.iter().any(|it| it.unique && it.references_column(position))
         || table.foreign_keys.iter().any(|it| it.columns.contains(&position))
-        || table.checks.iter().any(|(text, _)| words(text).any(|it| it == counter));
+        || table.checks.iter().any(|check| words(&check.text).any(|it| it == counter));
     is_constrained
         .then(|| format!("the constraint on `{counter}` cannot be enforced across sub-keys"))
 }

@@ -134,7 +134,9 @@ pub(crate) fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
 }
 
 pub(super) fn cascades(key: &ForeignKeyConstraint) -> bool {
-    [key.on_delete, key.on_update] != [ReferentialAction::Restrict; 2]
+    [key.on_delete, key.on_update]
+        .iter()
+        .any(|it| !matches!(it, ReferentialAction::NoAction | ReferentialAction::Restrict))
 }
 
 /// The number of rows that a statement returned or wrote.

@@ -1,0 +1,169 @@
+//! Builds the rows of an INSERT, with defaults and row IDs. Gateways reserve row IDs in blocks.
+
+use super::sequence_calls::{CallStep, SequenceRequest};
+use super::state::JobState;
+use super::write::{RowChanges, WriteExecution, WriteOptions};
+use super::{Gateway, Responses};
+use crate::catalog::Table;
+use crate::functions::unsupported;
+use crate::metadata::{MetadataRequest, MetadataResponse};
+use crate::parse::statement::CopyData;
+use crate::value::{Row, Value, apply_numeric_affinity};
+use crate::{SqlError, SqlResult, SqlState, csv};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+/// Values reserved beyond those that the current statement needs.
+const BLOCK_SIZE: i64 = 1_000;
+
+#[derive(Clone, Debug)]
+pub(super) enum InsertSource {
+    Rows(Vec<Row>),
+    Csv(CopyData),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PendingInsert {
+    table: Rc<Table>,
+    /// The target column of each source value, or `column_defaults::DISCARDED`.
+    positions: Vec<usize>,
+    source: InsertSource,
+    pub(super) options: WriteOptions,
+}
+
+impl PendingInsert {
+    pub(super) fn start(
+        table: Rc<Table>,
+        positions: Vec<usize>,
+        source: InsertSource,
+        options: WriteOptions,
+    ) -> JobState {
+        JobState::Insert(Box::new(Self { table, positions, source, options }))
+    }
+
+    pub(super) fn advance(
+        self: Box<Self>,
+        gateway: &mut Gateway,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let block = gateway.row_ids.entry(self.table.created_at).or_default();
+        if let Some(MetadataResponse::Block(new)) = input.answer()
+            && new.end > block.end
+        {
+            *block = (if new.start == block.end { block.start } else { new.start })..new.end;
+        }
+        let (mut next_id, end) = (block.start.max(self.table.min_row_id), block.end);
+        let count = match &self.source {
+            InsertSource::Rows(rows) => rows.len(),
+            InsertSource::Csv(data) => data.text.split(['\n', '\r']).count(),
+        } as i64;
+        if next_id.saturating_add(count) > end {
+            return Ok(self.allocate(next_id, count));
+        }
+        if let Some(request) = self.missing_reservation(gateway, count) {
+            return Ok(request.send(JobState::Insert(self)));
+        }
+        let rows = self.build_rows(&mut next_id, gateway);
+        // An explicit row ID moves the counter past it, possibly out of the block.
+        if next_id > end {
+            return Ok(self.allocate(next_id, count));
+        }
+        gateway.row_ids.insert(self.table.created_at, next_id..end);
+        let changes =
+            RowChanges { inserted: rows?, writes_unique_keys: true, ..RowChanges::default() };
+        Ok(JobState::Write(WriteExecution::new(self.table, changes, self.options, "INSERT").into()))
+    }
+
+    fn allocate(self: Box<Self>, min_end: i64, count: i64) -> JobState {
+        let request = MetadataRequest::Allocate {
+            table: self.table.created_at,
+            min_end,
+            count: count + BLOCK_SIZE,
+        };
+        JobState::ask(request, JobState::Insert(self))
+    }
+
+    /// The positions of the omitted columns whose defaults differ in each row.
+    fn volatile_columns(&self) -> impl Iterator<Item = usize> {
+        (0..self.table.columns.len())
+            .filter(|it| self.table.columns[*it].is_identity && !self.positions.contains(it))
+    }
+
+    fn missing_reservation(&self, gateway: &Gateway, row_count: i64) -> Option<SequenceRequest> {
+        let names: Vec<_> =
+            self.volatile_columns().flat_map(|it| self.table.columns[it].sequences()).collect();
+        names.iter().find_map(|name| {
+            let calls = names.iter().filter(|it| *it == name).count() as i64;
+            gateway.reserve_values(gateway.catalog.sequences.get(name)?, row_count * calls)
+        })
+    }
+
+    fn build_rows(&self, next_id: &mut i64, gateway: &mut Gateway) -> SqlResult<Vec<Row>> {
+        let defaults = self.table.default_values(&gateway.settings)?;
+        let data = match &self.source {
+            InsertSource::Rows(rows) => {
+                return rows
+                    .iter()
+                    .map(|row| self.build_row(row, &defaults, next_id, gateway))
+                    .collect();
+            }
+            InsertSource::Csv(data) => data,
+        };
+        let (mut rows, mut skip_header) = (Vec::new(), data.has_header);
+        csv::read(&data.text, &mut |cells| {
+            if cells.len() != self.positions.len() {
+                let message =
+                    format!("expected {} fields, found {}", self.positions.len(), cells.len());
+                return Err(SqlError::new(SqlState::BadCopyFileFormat, message));
+            }
+            if !core::mem::take(&mut skip_header) {
+                rows.push(self.build_row(cells, &defaults, next_id, gateway)?);
+            }
+            Ok(())
+        })?;
+        Ok(rows)
+    }
+
+    /// Fills in defaults, generated values and the row ID.
+    fn build_row(
+        &self,
+        values: &[Value],
+        defaults: &[Value],
+        next_id: &mut i64,
+        gateway: &mut Gateway,
+    ) -> SqlResult<Row> {
+        let table = &*self.table;
+        let mut row = Vec::with_capacity(table.columns.len() + 1);
+        row.extend_from_slice(defaults);
+        for (position, value) in self.positions.iter().zip(values) {
+            if let Some(slot) = row.get_mut(*position) {
+                *slot = value.clone();
+            }
+        }
+        for position in self.volatile_columns() {
+            let default = table.columns[position].default.resolve(&gateway.settings)?;
+            let CallStep::Done(value) =
+                gateway.eval_with_sequences(&default, &[], &mut Vec::new(), 1)?
+            else {
+                return Err(unsupported(
+                    "a default that calls setval() or computes a sequence name",
+                ));
+            };
+            row[position] = value;
+        }
+        let mut row_id = *next_id;
+        // As in SQLite, an INTEGER PRIMARY KEY column may be an alias for the row ID.
+        if let Some(position) = table.rowid_alias {
+            match apply_numeric_affinity(&row[position]) {
+                Value::Null => row[position] = Value::Integer(row_id),
+                Value::Integer(explicit_id) => row_id = explicit_id,
+                _ => return Err(table.invalid_row_id(position)),
+            }
+        }
+        *next_id = row_id.saturating_add(1).max(*next_id);
+        row.push(Value::Integer(row_id));
+        table.coerce_and_validate(row, &gateway.settings)
+    }
+}

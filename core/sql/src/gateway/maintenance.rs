@@ -1,0 +1,88 @@
+//! TRUNCATE, and the maintenance statements that have nothing to do here.
+//!
+//! TRUNCATE runs as DELETE statements, so that it is transactional and reaches change feeds. Their
+//! foreign key actions run last, and find only the rows that were inserted concurrently.
+
+use super::Gateway;
+use super::ddl::command_complete;
+use super::dml::column_position;
+use super::state::JobState;
+use crate::catalog::Table;
+use crate::functions::unsupported;
+use crate::parse::schema::{Maintenance, Truncate};
+use crate::parse::{parse, quote_ident, quote_regclass};
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
+
+impl Gateway {
+    pub(super) fn plan_maintenance(&self, statement: &Maintenance) -> SqlResult<JobState> {
+        for (name, columns) in &statement.targets {
+            if self.catalog.relation_kind(&name.text).is_none_or(|kind| kind == "table") {
+                let table = self.resolve_target(name)?;
+                columns.iter().try_for_each(|it| column_position(&table, it).map(drop))?;
+            }
+        }
+        Ok(command_complete(statement.command_tag))
+    }
+
+    pub(super) fn plan_truncate(&mut self, truncate: &Truncate) -> SqlResult<JobState> {
+        let tables = self.truncated_tables(truncate)?;
+        let mut script: Vec<String> =
+            tables.keys().map(|it| format!("DELETE FROM {}", quote_ident(it))).collect();
+        for (name, sequence) in self.catalog.sequences.iter().filter(|_| truncate.restart_identity)
+        {
+            let owner = sequence.owner.as_ref().map(|(table, _)| *table);
+            if tables
+                .values()
+                .any(|it| it.target_partition.is_none() && Some(it.created_at) == owner)
+            {
+                if self.session.txn.in_block {
+                    return Err(unsupported("RESTART IDENTITY inside a transaction block"));
+                }
+                script.push(format!(
+                    "SELECT setval({}, '{}', false)",
+                    quote_regclass(name),
+                    sequence.start
+                ));
+            }
+        }
+        self.session.txn.has_foreign_key_actions |= script.len() > 1;
+        let statements =
+            parse(&script.join(";"), self.settings.dialect)?.into_iter().map(|(it, _)| it);
+        Ok(JobState::Script(statements.collect(), "TRUNCATE TABLE"))
+    }
+
+    fn truncated_tables(&self, truncate: &Truncate) -> SqlResult<BTreeMap<String, Rc<Table>>> {
+        let mut tables = BTreeMap::new();
+        for name in &truncate.tables {
+            let table = self
+                .catalog
+                .table(&name.text)
+                .ok_or_else(|| self.catalog.not_a("table", &name.text).with_span(name.span))?;
+            if table.partition_key().is_some() && truncate.only.contains(name) {
+                return Err(SqlError::at(
+                    SqlState::WrongObjectType,
+                    name.span,
+                    "cannot truncate only a partitioned table",
+                ));
+            }
+            tables.insert(name.text.clone(), table);
+        }
+        let mut unvisited: Vec<_> = tables.values().cloned().collect();
+        while let Some(parent) = unvisited.pop() {
+            for (child, _) in self.catalog.referencing(&parent.name) {
+                if tables.insert(child.name.clone(), Rc::clone(child)).is_some() {
+                    continue;
+                }
+                if !truncate.cascade {
+                    let message = "cannot truncate a table referenced in a foreign key constraint";
+                    return Err(SqlError::new(SqlState::FeatureNotSupported, message).hint(
+                        format!("truncate \"{}\" at the same time, or use CASCADE", child.name),
+                    ));
+                }
+                unvisited.push(Rc::clone(child));
+            }
+        }
+        Ok(tables)
+    }
+}

@@ -1,0 +1,201 @@
+//! Plans CREATE TABLE, ALTER TABLE, DROP and sequence DDL as edits of the catalog.
+//!
+//! A statement first runs with all tables taken to be empty. If it asks for rows, the gateway reads
+//! those tables while other transactions are held back, and runs it again. The shards' steps follow
+//! from the difference between the old catalog and the new one.
+
+mod alter_table;
+mod columns;
+mod constraints;
+mod create_table;
+mod drop;
+mod drop_column;
+mod partitions;
+mod sequences;
+
+pub(super) use constraints::choose_name;
+pub(super) use create_table::TableFill;
+pub(super) use drop_column::drop_column;
+
+use super::Gateway;
+use super::dml::Continuation;
+use super::global_index::global_index_table;
+use super::read::QueryExecution;
+use super::schema_change::SchemaOps;
+use super::state::JobState;
+use crate::SqlResult;
+use crate::bind::Binder;
+use crate::catalog::{Catalog, Table};
+use crate::parse::statement::Statement;
+use crate::shard::SchemaOp;
+use crate::txn::{Timestamp, protocol_error};
+use crate::value::Row;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{rc::Rc, string::String, vec::Vec};
+
+/// Keyed by `Table::created_at`, which a rename preserves.
+type TableRows = BTreeMap<Timestamp, Vec<Row>>;
+
+#[derive(Clone, Debug)]
+pub(super) struct PendingEdit {
+    statement: Statement,
+    rows: TableRows,
+    awaited: Timestamp,
+}
+
+impl PendingEdit {
+    pub(super) fn resume(
+        mut self,
+        gateway: &mut Gateway,
+        mut rows: Vec<Row>,
+    ) -> SqlResult<JobState> {
+        rows.sort_by(|a, b| a.last().cmp(&b.last()));
+        self.rows.insert(self.awaited, rows);
+        gateway.edit_schema(&self.statement, self.rows)
+    }
+}
+
+struct SchemaEdit<'g> {
+    gateway: &'g mut Gateway,
+    rows: TableRows,
+    /// A table whose rows were requested but have not been read.
+    unread: Option<Rc<Table>>,
+    rewritten: BTreeSet<Timestamp>,
+    /// Steps with which the shards add a column themselves.
+    shard_ops: Vec<SchemaOp>,
+}
+
+impl Gateway {
+    /// Plans a scan of all columns and the row ID.
+    pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let plan = binder.bind_scan(table)?;
+        self.plan_read(plan, &binder.columns, /* is_explain */ false)
+    }
+
+    pub(super) fn edit_schema(
+        &mut self,
+        statement: &Statement,
+        rows: TableRows,
+    ) -> SqlResult<JobState> {
+        let mut edit = SchemaEdit {
+            gateway: self,
+            rows: rows.clone(),
+            unread: None,
+            rewritten: BTreeSet::new(),
+            shard_ops: Vec::new(),
+        };
+        let next = edit.run(statement);
+        let unread = edit.unread.take();
+        if next.is_ok() && unread.is_none() && edit.has_changes() {
+            let ops = edit.into_ops();
+            return Ok(self.change_schema_then(ops, next?));
+        }
+        self.catalog = (*self.committed_catalog).clone();
+        let Some(table) = unread.filter(|_| next.is_ok()) else { return next };
+        let pending = PendingEdit { statement: statement.clone(), rows, awaited: table.created_at };
+        Ok(JobState::Read(
+            self.plan_full_scan(&table)?.into(),
+            Continuation::EditSchema(pending.into()),
+        ))
+    }
+}
+
+impl SchemaEdit<'_> {
+    /// Returns the state to enter after the commit.
+    fn run(&mut self, statement: &Statement) -> SqlResult<JobState> {
+        match statement {
+            Statement::CreateTable(create) => self.create_table(create),
+            Statement::AlterTable(alter) => self.alter_table(alter),
+            Statement::DefineSequence(define) => self.define_sequence(define),
+            Statement::Drop(drop) => self.drop_objects(drop),
+            _ => Err(protocol_error()),
+        }
+    }
+
+    fn binder(&self) -> Binder<'_> {
+        Binder::new(&self.gateway.catalog, &self.gateway.settings)
+    }
+
+    fn store(&mut self, table: Table) {
+        self.gateway
+            .catalog
+            .tables
+            .insert(table.name.clone(), Rc::new(Table { target_partition: None, ..table }));
+    }
+
+    fn stored_rows(&mut self, table: &Table) -> &mut Vec<Row> {
+        self.rows.entry(table.created_at).or_insert_with(|| {
+            let old = self
+                .gateway
+                .committed_catalog
+                .tables
+                .values()
+                .find(|it| it.created_at == table.created_at);
+            self.unread = self.unread.take().or(old.cloned());
+            Vec::new()
+        })
+    }
+
+    fn read(&mut self, table: &Table) -> Vec<Row> {
+        self.stored_rows(table).clone()
+    }
+
+    /// The rows with which the shards will rebuild the table and its indexes.
+    fn rewrite(&mut self, table: &Table) -> &mut Vec<Row> {
+        self.rewritten.insert(table.created_at);
+        self.stored_rows(table)
+    }
+
+    /// Views are bound on every use, so an edit can invalidate them or change their columns.
+    fn affected_views(&self) -> Vec<String> {
+        let Gateway { catalog, committed_catalog, settings, .. } = &*self.gateway;
+        let affected = catalog.views.iter().filter(|(_, view)| {
+            let columns =
+                |catalog: &Catalog| Binder::new(catalog, settings).view_columns(view).ok();
+            columns(catalog) != columns(committed_catalog)
+        });
+        affected.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Once rows have been read, the change must commit even if it only validated them.
+    fn has_changes(&self) -> bool {
+        let (new, old) = (&self.gateway.catalog, &self.gateway.committed_catalog);
+        !self.rows.is_empty()
+            || new.tables.values().map(Rc::as_ptr).ne(old.tables.values().map(Rc::as_ptr))
+            || new.views.keys().ne(old.views.keys())
+            || (&new.sequences, &new.feeds) != (&old.sequences, &old.feeds)
+    }
+
+    fn into_ops(mut self) -> SchemaOps {
+        let adds_column = !self.shard_ops.is_empty();
+        let mut ops = self.gateway.schema_ops(self.shard_ops);
+        let (new, old) = (&mut self.gateway.catalog, &self.gateway.committed_catalog);
+        let kept: BTreeSet<_> = new
+            .stored_tables()
+            .filter(|it| !self.rewritten.contains(&it.created_at))
+            .map(|it| &it.name)
+            .collect();
+        for table in old.stored_tables().filter(|it| !kept.contains(&it.name)) {
+            ops.push_to_all(&SchemaOp::Drop(table.name.clone()));
+        }
+        for table in new.tables.values_mut() {
+            if self.rewritten.contains(&table.created_at) {
+                for position in 0..table.indexes.len() {
+                    Rc::make_mut(table).indexes[position].backing_table =
+                        global_index_table(&new.layout, table, &table.indexes[position]);
+                }
+                let rows = self.rows.remove(&table.created_at).unwrap_or_default();
+                ops.load(table, rows.iter().cloned());
+                table.indexes.iter().for_each(|index| ops.backfill(table, index, &rows));
+                // Rebuilt asynchronous indexes get new feeds, without the changes in the old layout.
+                new.feeds.retain(|_, feed| !feed.is_for_index || feed.table != table.name);
+            } else if !adds_column
+                && old.tables.get(&table.name).is_none_or(|it| !Rc::ptr_eq(it, table))
+            {
+                ops.push_to_all(&SchemaOp::Define(Rc::clone(table)));
+            }
+        }
+        ops
+    }
+}

@@ -1,0 +1,299 @@
+//! Performs `nextval`, `currval`, `lastval` and `setval`.
+//!
+//! A gateway reserves CACHE values at a time. Its sessions share them, so values are consecutive on
+//! one gateway, and unique but unordered across gateways.
+
+use super::dml::Continuation;
+use super::state::JobState;
+use super::{Gateway, Responses};
+use crate::bind::DeferredOutputs;
+use crate::catalog::Catalog;
+use crate::executor::{Evaluation, Executor, PhysicalExpr};
+use crate::limits::MAX_SEQUENCE_CALLS;
+use crate::metadata::{MetadataRequest, MetadataResponse, SequenceId, SequenceUpdate};
+use crate::parse::relation_name;
+use crate::sequence::{Position, Sequence, SequenceFunction};
+use crate::txn::Timestamp;
+use crate::value::Row;
+use crate::{Dialect, SqlError, SqlResult, SqlState, Value};
+use alloc::{boxed::Box, collections::BTreeMap, format, rc::Rc, vec::Vec};
+
+/// The unused part of a gateway's reservation.
+#[derive(Clone, Debug)]
+pub(super) struct SequenceBlock {
+    sequence: Rc<Sequence>,
+    position: Position,
+    remaining: i64,
+}
+
+/// The state behind `currval` and `lastval`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SessionSequences {
+    values: BTreeMap<SequenceId, i64>,
+    last_used: Option<SequenceId>,
+}
+
+pub(super) enum CallStep {
+    Done(Value),
+    /// Evaluation can continue once this request has completed.
+    Request(SequenceRequest),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct SequenceRequest(Rc<Sequence>, SequenceUpdate);
+
+impl SequenceRequest {
+    pub(super) fn send(self, next: JobState) -> JobState {
+        let request = match self.1 {
+            // `setval` first needs a timestamp that orders it after all earlier calls.
+            SequenceUpdate::Set { at: Timestamp::ZERO, .. } => MetadataRequest::Timestamp,
+            update => MetadataRequest::UpdateSequence(Rc::clone(&self.0), update),
+        };
+        JobState::ask(request, JobState::AwaitSequence(self, Box::new(next)))
+    }
+
+    pub(super) fn advance(
+        mut self,
+        gateway: &mut Gateway,
+        next: JobState,
+        input: &Responses,
+    ) -> JobState {
+        if let (SequenceUpdate::Set { at, .. }, Ok(now)) = (&mut self.1, input.timestamp()) {
+            *at = now;
+            return self.send(next);
+        }
+
+        let Self(sequence, update) = self;
+        let old = gateway.sequence_blocks.remove(&sequence.id);
+        if let (
+            SequenceUpdate::Reserve(count),
+            Some(&MetadataResponse::SequencePosition(position)),
+        ) = (update, input.answer())
+        {
+            let adjacent = old.filter(|it| sequence.skip(it.position, it.remaining) == position);
+            let mut block = adjacent.unwrap_or(SequenceBlock { sequence, position, remaining: 0 });
+            block.remaining = block.remaining.saturating_add(count);
+            gateway.sequence_blocks.insert(block.sequence.id.clone(), block);
+        }
+        next
+    }
+}
+
+/// Fills in the deferred outputs of a read phase, row by row.
+#[derive(Clone, Debug)]
+pub(super) struct SequenceCalls {
+    outputs: Rc<DeferredOutputs>,
+    rows: Vec<Row>,
+    next: Continuation,
+    finished_rows: usize,
+    finished_outputs: usize,
+    /// The results of the calls that the current expression has made.
+    results: Vec<Value>,
+}
+
+impl SequenceCalls {
+    pub(super) fn start(
+        outputs: Rc<DeferredOutputs>,
+        rows: Vec<Row>,
+        next: Continuation,
+    ) -> JobState {
+        JobState::CallSequences(Box::new(Self {
+            outputs,
+            rows,
+            next,
+            finished_rows: 0,
+            finished_outputs: 0,
+            results: Vec::new(),
+        }))
+    }
+
+    pub(super) fn advance(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
+        let (outputs, row_count) = (Rc::clone(&self.outputs), self.rows.len());
+        while let Some(row) = self.rows.get_mut(self.finished_rows) {
+            let list = outputs.lists.get(self.finished_rows).or(outputs.lists.first());
+            let Some((position, expr)) = list.and_then(|it| it.get(self.finished_outputs)) else {
+                *row = row[..outputs.width].into();
+                (self.finished_rows, self.finished_outputs) = (self.finished_rows + 1, 0);
+                continue;
+            };
+            match gateway.eval_with_sequences(
+                expr,
+                row,
+                &mut self.results,
+                (row_count - self.finished_rows) as i64,
+            )? {
+                CallStep::Done(value) => Rc::make_mut(row)[*position] = value,
+                CallStep::Request(request) => {
+                    return Ok(request.send(JobState::CallSequences(self)));
+                }
+            }
+            self.finished_outputs += 1;
+            self.results.clear();
+        }
+        gateway.continue_with_rows(self.next, self.rows)
+    }
+}
+
+impl Continuation {
+    pub(super) fn final_consumer(&self) -> &Self {
+        if let Self::CallSequences(_, next) = self { next } else { self }
+    }
+
+    pub(super) fn after_sequence_calls(self, outputs: Option<Rc<DeferredOutputs>>) -> Self {
+        match outputs {
+            Some(outputs) => Self::CallSequences(outputs, Box::new(self)),
+            None => self,
+        }
+    }
+}
+
+impl Gateway {
+    /// Evaluates as far as the reserved values allow. `demand` is the number of rows still to come.
+    pub(super) fn eval_with_sequences(
+        &mut self,
+        expr: &PhysicalExpr,
+        row: &[Value],
+        results: &mut Vec<Value>,
+        demand: i64,
+    ) -> SqlResult<CallStep> {
+        let seed = self.next_random_seed();
+        while results.len() <= MAX_SEQUENCE_CALLS {
+            let meter = self.settings.meter().with_random_seed(seed);
+            let (function, args) =
+                match Executor::scalar(self.settings.dialect, &meter).resume(expr, row, results)? {
+                    Evaluation::Done(value) => return Ok(CallStep::Done(value)),
+                    Evaluation::Call(function, args) => (function, args),
+                };
+            match self.call_sequence(function, &args, demand)? {
+                CallStep::Done(value) => results.push(value),
+                request => {
+                    // `setval` returns its second argument, whereas `nextval` is called again.
+                    results.extend(args.get(1).cloned());
+                    return Ok(request);
+                }
+            }
+        }
+        let message = format!("an expression can make at most {MAX_SEQUENCE_CALLS} sequence calls");
+        Err(SqlError::new(SqlState::StatementTooComplex, message))
+    }
+
+    fn call_sequence(
+        &mut self,
+        function: SequenceFunction,
+        args: &[Value],
+        demand: i64,
+    ) -> SqlResult<CallStep> {
+        if args.iter().any(Value::is_null) {
+            return Ok(CallStep::Done(Value::Null));
+        }
+        let Some(name) = args.first() else {
+            let exists = |id: &&SequenceId| self.catalog.sequences.values().any(|it| it.id == **id);
+            return self
+                .current_value(function, self.session.sequences.last_used.as_ref().filter(exists));
+        };
+        let sequence =
+            Rc::clone(self.catalog.sequence(&relation_name(&name.to_text(Dialect::Postgres))?)?);
+        match function {
+            SequenceFunction::Current => self.current_value(function, Some(&sequence.id)),
+            _ if self.session.txn.modes.read_only == Some(true) => {
+                let message =
+                    format!("cannot execute {}() in a read-only transaction", function.name());
+                Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message))
+            }
+            SequenceFunction::Set => self.set_value(sequence, &args[1..]),
+            _ => self.next_value(&sequence, demand),
+        }
+    }
+
+    fn current_value(
+        &self,
+        function: SequenceFunction,
+        id: Option<&SequenceId>,
+    ) -> SqlResult<CallStep> {
+        let value = id.and_then(|id| self.session.sequences.values.get(id));
+        value.map(|it| CallStep::Done(Value::Integer(*it))).ok_or_else(|| {
+            let message = format!("{} is not yet defined in this session", function.name());
+            SqlError::new(SqlState::ObjectNotInPrerequisiteState, message)
+        })
+    }
+
+    fn next_value(&mut self, sequence: &Rc<Sequence>, demand: i64) -> SqlResult<CallStep> {
+        let Some(block) = self.sequence_blocks.get_mut(&sequence.id).filter(|it| it.remaining > 0)
+        else {
+            return Ok(CallStep::Request(reservation(sequence, demand)));
+        };
+        block.remaining -= 1;
+        block.position = sequence.next(block.position)?;
+
+        self.session.sequences.values.insert(sequence.id.clone(), block.position.value);
+        self.session.sequences.last_used = Some(sequence.id.clone());
+        Ok(CallStep::Done(Value::Integer(block.position.value)))
+    }
+
+    fn set_value(&mut self, sequence: Rc<Sequence>, args: &[Value]) -> SqlResult<CallStep> {
+        let position = match *args {
+            [Value::Integer(value)] => Position { value, is_called: true },
+            [Value::Integer(value), Value::Boolean(is_called)] => Position { value, is_called },
+            _ => {
+                return Err(SqlError::new(
+                    SqlState::UndefinedFunction,
+                    "setval takes a bigint and a boolean",
+                ));
+            }
+        };
+        sequence.check_bounds(position.value, SqlState::NumericValueOutOfRange)?;
+        if position.is_called {
+            self.session.sequences.values.insert(sequence.id.clone(), position.value);
+        }
+        Ok(CallStep::Request(SequenceRequest(
+            sequence,
+            SequenceUpdate::Set { position, expected: None, at: Timestamp::ZERO },
+        )))
+    }
+
+    /// The request to send, if any, before `nextval` can be called `demand` times.
+    pub(super) fn reserve_values(
+        &self,
+        sequence: &Rc<Sequence>,
+        demand: i64,
+    ) -> Option<SequenceRequest> {
+        let remaining = self.sequence_blocks.get(&sequence.id).map_or(0, |it| it.remaining);
+        (remaining < demand).then(|| reservation(sequence, demand))
+    }
+
+    /// Fails if ALTER SEQUENCE would leave the last value that this gateway issued out of bounds.
+    pub(super) fn check_position(&self, altered: &Sequence) -> SqlResult<()> {
+        let block = self
+            .sequence_blocks
+            .get(&altered.id)
+            .filter(|it| it.sequence.restart_count == altered.restart_count);
+        block.map_or(Ok(()), |it| {
+            altered.check_bounds(it.position.value, SqlState::InvalidParameterValue)
+        })
+    }
+
+    /// Removes the reservations of the sequences that `catalog` alters. The returned requests give
+    /// their values back, unless another gateway has reserved later ones.
+    pub(super) fn release_values(&mut self, catalog: &Catalog) -> Vec<MetadataRequest> {
+        let stale = self
+            .sequence_blocks
+            .extract_if(.., |_, block| catalog.sequences.values().all(|it| *it != block.sequence));
+        stale
+            .map(|(_, SequenceBlock { sequence, position, remaining })| {
+                let update = SequenceUpdate::Set {
+                    position,
+                    expected: Some(sequence.skip(position, remaining)),
+                    at: self.now,
+                };
+                MetadataRequest::UpdateSequence(sequence, update)
+            })
+            .collect()
+    }
+}
+
+fn reservation(sequence: &Rc<Sequence>, demand: i64) -> SequenceRequest {
+    SequenceRequest(
+        Rc::clone(sequence),
+        SequenceUpdate::Reserve(demand.saturating_add(sequence.cache - 1)),
+    )
+}
