@@ -232,7 +232,7 @@ impl Parser<'_> {
             4 if is_keyword("like") => {
                 (Operator::Like { case_insensitive: is_sqlite }, precedences.in_like_between)
             }
-            4 if is_keyword("null") && negated => (Operator::NotNull, IS_PRECEDENCE),
+            4 if is_keyword("null") && negated && is_sqlite => (Operator::NotNull, IS_PRECEDENCE),
             5 if is_keyword("ilike") => {
                 (Operator::Like { case_insensitive: true }, precedences.in_like_between)
             }

@@ -234,7 +234,7 @@ impl Parser<'_> {
         self.skip_column_schema();
         let is_dotted = matches!(self.peek_nth(1).kind, TokenKind::Symbol("."));
         if is_dotted && matches!(self.peek_nth(2).kind, TokenKind::Symbol("*")) {
-            let table = self.parse_table_name()?;
+            let table = self.parse_ident("a table")?;
             self.pos += 2; // Skips `.*`.
             return Ok(SelectItem::Star(Some(table), span.through(self.prev_span())));
         }
