@@ -134,10 +134,18 @@ impl Planner<'_> {
             });
         }
         // Row counts are not kept for the hidden table that stores a global index, so such a table
-        // must not be mistaken for a small one.
-        let access = if total_rows > SEQ_SCAN_MAX_ROWS || row_counts.is_none() {
-            let max_lookups = row_counts.map_or(u64::MAX, |_| estimated_rows / MIN_ROWS_PER_LOOKUP);
-            self.choose_access_path(table, columns, conditions, max_lookups)?
+        // must not be mistaken for a small one. Nor do they include uncommitted rows, which the key
+        // list of a foreign key check often refers to.
+        let access = if total_rows > SEQ_SCAN_MAX_ROWS {
+            self.choose_access_path(
+                table,
+                columns,
+                conditions,
+                estimated_rows / MIN_ROWS_PER_LOOKUP,
+            )?
+        } else if row_counts.is_none() || conditions.iter().any(|it| matches!(it, Expr::InKeys(..)))
+        {
+            self.choose_access_path(table, columns, conditions, /* max_lookups */ u64::MAX)?
         } else {
             AccessPath::FullScan
         };

@@ -128,6 +128,15 @@ fn foreign_key_checks_read_only_the_referenced_rows() {
 }
 
 #[test]
+fn foreign_key_checks_look_up_uncommitted_parents() {
+    let mut cluster = loaded(
+        "CREATE TABLE p (id INT PRIMARY KEY); CREATE TABLE c (id INT REFERENCES p);
+         BEGIN; INSERT INTO p SELECT i FROM generate_series(1, 1000) i",
+    );
+    assert_eq!(rows_processed(&mut cluster, "INSERT INTO c VALUES (7)"), 3);
+}
+
+#[test]
 fn analyze_estimates_skewed_columns() {
     let mut cluster = loaded(
         "CREATE TABLE t (id INT, status TEXT, n INT) SHARD BY RANGE (id) AT (1000, 2000);
