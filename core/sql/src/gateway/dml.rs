@@ -13,6 +13,7 @@ use super::insert::{InsertSource, PendingInsert};
 use super::read::QueryExecution;
 use super::row_locks::{RowLocker, changes_unique_key};
 use super::state::JobState;
+use super::type_change::PendingTypeChange;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Reply, column_defaults};
 use crate::SqlState;
@@ -39,6 +40,8 @@ pub(super) enum Continuation {
     /// Return the rows to the client under these column names.
     Return(Vec<String>),
     ExplainAnalyze(ExplainOptions),
+    /// Check all rows of a table against an altered domain.
+    ValidateType(Box<PendingTypeChange>),
     /// Summarize a sample of `table`, then analyze the `remaining` tables.
     Analyze {
         table: Rc<Table>,
@@ -323,6 +326,7 @@ impl Gateway {
             Continuation::Analyze { table, remaining } => {
                 return self.accept_sample(&table, &rows, remaining);
             }
+            Continuation::ValidateType(change) => return self.validate_type_change(change, &rows),
             Continuation::ExplainAnalyze(_) => {
                 return Err(SqlError::new(
                     SqlState::InternalError,

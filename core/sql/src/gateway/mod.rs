@@ -49,6 +49,7 @@ mod state;
 mod substatements;
 mod time_partitions;
 mod transaction;
+mod type_change;
 mod update_delete;
 mod user_types;
 mod write;

@@ -2,13 +2,13 @@
 
 use super::Gateway;
 use super::state::JobState;
+use super::type_change::PendingTypeChange;
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Table};
 use crate::functions::unsupported;
 use crate::parse::TypeName;
 use crate::parse::ast::Ident;
 use crate::parse::type_ddl::{DomainChange, LabelPosition, TypeAction, TypeChange, TypeStatement};
-use crate::shard::SchemaOp;
 use crate::types::{Domain, EnumType, UserType, UserTypeKind};
 use crate::value::{EnumId, Type};
 use crate::{SqlError, SqlResult, SqlState, limits};
@@ -39,11 +39,11 @@ impl Gateway {
                     names.map(|it| remove_type(&mut catalog, it, is_domain)).collect();
                 dropped?
                     .iter()
-                    .try_for_each(|it| self.check_type_unused(&catalog, it, *cascade))?;
+                    .try_for_each(|it| self.drop_type_dependents(&mut catalog, it, *cascade))?;
                 ("DROP", None)
             }
         };
-        let ops = definition.map(|it| install_type(&mut catalog, it.into())).unwrap_or_default();
+        let tables = definition.map(|it| install_type(&mut catalog, it.into())).unwrap_or_default();
         if verb == "ALTER"
             && let Some(view) = self.view_broken_by(&catalog)
         {
@@ -51,9 +51,12 @@ impl Gateway {
                 "renaming a type or label used by view \"{view}\""
             )));
         }
-        self.catalog = catalog;
-        let tag = format!("{verb} {}", if is_domain { "DOMAIN" } else { "TYPE" });
-        Ok(self.change_schema(self.schema_ops(ops), &tag))
+        let command_tag = format!("{verb} {}", if is_domain { "DOMAIN" } else { "TYPE" });
+        let unchecked =
+            if adds_constraint(&statement.action) { tables.clone() } else { Vec::new() };
+        self.continue_type_change(
+            PendingTypeChange { catalog, tables, unchecked, command_tag }.into(),
+        )
     }
 
     fn new_type_name(&self, name: &Ident) -> SqlResult<String> {
@@ -145,7 +148,7 @@ impl Gateway {
         match change {
             DomainChange::NotNull(not_null) => domain.not_null = *not_null,
             DomainChange::Default(default) => domain.default.clone_from(default),
-            DomainChange::AddCheck { name, condition } => {
+            DomainChange::AddCheck { name, condition, .. } => {
                 let name = new_check_name(domain, domain_name, name.as_ref())?;
                 domain
                     .checks
@@ -172,12 +175,17 @@ impl Gateway {
         })
     }
 
-    fn check_type_unused(
+    fn drop_type_dependents(
         &self,
-        remaining: &Catalog,
+        remaining: &mut Catalog,
         dropped: &UserType,
         cascade: bool,
     ) -> SqlResult<()> {
+        if cascade {
+            remaining.types.retain(|_, it| {
+                it.domain().is_none_or(|it| !it.base.refinement.depends_on(dropped.id))
+            });
+        }
         match dependent_object(remaining, dropped.id).or_else(|| self.view_broken_by(remaining)) {
             None => Ok(()),
             Some(user) if cascade => {
@@ -192,13 +200,17 @@ impl Gateway {
     }
 }
 
-/// Names a change that would have to validate or rewrite the columns of the type.
+fn adds_constraint(action: &TypeAction) -> bool {
+    let TypeAction::Alter(_, TypeChange::Domain(change)) = action else { return false };
+    matches!(change, DomainChange::NotNull(true) | DomainChange::AddCheck { .. })
+}
+
+/// Names a change that is supported only while the type is unused.
 fn action_on_stored_data(change: &TypeChange) -> Option<&'static str> {
     match change {
         TypeChange::RenameValue { .. } => Some("RENAME VALUE"),
         TypeChange::Domain(DomainChange::Default(_)) => Some("changing the default"),
-        TypeChange::Domain(DomainChange::NotNull(true)) => Some("SET NOT NULL"),
-        TypeChange::Domain(DomainChange::AddCheck { .. }) => Some("ADD CONSTRAINT"),
+        TypeChange::Domain(DomainChange::AddCheck { not_valid: true, .. }) => Some("NOT VALID"),
         _ => None,
     }
 }
@@ -253,16 +265,16 @@ fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> Sql
     Ok(user_type)
 }
 
-/// Adds a definition, and returns the steps that redefine the tables that embed an older one.
-fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<SchemaOp> {
-    let mut ops = Vec::new();
+/// Adds a definition, and returns the tables that embedded an older one.
+fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>> {
+    let mut tables = Vec::new();
     for table in catalog.tables.values_mut().filter(|it| uses_type(it, user_type.id)) {
         Rc::make_mut(table).columns.iter_mut().for_each(|it| it.refinement.update(&user_type));
-        ops.push(SchemaOp::Define(Rc::clone(table)));
+        tables.push(Rc::clone(table));
     }
     for later in catalog.types.values_mut().filter(|it| it.id > user_type.id) {
         UserType::update(later, &user_type);
     }
     catalog.types.insert(user_type.name.clone(), user_type);
-    ops
+    tables
 }

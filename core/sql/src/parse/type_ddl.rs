@@ -52,7 +52,7 @@ pub enum LabelPosition {
 pub enum DomainChange {
     Default(Option<Expr>),
     NotNull(bool),
-    AddCheck { name: Option<Ident>, condition: Expr },
+    AddCheck { name: Option<Ident>, condition: Expr, not_valid: bool },
     DropCheck { name: Ident, if_exists: bool },
     RenameCheck { old: Ident, new: Ident },
 }
@@ -139,8 +139,8 @@ impl Parser<'_> {
             self.expect_symbol("(")?;
             let condition = self.parse_expr()?;
             self.expect_symbol(")")?;
-            self.eat_keywords(&["not", "valid"]);
-            Ok(DomainChange::AddCheck { name, condition })
+            let not_valid = self.eat_keywords(&["not", "valid"]);
+            Ok(DomainChange::AddCheck { name, condition, not_valid })
         }
     }
 

@@ -85,9 +85,16 @@ select id, share from votes;
 -- 1 50
 -- 2 49
 -- 3 -
+alter domain percent set not null;
+-- ERROR 0A000
+alter domain percent add check (value >= 50);
+-- ERROR 0A000
+alter domain percent add check (value >= 40);
+-- ERROR 0A000
+insert into votes values (4, 39);
 drop table votes;
 drop domain percent;
 -- ERROR 2BP01
-drop domain percent, majority;
-select 1::percent;
+drop domain percent cascade;
+select 1::majority;
 -- ERROR 42704
