@@ -430,7 +430,7 @@ impl Job {
 
     /// Follows the statement, or one of its foreign key actions, with the next action or the commit.
     fn after_result(&mut self, gateway: &mut Gateway, mut reply: Reply) -> SqlResult<JobState> {
-        pad_rows(&mut reply.rows, &reply.column_types)?;
+        pad_rows(&mut reply.rows, &self.column_types)?;
         if let Some((_, error)) =
             self.row_count_check.take().filter(|(count, _)| *count != reply.rows.len())
         {
