@@ -7,9 +7,9 @@ use crate::catalog::Column;
 use crate::error::Span;
 use crate::executor::PhysicalExpr;
 use crate::functions::unsupported;
-use crate::optimizer::{compile_scalar, fold_constants};
+use crate::optimizer::compile_scalar;
 use crate::parse::TypeName;
-use crate::parse::ast::{self, FunctionCall};
+use crate::parse::ast::{self, ExprKind, FunctionCall};
 use crate::plan::{ColumnInfo, Expr, Function, PlanExpr};
 use crate::types::padding::BLANK_PAD;
 use crate::types::{DeclaredType, Refinement, UserTypeKind};
@@ -150,22 +150,50 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
-        // Folding would lose the type of a constant string or domain.
-        let args = call.arguments.iter().map(|it| self.bind_unfolded(it, scope, ctes, calls));
-        let mut args = args.collect::<SqlResult<Vec<_>>>()?;
         if call.name.text == "pg_typeof" {
-            let name = self.declared_type_of(&args[0]).map(|it| it.name());
+            let name = self
+                .declared_type_of_source(&call.arguments[0], scope, ctes, calls)?
+                .map(|it| it.name());
             return Ok(Expr::Literal(Value::text(name.as_deref().unwrap_or("unknown"))));
         }
+        let args = call.arguments.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
+        let mut args = args.collect::<SqlResult<Vec<_>>>()?;
+
         match self.function_cast_target(call) {
-            Some(target) => {
-                self.bind_cast(fold_constants(args.remove(0), self.dialect), &target, span)
-            }
+            Some(target) => self.bind_cast(args.remove(0), &target, span),
             None => self
                 .eval_enum_function(&call.name.text, &args)
                 .map(Expr::Literal)
                 .map_err(|it| it.with_span(span)),
         }
+    }
+
+    /// Avoids folding, which would lose the type of a constant string or domain.
+    fn declared_type_of_source(
+        &mut self,
+        expr: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<Option<DeclaredType>> {
+        let bound = self.bind_unfolded(expr, scope, ctes, calls)?;
+        // Alternatives keep a domain only if all of them have it.
+        if let (
+            ExprKind::Call(call),
+            Expr::Call(Function::Coalesce | Function::Least | Function::Greatest, args),
+        ) = (&expr.kind, &bound)
+        {
+            let mut types =
+                call.arguments.iter().zip(args).map(|(source, arg)| match &source.kind {
+                    ExprKind::Cast(_, target) => self.catalog.resolve_type(target).ok(),
+                    _ => self.declared_type_of(arg),
+                });
+            let first = types.next().flatten();
+            if first.is_some() && types.all(|it| it == first) {
+                return Ok(first);
+            }
+        }
+        Ok(self.declared_type_of(&bound))
     }
 
     fn declared_type_of(&self, expr: &PlanExpr) -> Option<DeclaredType> {

@@ -90,6 +90,8 @@ fn has_foreign_options(mut statement: TokenReader<'_>) -> bool {
             "as",
         ])
         && !statement.at(&["as"])
+// EVERY marks our own time partitions.
+&& !statement.skip_to(&["every"])
 }
 
 /// Whether CREATE TABLE or ALTER TABLE has a foreign type, an inline index or a MySQL column option.

@@ -72,8 +72,8 @@ insert into votes values (2, 60, 'de', '{1,200}');
 -- ERROR 23514
 update votes set share = share - 1 where id = 1;
 -- ERROR 23514
-select share, pg_typeof(share), pg_typeof(share + 1), 'long'::code from votes;
--- 50 majority integer lon
+select share, pg_typeof(share), pg_typeof(share + 1), pg_typeof(coalesce(share, share)), 'long'::code from votes;
+-- 50 majority integer majority lon
 select (share * 3)::percent from votes;
 -- ERROR 23514
 select null::percent;
@@ -85,13 +85,14 @@ select id, share from votes;
 -- 1 50
 -- 2 49
 -- 3 -
+alter table votes drop column history;
 alter domain percent set not null;
--- ERROR 0A000
+-- ERROR 23502
 alter domain percent add check (value >= 50);
--- ERROR 0A000
+-- ERROR 23514
 alter domain percent add check (value >= 40);
--- ERROR 0A000
 insert into votes values (4, 39);
+-- ERROR 23514
 drop table votes;
 drop domain percent;
 -- ERROR 2BP01
