@@ -3,7 +3,8 @@
 use super::args::Args;
 use super::string::{negative_length_error, overlay_bounds};
 use super::{
-    BIGINT, BYTEA, Builtin, INT, TEXT, check_length, count, invalid_parameter, text, unsupported,
+    BIGINT, BYTEA, Builtin, FLOAT8, INT, Param, TEXT, check_length, count, invalid_parameter, text,
+    unsupported,
 };
 use crate::value::{Type, Value, cast};
 use crate::{Dialect, SqlError, SqlResult, SqlState};
@@ -17,7 +18,18 @@ use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 /// The input bytes in a line of 76 characters.
 const BASE64_LINE_BYTES: usize = 57;
 
+/// The IEEE 754 encoding. The bits of a computed NaN depend on the platform, so they are fixed here.
+fn float_bytes(args: &[Value]) -> SqlResult<Value> {
+    Ok(Value::Bytes(match args {
+        [Value::Float4(it)] => (if it.is_nan() { f32::NAN } else { *it }).to_be_bytes().into(),
+        [Value::Real(it)] => (if it.is_nan() { f64::NAN } else { *it }).to_be_bytes().into(),
+        _ => return Ok(Value::Null),
+    }))
+}
+
 pub(super) static BUILTINS: &[Builtin] = &[
+    Builtin::scalar("float4send", &[Param::Of(Type::Float4)], BYTEA, float_bytes),
+    Builtin::scalar("float8send", &[FLOAT8], BYTEA, float_bytes),
     Builtin::scalar("length", &[BYTEA], INT, |args| count(args.bytes(0)?.len())),
     Builtin::scalar("octet_length", &[BYTEA], INT, |args| count(args.bytes(0)?.len())),
     Builtin::scalar("octet_length", &[TEXT], INT, |args| count(args.bytes(0)?.len())),

@@ -397,7 +397,7 @@ impl Parser<'_> {
     fn parse_is(&mut self, left: Expr) -> SqlResult<Expr> {
         let (start, height) = (left.span, left.height);
         let negated = self.eat_keyword("not");
-        if self.eat_keyword("null") {
+        if self.eat_keyword("null") || !self.dialect.is_sqlite() && self.eat_keyword("unknown") {
             return self.make_expr(
                 ExprKind::IsNull { operand: left.into(), negated },
                 start,

@@ -89,14 +89,15 @@ fn imports_pg_dump() {
     let (text, warnings) = import_and_run(DUMP);
     assert_eq!(
         text,
-        r#"create table orders (
-  id bigserial primary key,
-  state text default 'new' not null,
-  delivery text default 'post',
+        r#"create type state as enum('new', 'paid');
+create sequence orders_id_seq start with 1;
+create table orders (
+  id bigint default (nextval('orders_id_seq')) primary key,
+  state state default 'new' not null,
+  delivery varchar(20) default 'post',
   at timestamptz default (now()) not null,
   "order" integer default '-1',
-  check ((delivery)::text in ('post'::text, 'shop'::text)),
-  check (state in ('new', 'paid'))
+  constraint delivery_check check ((delivery)::text in ('post'::varchar, 'shop'::varchar))
 );
 create index orders_at on orders (at);
 create table lines (
@@ -104,8 +105,8 @@ create table lines (
   line_number integer not null,
   price numeric(10, 2) default 0.00 not null,
   primary key ("orderId", line_number),
-  check (price >= (0)::numeric),
-  foreign key ("orderId") references orders (id) on delete cascade
+  constraint lines_price_check check (price >= (0)::numeric),
+  constraint lines_order foreign key ("orderId") references orders (id) on delete cascade
 );
 create view expensive_lines as select o.id, l.price from (orders o join lines l on ((l."orderId" = o.id))) where (l.price > (100)::numeric);
 "#
@@ -222,14 +223,14 @@ DELIMITER ;
 create index s on store (id);
 create table rental (
   id bigserial primary key,
-  film text default 'it''s',
+  film varchar(255) default 'it''s',
   kind text default 'dvd' not null,
   active smallint default '1' not null,
-  updated_at timestamp,
+  updated_at timestamp default (current_timestamp(6)),
   store integer,
   unique (film, kind),
   check (kind in ('dvd', 'tape')),
-  foreign key (store) references store (id) on delete set null on update cascade
+  constraint fk foreign key (store) references store (id) on delete set null on update cascade
 );
 create index rental_s on rental (store);
 create view v as select rental.id as id from rental where rental.store = 1;

@@ -47,3 +47,6 @@ select length(repeat('n', 80)::name), (-1)::oid, pg_typeof('a'), pg_typeof(1::fl
 -- 63 4294967295 unknown real
 select '10:00:00.5'::time(0), '1.2345 s'::interval(2), '2024-01-01 00:00:00.9+00'::timestamp(0) with time zone;
 -- 10:00:01 00:00:01.23 2024-01-01 00:00:01+00
+select float4send(r), float8send(r), (t > '2020-01-01') is unknown from items;
+-- \x3dcccccd \x3fb99999a0000000 f
+-- \x4996b438 \x4132d68700000000 t
