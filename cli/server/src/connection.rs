@@ -3,7 +3,7 @@
 use crate::engine::{Engine, wait_for};
 use crate::extended::Portal;
 use crate::interrupt::has_passed;
-use crate::response::{error_response, protocol_error};
+use crate::response::{error_response, protocol_error, unsupported};
 use crate::transaction::Transaction;
 use crate::transport::Transport;
 use crate::types::{Field, Format};
@@ -50,6 +50,8 @@ pub(crate) struct Connection<'e> {
     reported_variables: Option<Rc<Variables>>,
     /// After an error, the extended protocol discards messages until Sync.
     awaits_sync: bool,
+    /// The current query or pipeline has run DDL, which an error cannot undo.
+    pub(crate) batch_has_ddl: bool,
 }
 
 impl<'e> Connection<'e> {
@@ -64,6 +66,7 @@ impl<'e> Connection<'e> {
             source: Rc::default(),
             reported_variables: None,
             awaits_sync: false,
+            batch_has_ddl: false,
         }
     }
 
@@ -173,6 +176,9 @@ impl<'e> Connection<'e> {
 
     fn fail(&mut self, error: &SqlError) {
         self.cluster().fail_session(self.id);
+        if self.batch_has_ddl {
+            self.send_warning(&unsupported("rolling back DDL"));
+        }
         self.send(&error_response("ERROR", error, &self.source));
     }
 
@@ -188,7 +194,7 @@ impl<'e> Connection<'e> {
                 TransactionStatus::Idle
             }
         };
-        self.awaits_sync = false;
+        (self.awaits_sync, self.batch_has_ddl) = (false, false);
         self.report_variables();
         self.send(&ReadyForQuery::new(status));
         self.flush().await;

@@ -50,6 +50,9 @@ impl Connection<'_> {
 
     fn parse(&mut self, request: &Parse) -> SqlResult<()> {
         self.source = request.query.as_str().into();
+        if request.name.is_none() {
+            let _ = self.cluster().prepared_statements(self.id).remove("");
+        }
         let statement =
             self.prepare(request).map_err(|it| self.record_error(&request.query, it))?;
         let name = request.name.as_deref().unwrap_or_default();

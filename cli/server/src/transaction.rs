@@ -31,6 +31,7 @@ fn joins_implicit_block(statement: &Statement) -> bool {
             Statement::Session(SessionCommand::DiscardAll)
             | Statement::OnShard(..)
             | Statement::FetchChanges { .. }
+            | Statement::Maintenance(_)
             | Statement::RefreshIndex(_) => false,
             _ => true,
         }
@@ -62,6 +63,7 @@ impl Connection<'_> {
             _ => self.run_on_cluster(statement).await,
         };
         if let Ok(reply) = &result {
+            self.batch_has_ddl |= statement.changes_schema();
             self.record(statement, text, reply);
         }
         if self.block().is_none() {
