@@ -4,6 +4,7 @@ use super::expression::{CallCollector, ScalarContext};
 use super::numeric::wider_type;
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
+use super::set_function::expand_set_calls;
 use super::{Binder, BoundQuery, CteScope, Scope, SubstatementMode};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
@@ -129,6 +130,9 @@ impl Binder<'_> {
         let width = rows.first().map_or(0, Vec::len);
         let mut values = Vec::with_capacity(rows.len());
         let mut types: Vec<Option<Type>> = vec![None; width];
+        let mut calls = CallCollector::forbidden(ScalarContext::Values);
+        // PostgreSQL treats the only row of an INSERT as a select list.
+        calls.set_calls = (self.is_insert_source && rows.len() == 1).then(Vec::new);
         for row in rows {
             if row.len() != width {
                 let message = format!(
@@ -143,13 +147,7 @@ impl Binder<'_> {
             }
             let mut bound = Vec::with_capacity(width);
             for (expr, data_type) in row.iter().zip(&mut types) {
-                // `forbidden` rejects aggregate and window function calls.
-                let expr = self.bind_expr(
-                    expr,
-                    outer_scope,
-                    ctes,
-                    &mut CallCollector::forbidden(ScalarContext::Values),
-                )?;
+                let expr = self.bind_expr(expr, outer_scope, ctes, &mut calls)?;
                 *data_type = wider_type(*data_type, self.infer_type(&expr));
                 bound.push(expr);
             }
@@ -178,10 +176,14 @@ impl Binder<'_> {
             source: None,
         });
         let columns = info.map(|info| self.add_column(info)).collect();
-        Ok(BoundQuery {
-            plan: LogicalPlan { operation: LogicalOp::Values(values), columns },
-            output_names,
-        })
+        let operation = match calls.set_calls.filter(|it| !it.is_empty()) {
+            Some(set_calls) => {
+                let no_from = self.bind_from(&[], outer_scope, ctes)?.0;
+                LogicalOp::Project(expand_set_calls(no_from, set_calls).into(), values.concat())
+            }
+            None => LogicalOp::Values(values),
+        };
+        Ok(BoundQuery { plan: LogicalPlan { operation, columns }, output_names })
     }
 
     fn combine_set_operands(

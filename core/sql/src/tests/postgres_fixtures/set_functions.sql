@@ -91,3 +91,9 @@ select e, value from jsonb_array_elements('[1, "a"]') e;
 -- 1 1
 select (jsonb_each('{"a": 1}')).*, jsonb_each_text('{"b": 2}');
 -- a 1 (b,2)
+insert into jobs values (unnest('{3,4,5}'::int[]), default, '{0}') on conflict do nothing returning *;
+-- 4 - {0}
+-- 5 - {0}
+insert into jobs values (unnest('{}'::int[])) returning id;
+insert into jobs values (unnest('{6}'::int[])), (7);
+-- ERROR 0A000
