@@ -10,7 +10,7 @@ use super::shard::{Sharding, ShardingRule};
 use super::value::{Row, Type, Value};
 use crate::clock::StoredExpr;
 use crate::constraints::references;
-use crate::parse::schema::Identity;
+use crate::parse::schema::{Deferral, Identity};
 use crate::partitions::PartitionTree;
 use crate::sequence::Sequence;
 use crate::shard::Layout;
@@ -54,6 +54,8 @@ pub struct Table {
     pub checks: Vec<Check>,
     pub foreign_keys: Vec<ForeignKeyConstraint>,
     pub sharding: Sharding,
+    /// Whether the table was created without SHARD BY.
+    pub has_default_sharding: bool,
     pub time_partitions: Option<TimePartitions>,
     pub partitions: Rc<PartitionTree>,
     /// The partition by which a statement refers to the table. Always `None` in the catalog.
@@ -92,8 +94,7 @@ pub struct ForeignKeyConstraint {
     pub referenced_columns: Vec<usize>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
-    /// INITIALLY DEFERRED: checked at commit.
-    pub is_deferred: bool,
+    pub deferral: Deferral,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -237,6 +237,10 @@ impl<'c> Binder<'c> {
     }
 
     fn unknown_table_error(&self, name: &Ident) -> SqlError {
+        if name.text.starts_with("pg_") {
+            return crate::functions::unsupported(format_args!("system catalog \"{}\"", name.text))
+                .with_span(name.span);
+        }
         if self.catalog.sequences.contains_key(&name.text) {
             return crate::functions::unsupported("reading a sequence as a table")
                 .with_span(name.span);

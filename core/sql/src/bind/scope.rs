@@ -122,6 +122,10 @@ impl<'s> Scope<'s> {
     }
 
     fn unresolved_error(&self, table: Option<&Ident>, name: &Ident) -> SqlError {
+        if ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"].contains(&name.text.as_str()) {
+            return crate::functions::unsupported(format_args!("system column \"{}\"", name.text))
+                .with_span(name.span);
+        }
         let (mut tables, mut columns) = (Vec::new(), Vec::new());
         let mut scope = Some(self);
         while let Some(current) = scope {

@@ -120,7 +120,7 @@ impl Binder<'_> {
         ))
     }
 
-    /// Calls that are not among the outermost outputs stay in the plan, and fail if evaluated.
+    /// Calls that are not among the outermost outputs are refused, since the planner may prune them.
     pub(crate) fn defer_sequence_calls(
         &mut self,
         plan: &mut LogicalPlan,
@@ -130,6 +130,9 @@ impl Binder<'_> {
         }
         let width = plan.columns.len();
         let lists = self.extract_calls(plan)?;
+        if has_nested_call(plan) {
+            return Err(nested_call_error());
+        }
         let compile = |(id, expr): &(ColumnId, PlanExpr)| {
             let mut positions = (0..width).filter(|it| plan.columns[*it] == *id);
             let (Some(position), None) = (positions.next(), positions.next()) else {
@@ -217,5 +220,12 @@ impl Binder<'_> {
 }
 
 fn nested_call_error() -> SqlError {
-    unsupported("a sequence function in a subquery or sort key")
+    unsupported("a sequence function in a subquery, condition or sort key")
+}
+
+fn has_nested_call(plan: &LogicalPlan) -> bool {
+    let mut found = false;
+    plan.for_each_expr(&mut |expr| found |= has_call(expr));
+    plan.for_each_input(&mut |input| found |= has_nested_call(input));
+    found
 }

@@ -3,12 +3,16 @@
 use crate::catalog::{Column, Table};
 use crate::parse::ast::{Expr, ExprKind, Query, QueryTerm};
 use crate::parse::schema::{Identity, Overriding};
-use crate::{Settings, SqlError, SqlResult, SqlState};
+use crate::{Settings, SqlError, SqlResult, SqlState, Value};
 use alloc::borrow::Cow;
 use alloc::format;
 
 /// The target position of a value that OVERRIDING USER VALUE discards.
 const DISCARDED: usize = usize::MAX;
+
+fn is_discarded(column: &Column, overriding: Option<Overriding>) -> bool {
+    column.identity.is_some() && overriding == Some(Overriding::User)
+}
 
 /// Fails if the column accepts only DEFAULT.
 fn check_writable(column: &Column, overriding: Option<Overriding>) -> SqlResult<()> {
@@ -34,9 +38,9 @@ pub(super) fn check_targets(
         let is_default = matches!(&source.first, QueryTerm::Values(rows, _) if rows.iter().all(|row| row.get(i).is_some_and(|it| it.kind == ExprKind::Default)));
         if !is_default {
             check_writable(column, overriding)?;
-            if column.identity.is_some() && overriding == Some(Overriding::User) {
-                *position = DISCARDED;
-            }
+        }
+        if is_discarded(column, overriding) {
+            *position = DISCARDED;
         }
     }
     Ok(())
@@ -69,6 +73,7 @@ pub(super) fn expand_values<'q>(
     query: &'q Query,
     table: &Table,
     positions: &[usize],
+    overriding: Option<Overriding>,
     settings: &Settings,
 ) -> SqlResult<Cow<'q, Query>> {
     let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
@@ -83,7 +88,12 @@ pub(super) fn expand_values<'q>(
     let mut rows = rows.clone();
     for row in &mut rows {
         for (expr, position) in row.iter_mut().zip(positions).filter(|(it, _)| is_default(it)) {
-            *expr = default_expr(expr, &table.columns[*position], settings)?;
+            match &table.columns[*position] {
+                column if is_discarded(column, overriding) => {
+                    expr.kind = ExprKind::Literal(Value::Null)
+                }
+                column => *expr = default_expr(expr, column, settings)?,
+            }
         }
     }
     Ok(Cow::Owned(Query { first: QueryTerm::Values(rows, *span), ..query.clone() }))

@@ -78,6 +78,12 @@ impl Gateway {
             View { column_aliases: create.column_aliases.clone(), query: create.query.clone() };
         self.check_view_columns(&create.name, &view)?;
         self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
+        if is_replaced && let Some(view) = self.affected_views().first() {
+            self.catalog = (*self.committed_catalog).clone();
+            return Err(unsupported(format_args!(
+                "replacing a view in a way that alters view \"{view}\""
+            )));
+        }
         Ok(self.change_schema(self.schema_ops([]), "CREATE VIEW"))
     }
 

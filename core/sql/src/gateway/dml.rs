@@ -274,6 +274,7 @@ impl Gateway {
             rows,
             &table,
             &positions,
+            insert.overriding,
             &self.settings,
         )?)?;
         let (value_count, column_count) = (bound.output_names.len(), positions.len());

@@ -4,6 +4,7 @@
 //! row locks its parent FOR KEY SHARE, which blocks a concurrent delete.
 
 use super::Gateway;
+use super::state::JobState;
 use super::write::RowChanges;
 use crate::SqlState;
 use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
@@ -13,6 +14,7 @@ use crate::parse::ast::{
     Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
     SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
+use crate::parse::schema::Deferral;
 use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
 use crate::parse::{parse_expression, quote_ident};
 use crate::value::{Row, Value};
@@ -165,6 +167,7 @@ struct Link<'c> {
     child: &'c Table,
     parent: &'c Table,
     key: &'c ForeignKeyConstraint,
+    is_deferred: bool,
 }
 
 impl Link<'_> {
@@ -177,7 +180,7 @@ impl Link<'_> {
             return Vec::new();
         }
         let error = missing_parent_error(self.child, self.key);
-        if self.key.is_deferred {
+        if self.is_deferred {
             return self.check_at_commit(&keys, error);
         }
         vec![ForeignKeyAction::check(self.lock_parents(&keys), keys.len(), error)]
@@ -282,7 +285,7 @@ impl Link<'_> {
         keys.retain(|key| surviving.find(key).is_none());
         if keys.is_empty() {
             Vec::new()
-        } else if self.key.is_deferred {
+        } else if self.is_deferred {
             self.check_at_commit(&keys, self.still_referenced_error())
         } else {
             vec![self.forbid_children(self.children_of(&keys), self.still_referenced_error())]
@@ -344,6 +347,25 @@ impl Link<'_> {
 }
 
 impl Gateway {
+    fn is_deferred(&self, key: &ForeignKeyConstraint) -> bool {
+        key.deferral != Deferral::NotDeferrable
+            && self
+                .session
+                .txn
+                .defers_constraints
+                .unwrap_or(key.deferral == Deferral::InitiallyDeferred)
+    }
+
+    /// The checks also stay queued, since ROLLBACK TO may undo the writes that satisfied them.
+    pub(super) fn set_constraints(&mut self, deferred: bool) -> JobState {
+        let txn = &mut self.session.txn;
+        txn.defers_constraints = Some(deferred);
+        JobState::Script(
+            txn.deferred_checks.iter().rev().filter(|_| !deferred).cloned().collect(),
+            "SET CONSTRAINTS",
+        )
+    }
+
     /// Returns the checks and cascades that `change` requires, first with `table` as the child and
     /// then as the parent. `command` names the statement that made the change, such as `DELETE`.
     pub(super) fn foreign_key_actions(
@@ -357,12 +379,14 @@ impl Gateway {
                 child: table,
                 parent: self.catalog.tables.get(&key.referenced_table)?,
                 key,
+                is_deferred: self.is_deferred(key),
             })
         });
         let children = self.catalog.referencing(&table.name).map(|(child, key)| Link {
             child,
             parent: table,
             key,
+            is_deferred: self.is_deferred(key),
         });
         parents
             .flat_map(|it| it.after_child_write(change))

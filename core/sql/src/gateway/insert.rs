@@ -142,6 +142,14 @@ impl PendingInsert {
                 *slot = value.clone();
             }
         }
+        // As in PostgreSQL, a value that does not fit its column fails before any sequence advances.
+        if self.volatile_columns().next().is_some() {
+            for &position in
+                self.positions.iter().filter(|it| row.get(**it).is_some_and(|it| !it.is_null()))
+            {
+                table.coerce_value(position, &row[position], gateway.settings.dialect)?;
+            }
+        }
         for position in self.volatile_columns() {
             let default = table.columns[position].default.resolve(&gateway.settings)?;
             let CallStep::Done(value) =

@@ -37,7 +37,7 @@ pub struct Job {
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
     /// The rest of a `JobState::Script`, last statement first.
-    script: Vec<Statement>,
+    script: Vec<ForeignKeyAction>,
     fill: Option<TableFill>,
     column_types: Vec<Type>,
     traffic: Traffic,
@@ -423,8 +423,7 @@ impl Job {
 
     fn next_action(&mut self, txn: &mut Transaction) -> Option<ForeignKeyAction> {
         txn.deferred_checks.extend(self.foreign_key_actions.extract_if(.., |it| it.is_deferred));
-        let immediate =
-            self.script.pop().map(ForeignKeyAction::run).or_else(|| self.foreign_key_actions.pop());
+        let immediate = self.script.pop().or_else(|| self.foreign_key_actions.pop());
         immediate.or_else(|| txn.deferred_checks.pop_if(|_| !txn.in_block))
     }
 

@@ -6,6 +6,7 @@
 use super::Gateway;
 use super::ddl::command_complete;
 use super::dml::column_position;
+use super::foreign_keys::ForeignKeyAction;
 use super::state::JobState;
 use crate::catalog::Table;
 use crate::functions::unsupported;
@@ -47,8 +48,9 @@ impl Gateway {
             }
         }
         self.session.txn.has_foreign_key_actions |= script.len() > 1;
-        let statements =
-            parse(&script.join(";"), self.settings.dialect)?.into_iter().map(|(it, _)| it);
+        let statements = parse(&script.join(";"), self.settings.dialect)?
+            .into_iter()
+            .map(|(it, _)| ForeignKeyAction::run(it));
         Ok(JobState::Script(statements.collect(), "TRUNCATE TABLE"))
     }
 

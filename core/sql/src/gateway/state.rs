@@ -3,6 +3,7 @@
 use super::change_feed::FeedRead;
 use super::commit::{Cleanup, CommitPhase};
 use super::dml::Continuation;
+use super::foreign_keys::ForeignKeyAction;
 use super::insert::PendingInsert;
 use super::lock_wait::LockWait;
 use super::pushdown::Pushdown;
@@ -43,7 +44,7 @@ pub(super) enum JobState {
     CallSequences(Box<SequenceCalls>),
     AwaitSequence(SequenceRequest, Box<Self>),
     /// Runs statements in order, before their foreign key actions, and replies with the command tag.
-    Script(Vec<Statement>, &'static str),
+    Script(Vec<ForeignKeyAction>, &'static str),
     /// Runs the INSERT of CREATE TABLE AS, and drops the table if that fails.
     FillTable(Ident, Rc<Statement>),
     LockRows(Box<RowLocker>),
@@ -158,6 +159,7 @@ impl Gateway {
             Statement::Type(statement) => self.plan_type_statement(statement),
             Statement::CreateView(create) => self.create_view(create),
             Statement::CreateFeed { name, table } => self.create_feed(name, table),
+            Statement::SetConstraints { deferred } => Ok(self.set_constraints(*deferred)),
             Statement::Truncate(truncate) => self.plan_truncate(truncate),
             Statement::Analyze(tables) => self.plan_analyze(tables),
             Statement::Maintenance(maintenance) => self.plan_maintenance(maintenance),

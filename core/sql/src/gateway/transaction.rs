@@ -104,6 +104,8 @@ pub(super) struct Transaction {
     pub(super) has_foreign_key_actions: bool,
     /// Foreign key checks to run before the commit.
     pub(super) deferred_checks: Vec<ForeignKeyAction>,
+    /// The latest SET CONSTRAINTS ALL.
+    pub(super) defers_constraints: Option<bool>,
     /// A check for referencing rows is running, which may lock rows that `conflict_snapshot` misses.
     pub(super) is_checking_children: bool,
     pub(super) snapshot: Timestamp,

@@ -35,7 +35,7 @@ impl Parser<'_> {
             self.expect_keyword("table")?;
         }
         let if_exists = self.eat_keywords(&["if", "exists"]);
-        self.eat_keyword("only");
+        let is_only = self.eat_keyword("only");
         let name = self.parse_table_name()?;
         if is_sequence && !["rename", "owner", "set"].iter().any(|it| self.at_keyword(it)) {
             return self.parse_sequence_definition(name, /* is_new */ false, if_exists);
@@ -50,7 +50,7 @@ impl Parser<'_> {
             }
             parser.parse_alter_action(&name)
         })?;
-        Ok(Statement::AlterTable(AlterTable { name, if_exists, actions }))
+        Ok(Statement::AlterTable(AlterTable { name, if_exists, is_only, actions }))
     }
 
     fn parse_alter_action(&mut self, table: &Ident) -> SqlResult<Action> {

@@ -3,7 +3,9 @@
 use super::Parser;
 use super::ast::{Expr, Ident};
 use super::lexer::TokenKind;
-use super::schema::{ColumnDefault, Identity, LikeClause, SequenceOptions, UniqueConstraint};
+use super::schema::{
+    ColumnDefault, Deferral, Identity, LikeClause, SequenceOptions, UniqueConstraint,
+};
 use super::statement::{ColumnDef, CreateTable, ForeignKey, ReferentialAction, Statement};
 use crate::value::Type;
 use crate::{SqlError, SqlResult, SqlState};
@@ -167,7 +169,7 @@ impl Parser<'_> {
             if self.dialect.is_sqlite() {
                 self.eat_keyword("autoincrement");
             }
-            if self.parse_is_deferred() {
+            if self.parse_deferral() == Deferral::InitiallyDeferred {
                 return Err(self.refusal("a deferred unique constraint"));
             }
         } else if self.eat_keyword("check") {
@@ -187,11 +189,17 @@ impl Parser<'_> {
         column.map_or_else(|| self.parse_ident_list("a column"), |it| Ok(vec![it.clone()]))
     }
 
-    fn parse_is_deferred(&mut self) -> bool {
-        while self.eat_any_phrase(&["deferrable", "not deferrable", "initially immediate"]) {}
-        let is_deferred = self.eat_keywords(&["initially", "deferred"]);
-        self.eat_keyword("deferrable");
-        is_deferred
+    fn parse_deferral(&mut self) -> Deferral {
+        let is_deferrable = self.eat_keyword("deferrable");
+        while self.eat_any_phrase(&["not deferrable", "initially immediate"]) {}
+        match (
+            self.eat_keywords(&["initially", "deferred"]),
+            is_deferrable || self.eat_keyword("deferrable"),
+        ) {
+            (true, _) => Deferral::InitiallyDeferred,
+            (_, true) => Deferral::InitiallyImmediate,
+            _ => Deferral::NotDeferrable,
+        }
     }
 
     fn parse_references(
@@ -216,7 +224,7 @@ impl Parser<'_> {
             } else if self.at_symbol("(") {
                 return Err(self.refusal("a referential action with a column list"));
             } else {
-                let is_deferred = self.parse_is_deferred();
+                let deferral = self.parse_deferral();
                 return Ok(ForeignKey {
                     name,
                     columns,
@@ -224,7 +232,7 @@ impl Parser<'_> {
                     referenced_columns,
                     on_delete,
                     on_update,
-                    is_deferred,
+                    deferral,
                 });
             }
         }

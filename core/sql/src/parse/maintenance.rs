@@ -1,4 +1,4 @@
-//! TRUNCATE, VACUUM,  REINDEX, CHECKPOINT and COMMENT.
+//! TRUNCATE, SET CONSTRAINTS, VACUUM, REINDEX, CHECKPOINT and COMMENT.
 
 use super::Parser;
 use super::lexer::TokenKind;
@@ -24,6 +24,13 @@ impl Parser<'_> {
             restart_identity,
             cascade: self.parse_cascade(),
         }))
+    }
+
+    pub(super) fn parse_set_constraints(&mut self) -> SqlResult<Statement> {
+        let deferred = self.eat_choice(&[("all deferred", true), ("all immediate", false)]);
+        deferred
+            .map(|deferred| Statement::SetConstraints { deferred })
+            .ok_or_else(|| self.refusal("SET CONSTRAINTS with a list of names"))
     }
 
     pub(super) fn parse_maintenance(&mut self, command_tag: &'static str) -> SqlResult<Statement> {

@@ -239,6 +239,7 @@ impl<'t> Parser<'t> {
             "copy" => self.parse_copy(),
             "analyze" | "analyse" => self.parse_analyze(),
             "show" if self.eat_keywords(&["show", "tables"]) => Ok(Statement::ShowTables),
+            "set" if self.eat_keywords(&["set", "constraints"]) => self.parse_set_constraints(),
             "set" if !self.is_keyword_at(1, "transaction") => self.parse_session_command(&word),
             "reset" | "show" | "discard" | "deallocate" => self.parse_session_command(&word),
             "prepare" if !self.is_keyword_at(1, "transaction") => self.parse_prepare(),

@@ -49,6 +49,7 @@ pub struct LikeClause {
 pub struct AlterTable {
     pub name: Ident,
     pub if_exists: bool,
+    pub is_only: bool,
     pub actions: Vec<AlterTableAction>,
 }
 
@@ -150,4 +151,12 @@ pub struct Maintenance {
     pub command_tag: &'static str,
     /// Relations, each with any of its columns that the statement names.
     pub targets: Vec<(Ident, Vec<Ident>)>,
+}
+
+/// When a constraint is checked, unless SET CONSTRAINTS says otherwise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deferral {
+    NotDeferrable,
+    InitiallyImmediate,
+    InitiallyDeferred,
 }

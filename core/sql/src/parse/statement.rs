@@ -4,8 +4,8 @@ use super::TypeName;
 use super::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
 pub use super::copy::{CopyIn, CopyOptions};
 use super::schema::{
-    AlterTable, BoundSpec, ColumnDefault, DefineSequence, DropOptions, LikeClause, Maintenance,
-    Overriding, PartitionStrategy, Truncate, UniqueConstraint,
+    AlterTable, BoundSpec, ColumnDefault, Deferral, DefineSequence, DropOptions, LikeClause,
+    Maintenance, Overriding, PartitionStrategy, Truncate, UniqueConstraint,
 };
 pub use super::session::{Execute, Prepare, SessionCommand};
 use super::type_ddl::TypeStatement;
@@ -33,6 +33,10 @@ pub enum Statement {
     /// ANALYZE of these tables, or of all if there are none.
     Analyze(Vec<Ident>),
     Truncate(Truncate),
+    /// SET CONSTRAINTS ALL.
+    SetConstraints {
+        deferred: bool,
+    },
     Maintenance(Maintenance),
     DefineSequence(DefineSequence),
     Transaction(TransactionControl),
@@ -284,7 +288,7 @@ pub struct ForeignKey {
     pub referenced_columns: Vec<Ident>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
-    pub is_deferred: bool,
+    pub deferral: Deferral,
 }
 
 /// The action of ON DELETE or ON UPDATE.

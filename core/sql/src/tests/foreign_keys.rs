@@ -23,7 +23,7 @@ fn violations_are_rejected() {
         ("UPDATE orders SET customer = 9 WHERE id = 10", "orders_customer_fkey"),
         ("DELETE FROM customers", "bills_customer_fkey"),
         ("UPDATE customers SET id = 7 WHERE id = 3", "bills_customer_fkey"),
-        ("DROP TABLE customers", "cannot drop table \"customers\""),
+        ("DROP TABLE customers", "table \"bills\" references it"),
         (
             "CREATE TABLE t (a INT REFERENCES customers (name))",
             "no unique constraint matching given keys",

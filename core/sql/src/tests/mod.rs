@@ -2,6 +2,7 @@
 
 mod arrays;
 mod clock;
+mod ddl;
 mod errors;
 mod foreign_keys;
 mod functions;

@@ -95,7 +95,7 @@ fn added_constraints_are_validated_and_enforced() {
         ),
         (
             "create table a (x int); insert into a values (7); alter table a add foreign key (x) references t",
-            "non-empty table",
+            "violates foreign key constraint",
         ),
     ] {
         let output = run_with_table(sql);

@@ -54,7 +54,7 @@ impl<'t> Insert<'t> {
         let table = self.table;
         for (position, column) in table.columns.iter().enumerate() {
             let uses_sequence = column.is_identity && strictness != Strictness::ExplicitIds;
-            if uses_sequence || is_foreign_key(table, position) {
+            if uses_sequence || column.generated.is_some() || is_foreign_key(table, position) {
                 continue;
             }
             let value = if is_distinct(table, position) {
@@ -136,9 +136,14 @@ impl<'t> Insert<'t> {
     fn render(&self, first: i64, last: i64) -> String {
         let name = |position: &usize| quote(&self.table.columns[*position].name);
         format!(
-            "insert into {} ({}) select {} from generate_series({first}, {last}) i{}",
+            "insert into {} ({}){} select {} from generate_series({first}, {last}) i{}",
             quote(&self.table.name),
             self.values.keys().map(name).collect::<Vec<_>>().join(", "),
+            if self.values.keys().any(|it| self.table.columns[*it].identity.is_some()) {
+                " overriding system value"
+            } else {
+                ""
+            },
             self.values.values().cloned().collect::<Vec<_>>().join(", "),
             self.joins.concat()
         )

@@ -15,12 +15,14 @@ use alloc::vec::Vec;
 use shardlab_base::BudgetRef;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{CteBody, Query};
+use shardlab_sql::parse::schema::Deferral;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Reply, SqlResult, SqlState, Value};
 
-const VOLATILE_FUNCTIONS: [&str; 3] = ["random", "gen_random_uuid", "uuid_generate_v4"];
+const VOLATILE_FUNCTIONS: [&str; 7] =
+    ["nextval", "currval", "lastval", "setval", "random", "gen_random_uuid", "uuid_generate_v4"];
 
 /// The effect of a write that uses one of these may depend on the order in which it reads rows.
 const ORDER_SENSITIVE_WORDS: [&str; 6] =
@@ -121,14 +123,15 @@ impl Reference {
         let text = step.outcome.text.to_ascii_lowercase();
         let mut words =
             text.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|it| !it.is_empty());
+        let mut foreign_keys = self.catalog.tables.values().flat_map(|it| &it.foreign_keys);
         let has_identity = |table: &str| {
-            self.catalog
-                .tables
-                .get(table)
-                .is_some_and(|it| it.columns.iter().any(|it| it.is_identity))
+            self.catalog.table(table).is_some_and(|it| it.columns.iter().any(|it| it.is_identity))
         };
         match &*step.statement {
             Statement::Transaction(_) => true,
+            Statement::Update(it) if has_identity(&it.table.text) && text.contains("default") => {
+                false
+            }
             // The reference has neither the session's prepared statements nor its variables.
             Statement::Execute(_) => false,
             _ if text.contains("current_setting") => false,
@@ -143,6 +146,9 @@ impl Reference {
             Statement::Query(_) => {
                 !(step.outcome.trace.had_writes && words.any(|word| word == "rowid"))
             }
+            Statement::Truncate(it) => !it.restart_identity,
+            // The replay neither commits nor repeats SET CONSTRAINTS.
+            _ if foreign_keys.any(|it| it.deferral != Deferral::NotDeferrable) => false,
             // Each gateway generates values from its own block of the sequence.
             Statement::Insert(insert) if has_identity(&insert.table.text) => false,
             // The first of several conflicting or joined rows wins.

@@ -159,6 +159,7 @@ impl ResultChecker {
                 | Statement::Insert(_)
                 | Statement::Update(_)
                 | Statement::Delete(_)
+                | Statement::Truncate(_)
                 | Statement::Execute(_),
                 _,
             ) => self.add_data_step(session, step, commits),

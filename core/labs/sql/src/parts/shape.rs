@@ -62,6 +62,7 @@ impl Shape {
                 let filter = it.filter.as_ref().filter(|_| it.using.is_empty());
                 Some(Self::new(&it.table, Operation::Delete, filter))
             }
+            Statement::Truncate(it) => Some(Self::new(it.tables.first()?, Operation::Delete, None)),
             Statement::Insert(it) => {
                 let equalities = inserted_constants(it).unwrap_or_default();
                 Some(Self { equalities, ..Self::new(&it.table, Operation::Insert, None) })

@@ -9,7 +9,7 @@ use crate::gateway::ddl::command_complete;
 use crate::gateway::dml::column_position;
 use crate::gateway::state::JobState;
 use crate::parse::ast::Ident;
-use crate::parse::schema::{AlterTable, AlterTableAction as Action};
+use crate::parse::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
 use crate::parse::statement::CreateTable;
 use crate::shard::{ColumnName, SchemaOp};
 use crate::{SqlError, SqlResult, SqlState, Value};
@@ -24,6 +24,9 @@ impl SchemaEdit<'_> {
         actions
             .sort_by_key(|it| !matches!(it, Action::DropColumn(..) | Action::DropConstraint(..)));
         for action in actions {
+            if alter.is_only {
+                self.check_only(name, action)?;
+            }
             match action {
                 Action::NoOp if kind.is_some() => {}
                 Action::Rename(new) => self.rename(name, new)?,
@@ -36,12 +39,39 @@ impl SchemaEdit<'_> {
                 _ => self.alter_definition(name, action, alter.actions.len() == 1)?,
             }
         }
-        if let Some(view) = self.affected_views().first() {
+        if let Some(view) = self.gateway.affected_views().first() {
             let message = format!("cannot alter the columns used by view \"{view}\"");
             return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
                 .hint("drop that view first"));
         }
         Ok(command_complete(&format!("ALTER {}", kind.unwrap_or("table").to_uppercase())))
+    }
+
+    /// ONLY would exempt the partitions. `pg_dump` uses it for keys and defaults, which it repeats on each.
+    fn check_only(&self, name: &Ident, action: &Action) -> SqlResult<()> {
+        let is_allowed = match action {
+            Action::Add(element) => {
+                element.columns.is_empty() && !element.unique_constraints.is_empty()
+            }
+            _ => matches!(
+                action,
+                Action::NoOp
+                    | Action::Attach(..)
+                    | Action::Detach(_)
+                    | Action::Rename(_)
+                    | Action::AlterColumn(_, ColumnAction::SetDefault(_))
+            ),
+        };
+        let has_partitions = self
+            .gateway
+            .catalog
+            .table(&name.text)
+            .is_some_and(|it| !it.partitions.partitions.is_empty());
+        if has_partitions && !is_allowed {
+            Err(unsupported("this ALTER TABLE ONLY on a partitioned table"))
+        } else {
+            Ok(())
+        }
     }
 
     fn alter_definition(

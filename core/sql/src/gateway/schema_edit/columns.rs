@@ -4,7 +4,7 @@ use super::SchemaEdit;
 use crate::catalog::{Column, Table};
 use crate::clock::StoredExpr;
 use crate::constraints::references;
-use crate::executor::Executor;
+use crate::executor::{Executor, PhysicalExpr};
 use crate::functions::unsupported;
 use crate::gateway::dml::column_position;
 use crate::optimizer::has_volatile_call;
@@ -46,7 +46,7 @@ fn objection(
         SetDefault(_) | SetNotNull(false) if column.identity.is_some() => {
             Some((SqlState::SyntaxError, "is an identity column"))
         }
-        SetDefault(_) if column.generated.is_some() => {
+        SetDefault(_) | ColumnAction::SetType(_, Some(_)) if column.generated.is_some() => {
             Some((SqlState::SyntaxError, "is a generated column"))
         }
         SetNotNull(false)
@@ -236,10 +236,12 @@ fn check_type_change(table: &Table, position: usize, target: Type) -> SqlResult<
             "cannot alter a column of the partition key",
         ));
     }
-    let indexed = table
-        .indexes
-        .iter()
-        .flat_map(|it| it.key_exprs.iter().chain(it.predicate.iter().map(|it| &it.condition)));
+    let indexed = table.indexes.iter().flat_map(|it| {
+        it.key_exprs
+            .iter()
+            .filter(|it| !matches!(it, PhysicalExpr::Column(_)))
+            .chain(it.predicate.iter().map(|it| &it.condition))
+    });
     let is_compiled = table
         .checks
         .iter()

@@ -218,7 +218,7 @@ impl SchemaEdit<'_> {
         table: &Table,
         spec: &ForeignKey,
     ) -> SqlResult<ForeignKeyConstraint> {
-        let (ForeignKey { on_delete, on_update, is_deferred, .. }, span) =
+        let (ForeignKey { on_delete, on_update, deferral, .. }, span) =
             (spec.clone(), spec.referenced_table.span);
         let parent =
             self.parent(table, &spec.referenced_table.text).map_err(|it| it.with_span(span))?;
@@ -245,7 +245,7 @@ impl SchemaEdit<'_> {
             referenced_columns,
             on_delete,
             on_update,
-            is_deferred,
+            deferral,
         };
         self.check_key_types(table, &key, &parent).map_err(|it| it.with_span(span))?;
         Ok(key)

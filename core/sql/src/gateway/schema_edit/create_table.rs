@@ -88,6 +88,7 @@ impl SchemaEdit<'_> {
             foreign_keys: Vec::new(),
             // This placeholder is replaced below, once the keys are known.
             sharding: Sharding::by_column(/* column */ 0, ShardingRule::Hash),
+            has_default_sharding: create.sharding.is_none(),
             time_partitions: None,
             partitions: Rc::default(),
             target_partition: None,

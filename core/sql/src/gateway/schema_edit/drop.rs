@@ -91,7 +91,7 @@ impl SchemaEdit<'_> {
         })?;
         // SQLite keeps a view whose table is gone. Dropping a view can break further ones.
         while !self.gateway.settings.dialect.is_sqlite()
-            && let Some(view) = self.affected_views().pop()
+            && let Some(view) = self.gateway.affected_views().pop()
         {
             require_cascade(cascade, "view", &view)?;
             self.gateway.catalog.views.remove(&view);

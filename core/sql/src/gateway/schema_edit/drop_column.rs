@@ -137,6 +137,17 @@ impl SchemaEdit<'_> {
                 .fold(0, i64::max)
                 .saturating_add(1);
         }
-        drop_column(&mut self.gateway.catalog, table, name, options.cascade)
+        // A shard key that the user did not choose is replaced.
+        let reshards = table.has_default_sharding
+            && table.sharding.columns == [position]
+            && table.sharding == self.gateway.resolve_sharding(table, None)?;
+        if reshards {
+            table.sharding.columns.clear();
+        }
+        drop_column(&mut self.gateway.catalog, table, name, options.cascade)?;
+        if reshards {
+            table.sharding = self.gateway.resolve_sharding(table, None)?;
+        }
+        Ok(())
     }
 }

@@ -66,6 +66,17 @@ struct SchemaEdit<'g> {
 }
 
 impl Gateway {
+    /// Views are bound on every use, so an edit can invalidate them or change their columns.
+    pub(super) fn affected_views(&self) -> Vec<String> {
+        let Self { catalog, committed_catalog, settings, .. } = self;
+        let affected = catalog.views.iter().filter(|(_, view)| {
+            let columns =
+                |catalog: &Catalog| Binder::new(catalog, settings).view_columns(view).ok();
+            columns(catalog) != columns(committed_catalog)
+        });
+        affected.map(|(name, _)| name.clone()).collect()
+    }
+
     /// Plans a scan of all columns and the row ID.
     pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
         let mut binder = Binder::new(&self.catalog, &self.settings);
@@ -145,17 +156,6 @@ impl SchemaEdit<'_> {
     fn rewrite(&mut self, table: &Table) -> &mut Vec<Row> {
         self.rewritten.insert(table.created_at);
         self.stored_rows(table)
-    }
-
-    /// Views are bound on every use, so an edit can invalidate them or change their columns.
-    fn affected_views(&self) -> Vec<String> {
-        let Gateway { catalog, committed_catalog, settings, .. } = &*self.gateway;
-        let affected = catalog.views.iter().filter(|(_, view)| {
-            let columns =
-                |catalog: &Catalog| Binder::new(catalog, settings).view_columns(view).ok();
-            columns(catalog) != columns(committed_catalog)
-        });
-        affected.map(|(name, _)| name.clone()).collect()
     }
 
     /// Once rows have been read, the change must commit even if it only validated them.

@@ -68,18 +68,31 @@ impl SchemaEdit<'_> {
         if create.sharding.is_some() || create.partition_by.is_some() || create.query.is_some() {
             return Err(unsupported("SHARD BY, EVERY or AS on a partition"));
         }
-        let mut partition = self.add_partition(parent, &create.name.text, bound)?;
+        let mut partition =
+            self.add_partition(parent, &create.name.text, bound, create.is_temporary)?;
         self.add_partition_key(&mut partition, create)?;
         self.store(partition);
         Ok(())
     }
 
     /// Returns the root, with the new partition as its target.
-    fn add_partition(&mut self, parent: &Ident, name: &str, spec: &BoundSpec) -> SqlResult<Table> {
+    fn add_partition(
+        &mut self,
+        parent: &Ident,
+        name: &str,
+        spec: &BoundSpec,
+        is_temporary: bool,
+    ) -> SqlResult<Table> {
         let parent = self.gateway.resolve_target(parent)?;
         let key = parent.partition_key().ok_or_else(|| {
             invalid(&format!("\"{}\" is not partitioned", parent.relation_name()))
         })?;
+        if parent.is_temporary != is_temporary {
+            return Err(SqlError::new(
+                SqlState::WrongObjectType,
+                "cannot mix temporary and permanent relations in a partition tree",
+            ));
+        }
         let (bound, siblings) =
             (self.bind_bound(key, spec)?, || parent.partitions.children(parent.tree_node()));
         if let Some((other, _)) = siblings().find(|(_, it)| it.conflicts_with(&bound)) {
@@ -193,7 +206,7 @@ impl SchemaEdit<'_> {
                 format!("\"{}\" is already in a partition tree", name.text),
             ));
         }
-        let mut root = self.add_partition(parent, &name.text, bound)?;
+        let mut root = self.add_partition(parent, &name.text, bound, child.is_temporary)?;
         self.check_attachable(&child, &root)?;
         let mut subtree = PartitionTree::clone(&child.partitions);
         subtree.rename(ROOT, &child.name);

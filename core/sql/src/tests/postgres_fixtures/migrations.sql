@@ -66,3 +66,7 @@ comment on table absent is null;
 vacuum analyze customer;
 vacuum (full) twin;
 alter table if exists absent add x int;
+alter table adult drop id;
+table adult;
+-- 31
+-- 42

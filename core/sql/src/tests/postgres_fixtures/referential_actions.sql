@@ -77,3 +77,19 @@ table member;
 -- 7 2
 truncate team, member;
 drop table team, member;
+create table node (id int primary key, up int references node deferrable);
+begin;
+insert into node values (1, 2);
+-- ERROR 23503
+rollback;
+begin;
+set constraints all deferred;
+insert into node values (1, 2);
+savepoint s;
+set constraints all immediate;
+-- ERROR 23503
+rollback to s;
+commit;
+-- ERROR 23503
+select count(*) from node;
+-- 0

@@ -111,3 +111,8 @@ insert into badge values (6);
 alter table badge alter id add generated always as identity (sequence name public.badges start with 3 no minvalue cache 1);
 insert into badge values (6) returning id;
 -- 3
+insert into badge values (3000000000);
+-- ERROR 22003
+insert into badge overriding user value values (7, default), (8, 0) returning id;
+-- 4
+-- 5
