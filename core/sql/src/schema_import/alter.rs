@@ -18,7 +18,8 @@ impl SchemaImporter {
         }
         if let Some(kind) = reader.eat_any(&["type", "domain", "sequence"]) {
             let name = reader.qualified_name().unwrap_or_default().name;
-            if !reader.at(&["owner"]) && !reader.at(&["owned"]) {
+            self.read_sequence_owner(&name, &mut reader, line);
+            if reader.peek().is_some() && !reader.at(&["owner"]) {
                 let sql = format!(
                     "alter {kind} {} {}",
                     super::quote_identifier(&name),

@@ -43,6 +43,11 @@ impl SchemaImporter {
             }
         }
         foreign_keys.retain(|(table, key)| add_constraint(&mut script, table, key).is_err());
+        for (sql, line) in core::mem::take(&mut self.sequence_owners) {
+            if let Err(error) = script.push(&sql) {
+                self.warn(line, &sql, &error.message);
+            }
+        }
         for statement in core::mem::take(&mut self.deferred) {
             self.emit_deferred(&statement, &mut script);
         }

@@ -84,6 +84,8 @@ struct SchemaImporter {
     user_types: Vec<(QualifiedName, MappedType)>,
     /// The types and sequences, which precede all tables.
     prerequisites: Script,
+    /// ALTER SEQUENCE ... OWNED BY statements, which follow the tables, with their line numbers.
+    sequence_owners: Vec<(String, u32)>,
     deferred: Vec<DeferredStatement>,
     /// CockroachDB's regions, the primary one first.
     regions: Vec<String>,
@@ -173,6 +175,18 @@ impl SchemaImporter {
         result.map_err(|error| self.warn(line, object, &error.message)).is_ok()
     }
 
+    fn read_sequence_owner(&mut self, sequence: &str, reader: &mut TokenReader<'_>, line: u32) {
+        if reader.eat(&["owned", "by"])
+            && let Some(QualifiedName { schema: Some(table), name: column }) =
+                reader.qualified_name()
+        {
+            let [sequence, table, column] =
+                [sequence, table.as_str(), column.as_str()].map(quote_identifier);
+            self.sequence_owners
+                .push((format!("alter sequence {sequence} owned by {table}.{column}"), line));
+        }
+    }
+
     fn create_sequence(&mut self, mut reader: TokenReader<'_>, line: u32) {
         reader.eat(&["if", "not", "exists"]);
         let name = reader.qualified_name().unwrap_or_default().name;
@@ -180,8 +194,7 @@ impl SchemaImporter {
         // The owning table does not exist yet.
         reader.skip_to(&["owned"]);
         let before = self.translate(&start[..start.len() - reader.tokens.len()]);
-        reader.eat(&["owned", "by"]);
-        reader.qualified_name();
+        self.read_sequence_owner(&name, &mut reader, line);
         let sql = format!(
             "create sequence {} {before} {}",
             quote_identifier(&name),

@@ -100,6 +100,7 @@ create table orders (
   constraint delivery_check check ((delivery)::text in ('post'::varchar, 'shop'::varchar))
 );
 create index orders_at on orders (at);
+create index orders_delivery on orders (lower((delivery)::text));
 create table lines (
   "orderId" bigint not null,
   line_number integer not null,
@@ -117,7 +118,6 @@ create view expensive_lines as select o.id, l.price from (orders o join lines l 
         &[
             "line 7: SET: ownership, privileges, comments and settings are ignored",
             "line 15: touch: CREATE FUNCTION is not supported",
-            "line 51: orders_delivery: expression indexes are not supported",
             "line 52: t: CREATE TRIGGER is not supported",
         ],
     );
@@ -427,11 +427,14 @@ fn imports_columns_added_after_dml_and_a_column_named_global() {
 
 #[test]
 fn keeps_types_defaults_and_keys_that_need_an_index() {
-    let (text, warnings) = import_and_run("create schema x; create domain year as int check (value > 1900);
+    let (text, warnings) = import_and_run(
+        "create schema x; create domain year as int check (value > 1900);
         create table m (id uuid default gen_random_uuid() primary key, tags bigint[], y year,
             label character(2) default 'a'::text || E'\\x62', r real default 1e-5);
         create unique index u on m (id, y);
-        create table n (m uuid, y int, foreign key (m, y) references m (id, y) on update restrict);");
+        create table n (m uuid, y int, foreign key (m, y) references m (id, y) on update restrict);
+        create sequence s; alter sequence public.s owned by public.n.y",
+    );
     assert!(warnings.is_empty(), "{warnings:?}");
     assert_contains_all(
         &text,
@@ -439,9 +442,10 @@ fn keeps_types_defaults_and_keys_that_need_an_index() {
             "create domain year as integer check (value > 1900)",
             "id uuid default (gen_random_uuid())",
             "tags bigint[]",
+            "alter sequence s owned by",
             "label char(2) default ('a'::text || 'b')",
             "r real default 1e-5",
-            "alter table n add foreign key (m, y) references m (id, y) on update restrict",
+            "foreign key (m, y) references m (id, y) on update restrict",
         ],
     );
 }

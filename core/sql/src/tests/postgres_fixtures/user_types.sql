@@ -58,7 +58,7 @@ drop type "Priority";
 create domain percent as smallint not null default 50 check (value between 0 and 100);
 create domain majority as percent constraint over_half check (value >= 50);
 create domain code as varchar(3);
-create table votes (id int primary key, share majority, country code, history percent[]);
+create table votes (id int primary key, share majority, country code, history percent[], note text);
 insert into votes (id, country) values (1, 'nl');
 insert into votes values (2, 101);
 -- ERROR 23514
