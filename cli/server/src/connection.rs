@@ -14,6 +14,7 @@ use pgwire::messages::startup::{
     Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey, Startup,
 };
 use shardlab_sql::parse::parse;
+use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::variables::Variables;
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
 use std::cell::RefCell;
@@ -165,8 +166,9 @@ impl<'e> Connection<'e> {
             let columns = reply.columns.iter().zip(&reply.column_types);
             let fields: Vec<_> =
                 columns.map(|(name, it)| Field::new(name, *it, Format::Text)).collect();
-            if !fields.is_empty() {
-                self.send_description(&fields);
+            let is_query = matches!(statement, Statement::Query(_)) || !reply.rows.is_empty();
+            if is_query || !fields.is_empty() {
+                self.send_description(&fields, is_query);
                 self.send_rows(&reply.rows, &fields).await?;
             }
             self.send_tag(&reply.command_tag);

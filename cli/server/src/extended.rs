@@ -110,20 +110,22 @@ impl Connection<'_> {
     }
 
     fn describe(&mut self, target: u8, name: &str) -> SqlResult<()> {
-        let fields = match target {
+        let (fields, is_query) = match target {
             TARGET_TYPE_BYTE_STATEMENT => {
                 let prepared = self.cluster().prepared_statements(self.id).get(name)?;
                 let oids =
                     prepared.parameter_types.iter().map(|it| oid_of(it.unwrap_or(Type::Text)));
                 self.send(&ParameterDescription::new(oids.collect()));
-                result_fields(&prepared, &[])?
+                let statement = prepared.bind(&vec![Value::Null; prepared.parameter_types.len()]);
+                (result_fields(&prepared, &[])?, matches!(statement, Ok(Statement::Query(_))))
             }
             TARGET_TYPE_BYTE_PORTAL => {
-                self.portals.get(name).ok_or_else(|| unknown_portal(name))?.fields.clone()
+                let portal = self.portals.get(name).ok_or_else(|| unknown_portal(name))?;
+                (portal.fields.clone(), matches!(portal.statement, Some(Statement::Query(_))))
             }
             _ => return Err(protocol_error("invalid Describe message subtype")),
         };
-        self.send_description(&fields);
+        self.send_description(&fields, is_query);
         Ok(())
     }
 

@@ -51,8 +51,9 @@ impl Connection<'_> {
         self.send(&NoticeResponse::new(error_response("WARNING", warning, "").fields));
     }
 
-    pub(crate) fn send_description(&mut self, fields: &[Field]) {
-        if fields.is_empty() {
+    /// A query has a result set even if it has no columns.
+    pub(crate) fn send_description(&mut self, fields: &[Field], is_query: bool) {
+        if fields.is_empty() && !is_query {
             return self.send(&NoData::new());
         }
         self.send(&RowDescription::new(fields.iter().map(Field::description).collect()));

@@ -59,3 +59,5 @@ with db.transaction():
 report = db.execute("show shardlab.report", binary=True).fetchall()
 assert [row[:2] for row in report] == [("cross-shard write", 1)], report
 assert db.execute("select sum(n) from t where id = any(%s)", [[1, 9]], prepare=True).fetchone() == (10,)
+for binary in [False, True]:
+    assert db.execute("select from t", binary=binary).pgresult.ntuples == 20
