@@ -47,7 +47,7 @@ pub(crate) fn encode(output: &mut BytesMut, value: &Value, data_type: Type) -> S
             output.put_i32(interval.months);
         }
         (_, Value::Array(array)) if let Some(element) = data_type.element() => {
-            encode_array(output, array, element)?
+            encode_array(output, array, element)?;
         }
         _ => return Err(unsupported_type(data_type)),
     }

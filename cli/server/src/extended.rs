@@ -133,7 +133,7 @@ impl Connection<'_> {
     fn close(&mut self, target: u8, name: &str) -> SqlResult<()> {
         match target {
             TARGET_TYPE_BYTE_STATEMENT => {
-                drop(self.cluster().prepared_statements(self.id).remove(name))
+                drop(self.cluster().prepared_statements(self.id).remove(name));
             }
             TARGET_TYPE_BYTE_PORTAL => drop(self.portals.remove(name)),
             _ => return Err(protocol_error("invalid Close message subtype")),

@@ -1,19 +1,13 @@
 //! Real clients. A test whose client is not installed says that it was skipped.
 
 use crate::harness::TestServer;
-use std::io::{self, Write};
+use shardlab_test_scale::report_skipped;
 use std::process::Command;
 
 fn is_installed(program: &str, args: &[&str]) -> bool {
     let works = Command::new(program).args(args).output().is_ok_and(|it| it.status.success());
     if !works {
-        // Unlike `eprintln!`, this bypasses the test harness's output capture.
-        writeln!(
-            io::stderr(),
-            "note: skipped a client test: `{program} {}` failed",
-            args.join(" ")
-        )
-        .unwrap();
+        report_skipped(format!("`{program} {}` failed", args.join(" ")));
     }
     works
 }

@@ -247,7 +247,7 @@ impl Binder<'_> {
         for subscript in subscripts {
             match subscript {
                 Subscript::Slice(lower, upper) => {
-                    args.extend([bind(lower.as_ref())?, bind(upper.as_ref())?])
+                    args.extend([bind(lower.as_ref())?, bind(upper.as_ref())?]);
                 }
                 Subscript::Index(index) => {
                     // Next to a slice, `[n]` means `[1:n]`.

@@ -49,7 +49,7 @@ impl Binder<'_> {
                 return Err(SqlError::at(SqlState::CannotCoerce, span, message));
             }
             _ if target.refinement.user_type().is_some() => {
-                self.coerce_literal(&mut operand, target.data_type, span)?
+                self.coerce_literal(&mut operand, target.data_type, span)?;
             }
             _ => {}
         }

@@ -118,7 +118,7 @@ impl Binder<'_> {
             _ => Ok(()),
         };
         plan.for_each_input(&mut |it| {
-            result = result.clone().and_then(|()| self.reject_json_keys(it))
+            result = result.clone().and_then(|()| self.reject_json_keys(it));
         });
         result
     }

@@ -171,7 +171,7 @@ fn collect_scans(plan: &LogicalPlan, mut path: ScanPath, scans: &mut Vec<Scan>) 
         move |condition: bool| ScanPath { is_nullable: path.is_nullable || condition, ..path };
     match &plan.operation {
         LogicalOp::Scan(table) => {
-            scans.push(Scan { table: Rc::clone(table), columns: plan.columns.clone(), path })
+            scans.push(Scan { table: Rc::clone(table), columns: plan.columns.clone(), path });
         }
         LogicalOp::OuterJoin(join) => {
             collect_scans(&join.left, nullable_if(join.full), scans);

@@ -247,7 +247,7 @@ impl Planner<'_> {
             for bounds in column_bounds {
                 match bounds {
                     Bounds::Equal(list) => {
-                        values = values.filter(|it| it.len() < list.len()).or(Some(list))
+                        values = values.filter(|it| it.len() < list.len()).or(Some(list));
                     }
                     Bounds::Between { low, high } => {
                         lower_bound = if low.is_empty() { lower_bound } else { low };

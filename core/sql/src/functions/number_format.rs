@@ -61,7 +61,7 @@ impl Template {
                 None => return Ok(template),
                 Some('"') => is_quoted = !is_quoted,
                 Some('\\') if is_quoted || rest.starts_with("\\\"") => {
-                    template.items.push(Item::Literal(chars.next().unwrap_or('\\')))
+                    template.items.push(Item::Literal(chars.next().unwrap_or('\\')));
                 }
                 Some(ch) => template.items.push(Item::Literal(ch)),
             }
@@ -78,7 +78,7 @@ impl Template {
             "." | "D" => self.has_point = true,
             "FM" => self.is_compact = true,
             "S" | "MI" | "PL" | "SG" | "PR" if self.sign.is_empty() => {
-                (self.sign, self.digits_before_sign) = (pattern, self.integer_digits)
+                (self.sign, self.digits_before_sign) = (pattern, self.integer_digits);
             }
             "," | "G" | "L" => {}
             _ => return Err(unsupported(format_args!("\"{pattern}\" in this to_char format"))),

@@ -157,7 +157,7 @@ fn infer_inserted(table: &Table, insert: &Insert) {
     };
     match insert.rows.as_ref().map(|it| &it.first) {
         Some(QueryTerm::Values(rows, _)) => {
-            rows.iter().flat_map(|row| row.iter().enumerate()).for_each(infer)
+            rows.iter().flat_map(|row| row.iter().enumerate()).for_each(infer);
         }
         Some(QueryTerm::Select(select)) => {
             let exprs = select.items.iter().map_while(|item| match item {

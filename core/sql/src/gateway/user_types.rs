@@ -118,10 +118,10 @@ impl Gateway {
                 }
             }
             (TypeChange::RenameValue { old, new }, UserTypeKind::Enum(labels)) => {
-                labels.rename(old, new)?
+                labels.rename(old, new)?;
             }
             (TypeChange::Domain(change), UserTypeKind::Domain(domain)) => {
-                self.change_domain(domain, &user_type.name, change)?
+                self.change_domain(domain, &user_type.name, change)?;
             }
             _ => {
                 return Err(SqlError::new(

@@ -69,7 +69,10 @@ impl LogicalPlan {
             LogicalOp::Values(rows) => rows.iter_mut().flatten().for_each(rewrite),
             LogicalOp::Project(_, exprs) => exprs.iter_mut().for_each(rewrite),
             LogicalOp::Window(_, calls) => {
-                calls.iter_mut().flat_map(|it| it.exprs_mut()).for_each(rewrite);
+                calls
+                    .iter_mut()
+                    .flat_map(super::super::plan::WindowCall::exprs_mut)
+                    .for_each(rewrite);
             }
             LogicalOp::Aggregate(aggregation) => {
                 let calls = aggregation.calls.iter_mut();

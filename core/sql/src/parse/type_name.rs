@@ -51,7 +51,7 @@ impl Parser<'_> {
         if !self.dialect.is_sqlite() && self.parse_array_bounds()? {
             match &mut type_name {
                 TypeName::Builtin { data_type, .. } => {
-                    *data_type = data_type.array_of().unwrap_or(*data_type)
+                    *data_type = data_type.array_of().unwrap_or(*data_type);
                 }
                 TypeName::Named { is_array, .. } => *is_array = true,
             }

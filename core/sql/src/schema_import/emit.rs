@@ -118,7 +118,7 @@ impl SchemaImporter {
                 let mapped =
                     draft.columns.iter().find(|it| it.name == *column).map(|it| &it.data_type);
                 let mapped = mapped.filter(|it| it.warning.is_none());
-                let data_type = mapped.and_then(|it| it.builtin());
+                let data_type = mapped.and_then(super::types::MappedType::builtin);
                 if data_type.and_then(|it| vendor_hash.key_type(it)).is_some() {
                     return format!(
                         " shard by hash ({}) using {}",

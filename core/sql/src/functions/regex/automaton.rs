@@ -95,13 +95,13 @@ impl Automaton {
                     State::Match { .. } if start == leftmost => ends.push(pos),
                     State::Match { .. } => (leftmost, ends) = (start, vec![pos]),
                     State::Look { look, next } if nfa.look_matcher().matches(*look, bytes, pos) => {
-                        stack.push((*next, start))
+                        stack.push((*next, start));
                     }
                     State::Union { alternates } => {
-                        stack.extend(alternates.iter().map(|it| (*it, start)))
+                        stack.extend(alternates.iter().map(|it| (*it, start)));
                     }
                     State::BinaryUnion { alt1, alt2 } => {
-                        stack.extend([(*alt1, start), (*alt2, start)])
+                        stack.extend([(*alt1, start), (*alt2, start)]);
                     }
                     state => threads.extend(consume(state, bytes, pos).map(|next| (next, start))),
                 }

@@ -19,7 +19,7 @@ pub(super) fn similar_to_escape(args: &[Value]) -> SqlResult<Value> {
         match ch {
             _ if escape.starts_with(ch) => match chars.next() {
                 Some('"') if bracket_depth == 0 => {
-                    regex += separators.next().ok_or_else(too_many_separators)?
+                    regex += separators.next().ok_or_else(too_many_separators)?;
                 }
                 Some(next) => regex.extend(['\\', next]),
                 None => {}

@@ -181,7 +181,7 @@ impl Node {
                 None => drop(stack.pop()),
                 Some(end) if end == range.end => return Ok(Some(*start)),
                 Some(end) if may_repeat && end > *start => {
-                    stack.push((end, self.ends(haystack, end..range.end)?))
+                    stack.push((end, self.ends(haystack, end..range.end)?));
                 }
                 Some(_) => {}
             }

@@ -33,7 +33,7 @@ impl SchemaEdit<'_> {
                 Action::Attach(child, bound) => self.attach_partition(name, child, bound)?,
                 Action::Detach(child) => self.detach_partition(name, child)?,
                 Action::Partitions(action, bound) => {
-                    self.gateway.alter_partitions(name, *action, bound)?
+                    self.gateway.alter_partitions(name, *action, bound)?;
                 }
                 Action::Add(element) if self.repeats_key_of_root(element) => {}
                 _ => self.alter_definition(name, action, alter.actions.len() == 1)?,
@@ -85,7 +85,7 @@ impl SchemaEdit<'_> {
             Action::Add(element) => self.add_element(&mut table, element, is_only_action)?,
             Action::Reserve(element) => self.reserve_column(&mut table, element, is_only_action)?,
             Action::DropColumn(column, options) => {
-                self.remove_column(&mut table, column, *options)?
+                self.remove_column(&mut table, column, *options)?;
             }
             Action::DropConstraint(name, options) => drop_constraint(&mut table, name, *options)?,
             Action::ValidateConstraint(name) => self.validate_constraint(&table, name)?,

@@ -151,10 +151,10 @@ impl SchemaEdit<'_> {
             ColumnAction::SetNotNull(false) => column.not_null = false,
             ColumnAction::SetNotNull(true) => self.set_not_null(table, position)?,
             ColumnAction::SetDefault(default) => {
-                self.set_default(table, position, default.as_ref())?
+                self.set_default(table, position, default.as_ref())?;
             }
             ColumnAction::SetType(type_name, using) => {
-                self.set_type(table, name, type_name, using.as_ref())?
+                self.set_type(table, name, type_name, using.as_ref())?;
             }
             ColumnAction::AlterIdentity(identity, options) => {
                 column.identity = identity.or(column.identity);

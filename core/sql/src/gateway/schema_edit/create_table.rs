@@ -40,7 +40,7 @@ impl TableFill {
                 return Some(Statement::Drop(drop));
             }
             (_, Ok(JobStep::Done(reply))) => {
-                reply.command_tag = reply.command_tag.replace("INSERT", "SELECT")
+                reply.command_tag = reply.command_tag.replace("INSERT", "SELECT");
             }
             _ => {}
         }

@@ -75,7 +75,7 @@ impl Input {
                 Field::Word(word) => self.read_word(word)?,
                 Field::Time(text) => set_once(&mut self.time, parse_time(text, false)?)?,
                 Field::Signed(sign, text) => {
-                    set_once(&mut self.offset, sign * parse_offset(text)?)?
+                    set_once(&mut self.offset, sign * parse_offset(text)?)?;
                 }
                 Field::Compound(text) => self.read_compound(text)?,
                 Field::Number(text) => self.read_number(text)?,

@@ -55,7 +55,7 @@ pub(super) fn parse_template(mut text: &str) -> SqlResult<Vec<Item>> {
             Some('"') => is_quoted = !is_quoted,
             Some('\\') if is_quoted => items.push(Item::Literal(chars.next().unwrap_or('\\'))),
             Some('\\') if text.starts_with("\\\"") => {
-                items.extend(chars.next().map(Item::Separator))
+                items.extend(chars.next().map(Item::Separator));
             }
             Some(ch) if is_separator(ch) && !is_quoted => items.push(Item::Separator(ch)),
             Some(ch) => items.push(Item::Literal(ch)),

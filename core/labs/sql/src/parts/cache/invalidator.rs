@@ -73,7 +73,9 @@ fn written_rows(statement: &Statement, shape: Shape) -> Option<Written> {
             Some(ConflictTarget::Columns(key)) => {
                 equalities.retain(|name, _| key.iter().any(|it| it.text == *name));
             }
-            Some(ConflictTarget::Constraint(_)) => equalities.clear(),
+            Some(ConflictTarget::Constraint(_) | ConflictTarget::AnyUniqueKey(_)) => {
+                equalities.clear()
+            }
         },
         _ if operation == Operation::Delete => {}
         _ => return None,
