@@ -2,7 +2,8 @@
 
 use super::expression::{CallCollector, ScalarContext};
 use super::{Binder, CteScope, Scope};
-use crate::parse::ast::{FunctionCall, SetKind, SetOperator};
+use crate::error::Span;
+use crate::parse::ast::{FunctionCall, Select, SetKind, SetOperator};
 use crate::plan::{
     Aggregate, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
 };
@@ -131,4 +132,20 @@ fn group_by_set(aggregation: &Aggregation, outputs: &[ColumnId], set: &[PlanExpr
         operation: LogicalOp::Aggregate(Aggregation { keys, ..aggregation.clone() }.into()),
         columns,
     }
+}
+
+/// PostgreSQL groups separately by equal outputs with different names; we would merge them.
+pub(super) fn reject_repeated_keys(
+    select: &Select,
+    keys: &[PlanExpr],
+    outputs: &[(PlanExpr, Span)],
+) -> SqlResult<()> {
+    let is_repeated = |key| {
+        outputs.iter().filter(|(it, _)| it == key).count() > 1
+            && keys.iter().filter(|it| *it == key).count() > 1
+    };
+    if select.grouping_sets.is_empty() || !keys.iter().any(is_repeated) {
+        return Ok(());
+    }
+    Err(crate::functions::unsupported("selecting a repeated grouping set key twice"))
 }

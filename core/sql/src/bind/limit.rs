@@ -3,7 +3,7 @@
 use super::expression::{CallCollector, ScalarContext};
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::executor::evaluate_constant;
-use crate::optimizer::compile_scalar;
+use crate::optimizer::{compile_scalar, is_volatile};
 use crate::parse::ast::{Expr, Query};
 use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value, cast};
@@ -51,7 +51,9 @@ impl Binder<'_> {
             let message = format!("argument of {clause} must be type bigint");
             return Err(SqlError::at(SqlState::DatatypeMismatch, expr.span, message));
         }
-        let value = if let Ok(constant) = compile_scalar(&bound, &[]) {
+        let value = if let Ok(constant) = compile_scalar(&bound, &[])
+            && !is_volatile(&bound)
+        {
             evaluate_constant(&constant, self.dialect)?
         } else {
             let feature = format!("a variable {clause}");

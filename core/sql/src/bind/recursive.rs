@@ -24,7 +24,8 @@ pub(super) struct RecursiveReference {
     pub(super) name: String,
     /// The CTE's ID and columns; `None` outside the recursive term, where references are errors.
     working_table: Option<(u32, Vec<Column>)>,
-    reference_count: Cell<u32>,
+    /// The self-reference. An inner CTE that contains it may be inlined several times.
+    reference: Cell<Option<Span>>,
 }
 
 impl Binder<'_> {
@@ -42,8 +43,7 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::InvalidRecursion, span, message)
                 .hint("use the form: non-recursive-term UNION [ALL] recursive-term"));
         };
-        cte.reference_count.set(cte.reference_count.get() + 1);
-        if cte.reference_count.get() > 1 {
+        if cte.reference.replace(Some(span)).is_some_and(|earlier| earlier != span) {
             return Err(SqlError::at(
                 SqlState::InvalidRecursion,
                 span,
@@ -79,7 +79,7 @@ impl Binder<'_> {
         let make_reference = |working_table| RecursiveReference {
             name: cte.name.text.clone(),
             working_table,
-            reference_count: Cell::new(0),
+            reference: Cell::new(None),
         };
         let forbidden_reference = make_reference(None);
         let base_scope = CteScope {
@@ -117,7 +117,7 @@ impl Binder<'_> {
         let recursive_scope = CteScope { recursive: Some(&allowed_reference), ..base_scope };
         let body_scope = CteScope { parent: Some(&recursive_scope), ..body_scope };
         let recursive_term = self.bind_query_term(last_term, &outer_scope, Some(&body_scope))?;
-        if allowed_reference.reference_count.get() == 0 {
+        if allowed_reference.reference.get().is_none() {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
         }
         let span = span_of(last_term);

@@ -53,6 +53,7 @@ impl Binder<'_> {
         let select_list_len = outputs.len();
         let group_keys =
             self.bind_group_keys(&select.group_by, &outputs, &output_names, &scope, ctes)?;
+        super::grouping_sets::reject_repeated_keys(select, &group_keys, &outputs)?;
         reject_aggregate_keys(&group_keys, &calls, &select.group_by)?;
         let mut sort_positions = Vec::with_capacity(order.len());
         for key in order {

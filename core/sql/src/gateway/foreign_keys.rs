@@ -181,7 +181,7 @@ impl Link<'_> {
         }
         let error = missing_parent_error(self.child, self.key);
         if self.is_deferred {
-            return self.check_at_commit(&keys, error);
+            return self.check_orphans(&keys, error);
         }
         vec![ForeignKeyAction::check(self.lock_parents(&keys), keys.len(), error)]
     }
@@ -204,8 +204,8 @@ impl Link<'_> {
         )
     }
 
-    /// Locks the parents that exist by then, and looks for children without one.
-    fn check_at_commit(&self, keys: &[Vec<Value>], error: SqlError) -> Vec<ForeignKeyAction> {
+    /// Locks the parents that exist when the check runs, and looks for children without one.
+    fn check_orphans(&self, keys: &[Vec<Value>], error: SqlError) -> Vec<ForeignKeyAction> {
         let [parent, child, alias] =
             [&self.parent.name, &self.child.name, &format!("_{}", self.child.name)]
                 .map(|it| quote_ident(it));
@@ -226,7 +226,7 @@ impl Link<'_> {
         let filter =
             expr(ExprKind::And([self.children_of(keys)].into_iter().chain(is_orphan).collect()));
         [self.forbid_children(filter, error), ForeignKeyAction::run(self.lock_parents(keys))]
-            .map(|it| ForeignKeyAction { is_deferred: true, ..it })
+            .map(|it| ForeignKeyAction { is_deferred: self.key.is_deferred, ..it })
             .into()
     }
 
@@ -286,7 +286,7 @@ impl Link<'_> {
         if keys.is_empty() {
             Vec::new()
         } else if self.is_deferred {
-            self.check_at_commit(&keys, self.still_referenced_error())
+            self.check_orphans(&keys, self.still_referenced_error())
         } else {
             vec![self.forbid_children(self.children_of(&keys), self.still_referenced_error())]
         }
@@ -374,11 +374,19 @@ impl Gateway {
         change: &RowChanges,
         command: &str,
     ) -> Vec<ForeignKeyAction> {
+        let is_compound = self.session.txn.compound.is_some();
+        // REPLACE deletes the rows that it displaces.
+        let displaced = (!change.replaced.is_empty()).then(|| RowChanges {
+            deleted_rows: change.replaced.clone(),
+            inserted: change.inserted.clone(),
+            ..RowChanges::default()
+        });
         let parents = table.foreign_keys.iter().filter_map(|key| {
             Some(Link {
                 child: table,
                 parent: self.catalog.tables.get(&key.referenced_table)?,
                 key,
+                is_compound,
                 is_deferred: self.is_deferred(key),
             })
         });
@@ -386,11 +394,17 @@ impl Gateway {
             child,
             parent: table,
             key,
+            is_compound,
             is_deferred: self.is_deferred(key),
         });
         parents
             .flat_map(|it| it.after_child_write(change))
-            .chain(children.flat_map(|it| it.after_parent_write(change, command == "DELETE")))
+            .chain(children.flat_map(|it| {
+                let deletes = displaced.as_ref().map(|rows| it.after_parent_write(rows, true));
+                it.after_parent_write(change, command == "DELETE")
+                    .into_iter()
+                    .chain(deletes.unwrap_or_default())
+            }))
             .collect()
     }
 }

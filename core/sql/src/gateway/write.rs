@@ -184,8 +184,11 @@ impl WriteExecution {
                 self.is_optimistic = false;
                 self.begin(gateway)
             }
-            WritePhase::Apply { actions: mut new_actions, .. } => {
-                actions.append(&mut new_actions);
+            WritePhase::Apply { actions: new_actions, .. } => {
+                // Actions are popped. Those of a statement's earlier parts must run first.
+                let position =
+                    if gateway.session.txn.compound.is_some() { 0 } else { actions.len() };
+                actions.splice(position..position, new_actions);
                 gateway.session.txn.record_statement_writes(&self.table, &self.changes);
                 let sketches = &mut Rc::make_mut(&mut gateway.estimates).sketches;
                 sketches

@@ -38,3 +38,12 @@ fn limits() {
         &["2"],
     );
 }
+
+#[test]
+fn replace_cascades_to_the_children_of_a_displaced_row() {
+    let setup = format!(
+        "{SETUP}; create table c (up int references t on delete cascade);
+         insert into c values (1), (2); replace into t values (9, 'b', 0)"
+    );
+    assert_on_all_layouts(&setup, "table c", &["1"]);
+}

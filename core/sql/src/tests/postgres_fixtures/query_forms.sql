@@ -95,3 +95,8 @@ with a as (select 1), a as (select 2) table a;
 select id from t order by id limit '2' offset 0.6;
 -- 2
 -- 3
+with recursive r (n) as (select 1 union all (with p as (table r) select a.n + b.n from p a, p b where a.n < 8)) table r;
+-- 1
+-- 2
+-- 4
+-- 8
