@@ -167,6 +167,8 @@ struct Link<'c> {
     child: &'c Table,
     parent: &'c Table,
     key: &'c ForeignKeyConstraint,
+    /// Another part of the statement may yet restore a removed parent key.
+    is_compound: bool,
     is_deferred: bool,
 }
 
@@ -226,7 +228,7 @@ impl Link<'_> {
         let filter =
             expr(ExprKind::And([self.children_of(keys)].into_iter().chain(is_orphan).collect()));
         [self.forbid_children(filter, error), ForeignKeyAction::run(self.lock_parents(keys))]
-            .map(|it| ForeignKeyAction { is_deferred: self.key.is_deferred, ..it })
+            .map(|it| ForeignKeyAction { is_deferred: self.is_deferred, ..it })
             .into()
     }
 
@@ -285,7 +287,7 @@ impl Link<'_> {
         keys.retain(|key| surviving.find(key).is_none());
         if keys.is_empty() {
             Vec::new()
-        } else if self.is_deferred {
+        } else if self.is_deferred || self.is_compound {
             self.check_orphans(&keys, self.still_referenced_error())
         } else {
             vec![self.forbid_children(self.children_of(&keys), self.still_referenced_error())]

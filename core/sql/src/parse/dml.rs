@@ -88,12 +88,24 @@ impl Parser<'_> {
         })
     }
 
+    fn parse_conflict_columns(&mut self) -> SqlResult<Vec<Ident>> {
+        self.expect_symbol("(")?;
+        let columns = self.parse_comma_separated(|parser| match parser.parse_expr()?.kind {
+            ExprKind::Column { table: None, name } if parser.peek_word().is_empty() => Ok(name),
+            _ => {
+                let feature = "an expression or operator class in an ON CONFLICT target";
+                Err(crate::functions::unsupported(feature).with_span(parser.prev_span()))
+            }
+        })?;
+        self.expect_symbol(")").map(|()| columns)
+    }
+
     /// Returns `None` for DO NOTHING without a conflict target.
     fn parse_on_conflict(&mut self) -> SqlResult<Option<Box<OnConflictClause>>> {
         let start = self.peek().span;
         self.pos += 2; // Skip ON CONFLICT, which the caller has matched.
         let target = if self.at_symbol("(") {
-            Some(ConflictTarget::Columns(self.parse_ident_list("a column")?))
+            Some(ConflictTarget::Columns(self.parse_conflict_columns()?))
         } else if self.eat_keywords(&["on", "constraint"]) {
             Some(ConflictTarget::Constraint(self.parse_ident("a constraint")?))
         } else {
