@@ -62,6 +62,7 @@ pub mod sequence;
 pub mod shard;
 pub mod sqlstate;
 pub mod statistics;
+mod system_names;
 pub mod time_partitions;
 pub mod txn;
 pub mod types;

@@ -96,3 +96,6 @@ pub const MAX_PARTITIONS: usize = 1_024;
 pub const MAX_PARTITION_KEY_COLUMNS: usize = 32;
 /// Constraints and indexes per table.
 pub const MAX_CONSTRAINTS: usize = 500;
+
+/// Open cursors in a transaction. Each holds the whole result of its query.
+pub const MAX_CURSORS: usize = 32;

@@ -4,6 +4,7 @@ use crate::Result;
 use postgres::{Client, NoTls, SimpleQueryMessage};
 use shardlab_base::{Duration, Time};
 use shardlab_sql::{Cluster, Dialect, Settings, Value};
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -19,7 +20,7 @@ pub(crate) struct Rows {
     pub rows: Vec<Row>,
     /// The count in the command tag.
     pub affected: u64,
-    pub has_floats: bool,
+    pub float_columns: BTreeSet<usize>,
 }
 
 #[derive(Clone, Debug)]
@@ -44,7 +45,11 @@ pub(crate) fn run(cluster: &mut Cluster, sql: &str) -> Answer {
     Ok(Rows {
         rows: reply.rows.iter().map(|row| row.iter().map(text).collect()).collect(),
         affected: reply.command_tag.rsplit(' ').next().and_then(|it| it.parse().ok()).unwrap_or(0),
-        has_floats: reply.rows.iter().any(|row| row.iter().any(|it| matches!(it, Value::Real(_)))),
+        float_columns: reply
+            .rows
+            .iter()
+            .flat_map(|row| (0..row.len()).filter(|it| matches!(row[*it], Value::Real(_))))
+            .collect(),
     })
 }
 

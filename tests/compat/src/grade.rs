@@ -123,8 +123,9 @@ fn is_ordered(sql: &str) -> bool {
 fn compare(sql: &str, ours: &Rows, expected: &Rows) -> Grade {
     let is_same_row = |(left, right): (&Row, &Row)| {
         left.len() == right.len()
-            && (left.iter().zip(right))
-                .all(|(a, b)| a == b || ours.has_floats && are_close(a.as_deref(), b.as_deref()))
+            && (left.iter().zip(right)).enumerate().all(|(i, (a, b))| {
+                a == b || ours.float_columns.contains(&i) && are_close(a.as_deref(), b.as_deref())
+            })
     };
     let is_write = regex!(r"(?i)^\s*(insert|update|delete|with)").is_match(sql);
     let is_same_count =

@@ -7,7 +7,7 @@ use crate::error::Span;
 use crate::functions::unsupported;
 use crate::optimizer::fold_constants;
 use crate::parse::TypeName;
-use crate::parse::ast::{self, CompositeExpr, ExprKind, Subscript};
+use crate::parse::ast::{self, CompositeExpr, Subscript};
 use crate::plan::{
     Aggregate, AggregateCall, Aggregation, CompositeOp, Expr, Function, LogicalOp, LogicalPlan,
     PlanExpr,
@@ -165,23 +165,6 @@ impl Binder<'_> {
         let array =
             composite_call(CompositeOp::Array(item_type), converted.collect::<SqlResult<_>>()?);
         Ok(fold_constants(array, self.dialect))
-    }
-
-    /// In `array || x`, a string literal is another array, but computed text is an element. Constant
-    /// folding makes the two look alike, so each operand comes with its syntax.
-    pub(super) fn type_text_beside_arrays(&self, operands: Vec<(&mut PlanExpr, &ast::Expr)>) {
-        if !operands.iter().any(|(bound, _)| self.infer_type(bound).is_some_and(Type::is_array)) {
-            return;
-        }
-        for (bound, source) in operands {
-            let is_unknown = match &source.kind {
-                ExprKind::Parameter(parameter) => parameter.data_type.get().is_none(),
-                kind => matches!(kind, ExprKind::Literal(_)),
-            };
-            if !is_unknown && self.infer_type(bound).is_none() {
-                *bound = Expr::Cast(bound.clone().into(), Type::Text);
-            }
-        }
     }
 
     fn common_item_type(&self, items: &[PlanExpr], span: Span) -> SqlResult<Type> {

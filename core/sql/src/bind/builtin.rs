@@ -1,6 +1,7 @@
 //! Binds calls of the functions and operators in the `functions` registry.
 
 use super::Binder;
+use super::cast::strip_text_cast;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::functions::{self, Builtin, Param};
 use crate::operator::BinaryOp;
@@ -53,6 +54,8 @@ impl Binder<'_> {
                 self.coerce_literal(arg, expected, span)?;
                 let operand = core::mem::replace(arg, Expr::Literal(Value::Null));
                 *arg = fold_constants(Expr::Cast(operand.into(), expected), self.dialect);
+            } else if builtin.param(pos) == functions::TEXT {
+                strip_text_cast(arg);
             }
         }
         Ok(builtin)

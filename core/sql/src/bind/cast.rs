@@ -7,7 +7,7 @@ use crate::catalog::Column;
 use crate::error::Span;
 use crate::executor::PhysicalExpr;
 use crate::functions::unsupported;
-use crate::optimizer::compile_scalar;
+use crate::optimizer::{bare_literal, compile_scalar};
 use crate::parse::TypeName;
 use crate::parse::ast::{self, ExprKind, FunctionCall};
 use crate::plan::{ColumnInfo, Expr, Function, PlanExpr};
@@ -22,6 +22,14 @@ pub(super) fn cast_expr(operand: PlanExpr, target: DeclaredType) -> PlanExpr {
     match target.refinement {
         Refinement::None => Expr::Cast(operand.into(), target.data_type),
         _ => Expr::Convert(operand.into(), target.into()),
+    }
+}
+
+/// Removes the cast from a string constant whose type no longer matters, so that the enclosing
+/// expression can match a group key or an index that is written without it.
+pub(super) fn strip_text_cast(expr: &mut PlanExpr) {
+    if let Some(value) = bare_literal(expr) {
+        *expr = Expr::Literal(value.clone());
     }
 }
 

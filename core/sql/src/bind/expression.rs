@@ -8,7 +8,7 @@ use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
 use crate::operator::BinaryOp;
-use crate::optimizer::{fold_constants, push_down_filters};
+use crate::optimizer::{fold_constants, is_foldable, push_down_filters};
 use crate::parse::ast::{self, ExprKind, FunctionCall, Ident, Query, WindowSpec};
 use crate::plan::{
     Aggregate, AggregateCall, ColumnId, Expr, Function, LogicalPlan, PlanExpr, WindowCall,
@@ -109,7 +109,21 @@ impl Binder<'_> {
         if self.placeholders.len() > placeholder_count {
             return Ok(bound);
         }
-        Ok(fold_constants(bound, self.dialect))
+        Ok(self.fold_keeping_type(bound))
+    }
+
+    /// A bare string literal takes its type from the context, which a computed string must not.
+    fn fold_keeping_type(&self, expr: PlanExpr) -> PlanExpr {
+        if !is_foldable(&expr) {
+            return expr;
+        }
+        let data_type = self.infer_type(&expr).unwrap_or(Type::Text);
+        match fold_constants(expr, self.dialect) {
+            text @ Expr::Literal(Value::Text(_)) if !self.dialect.is_sqlite() => {
+                Expr::Cast(text.into(), data_type)
+            }
+            folded => folded,
+        }
     }
 
     fn bind_boxed(
@@ -364,8 +378,6 @@ impl Binder<'_> {
         for (op, operand) in rest {
             chain.push((*op, self.bind_expr(operand, scope, ctes, calls)?));
         }
-        let operands = chain.iter_mut().zip(rest).map(|(bound, source)| (&mut bound.1, &source.1));
-        self.type_text_beside_arrays(operands.chain([(&mut left, first)]).collect());
         self.bind_overloaded_chain(left, chain, span)
     }
 

@@ -1,8 +1,10 @@
 //! Plans grouping sets as a UNION ALL of one aggregation per set.
 
 use super::expression::{CallCollector, ScalarContext};
+use super::select::resolve_output_ref;
 use super::{Binder, CteScope, Scope};
 use crate::error::Span;
+use crate::functions::unsupported;
 use crate::parse::ast::{FunctionCall, Select, SetKind, SetOperator};
 use crate::plan::{
     Aggregate, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
@@ -10,6 +12,7 @@ use crate::plan::{
 use crate::value::Value;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// A call of `GROUPING`, and the column of its result.
@@ -148,4 +151,22 @@ pub(super) fn reject_repeated_keys(
         return Ok(());
     }
     Err(crate::functions::unsupported("selecting a repeated grouping set key twice"))
+}
+
+/// PostgreSQL groups two outputs separately even if their expressions are equal; we cannot.
+pub(super) fn reject_equal_aliases(
+    select: &Select,
+    keys: &[PlanExpr],
+    names: &[String],
+) -> SqlResult<()> {
+    let mut seen = Vec::new();
+    for (expr, key) in select.group_by.iter().zip(keys).filter(|_| select.grouping_sets.len() > 1) {
+        let Some(output) = resolve_output_ref(expr, names, names.len())? else { continue };
+        if seen.iter().any(|&(other_output, other)| other_output != output && other == key) {
+            return Err(unsupported("a grouping set over two aliases of one expression")
+                .with_span(expr.span));
+        }
+        seen.push((output, key));
+    }
+    Ok(())
 }

@@ -51,6 +51,7 @@ use super::plan::{ColumnId, ColumnInfo, ColumnSet, LogicalOp, LogicalPlan, PlanE
 use super::value::{Type, Value};
 use crate::clock::readings;
 use crate::shard::TableColumn;
+use crate::system_names::catalog_refusal;
 use crate::{Settings, SqlState};
 use alloc::format;
 use alloc::rc::Rc;
@@ -237,6 +238,9 @@ impl<'c> Binder<'c> {
     }
 
     fn unknown_table_error(&self, name: &Ident) -> SqlError {
+        if let Some(refusal) = catalog_refusal(name) {
+            return refusal;
+        }
         if name.text.starts_with("pg_") {
             return crate::functions::unsupported(format_args!("system catalog \"{}\"", name.text))
                 .with_span(name.span);

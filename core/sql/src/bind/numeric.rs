@@ -6,9 +6,10 @@
 //! *representation* if they are equal, both integers or both decimals; no cast is then needed.
 
 use super::Binder;
-use super::cast::cast_expr;
+use super::cast::{cast_expr, strip_text_cast};
 use crate::error::{Span, SqlResult};
 use crate::operator::BinaryOp;
+use crate::optimizer::bare_literal;
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value};
 use alloc::vec::Vec;
@@ -65,9 +66,10 @@ impl Binder<'_> {
     /// range-checked before each widening.
     pub(super) fn range_checked_chain(
         &self,
-        first: PlanExpr,
-        rest: Vec<(BinaryOp, PlanExpr)>,
+        mut first: PlanExpr,
+        mut rest: Vec<(BinaryOp, PlanExpr)>,
     ) -> PlanExpr {
+        rest.iter_mut().map(|it| &mut it.1).chain([&mut first]).for_each(strip_text_cast);
         let is_non_arithmetic =
             |(op, _): &(BinaryOp, PlanExpr)| matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
         if self.dialect.is_sqlite() || rest.iter().any(is_non_arithmetic) {
@@ -118,6 +120,14 @@ impl Binder<'_> {
         match self.common_type(exprs.iter().map(|it| &**it)) {
             Some(data_type) if data_type != Type::Text => {
                 exprs.iter_mut().try_for_each(|it| self.coerce(it, data_type, span))
+            }
+            Some(_)
+                if self.common_type(
+                    exprs.iter().map(|it| &**it).filter(|it| bare_literal(it).is_none()),
+                ) == Some(Type::Text) =>
+            {
+                exprs.iter_mut().for_each(|it| strip_text_cast(it));
+                Ok(())
             }
             _ => Ok(()),
         }

@@ -12,6 +12,7 @@ use crate::error::Span;
 use crate::functions::unsupported;
 use crate::parse::ast::{self, CompositeExpr, ExprKind, Ident};
 use crate::plan::{CompositeOp, Expr, Function, PlanExpr};
+use crate::system_names::column_refusal;
 use crate::value::{Record, Type, Value};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::string::String;
@@ -82,7 +83,10 @@ impl Binder<'_> {
         let ExprKind::Composite(composite) = &expr.kind else { return Ok(None) };
         let record = match &**composite {
             CompositeExpr::Field(record, None) => self.bind_expr(record, scope, ctes, calls)?,
-            CompositeExpr::WholeRow(table) => self.bind_whole_row(table, scope)?,
+            CompositeExpr::WholeRow(table) => match self.bind_whole_row(table, scope)? {
+                scalar @ Expr::Column(_) => return Ok(Some(vec![(table.text.clone(), scalar)])),
+                record => record,
+            },
             _ => return Ok(None),
         };
         self.record_fields(record, expr.span).map(Some)
@@ -100,6 +104,9 @@ impl Binder<'_> {
         match scope.resolve(table, name) {
             Err(error) if error.state == SqlState::UndefinedColumn && is_relation() => {
                 self.bind_whole_row(name, scope)
+            }
+            Err(error) if error.state == SqlState::UndefinedColumn => {
+                Err(column_refusal(name).unwrap_or(error))
             }
             resolved => resolved.map(|id| self.bind_named_column(id)),
         }

@@ -114,8 +114,13 @@ impl Binder<'_> {
         let cte_id = self.next_recursive_cte_id;
         self.next_recursive_cte_id += 1;
         let allowed_reference = make_reference(Some((cte_id, columns.clone())));
-        let recursive_scope = CteScope { recursive: Some(&allowed_reference), ..base_scope };
-        let body_scope = CteScope { parent: Some(&recursive_scope), ..body_scope };
+        // The query's own WITH clause may hide the name, but may not refer to it.
+        let is_visible = query.with.iter().all(|it| it.name.text != cte.name.text);
+        let body_scope = CteScope {
+            recursive: is_visible.then_some(&allowed_reference),
+            parent: Some(&body_scope),
+            ..base_scope
+        };
         let recursive_term = self.bind_query_term(last_term, &outer_scope, Some(&body_scope))?;
         if allowed_reference.reference.get().is_none() {
             return self.bind_query(query, &outer_scope, Some(&base_scope));
@@ -165,6 +170,7 @@ impl Binder<'_> {
             if !is_sqlite
                 && let (Some(base_type), Some(recursive_type)) = (data_type, recursive_column_type)
                 && (!base_type.is_comparable_with(recursive_type)
+                    || matches!(base_type, Type::Decimal(Some(_))) && base_type != recursive_type
                     || base_type.is_integer() && !recursive_type.is_integer())
             {
                 let (base_type, recursive_type) = (base_type.name(), recursive_type.name());

@@ -4,7 +4,7 @@ use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::functions::unsupported;
 use crate::operator::{BinaryOp, Comparison};
-use crate::parse::ast::{CompositeExpr, Expr, ExprKind};
+use crate::parse::ast::{Expr, ExprKind};
 use crate::value::Type;
 use alloc::boxed::Box;
 use alloc::format;
@@ -109,13 +109,7 @@ pub(super) fn expand_in_list(
 }
 
 fn check_members(left: &[Expr], right: &[Expr], span: Span) -> SqlResult<()> {
-    let is_star = |it: &Expr| {
-        matches!(
-            it.as_composite(),
-            Some(CompositeExpr::WholeRow(_) | CompositeExpr::Field(_, None))
-        )
-    };
-    if left.iter().chain(right).any(is_star) {
+    if left.iter().chain(right).any(Expr::is_star) {
         return Err(unsupported("\"*\" in a row comparison").with_span(span));
     }
     if left.len() != right.len() {

@@ -2,6 +2,7 @@
 
 use super::expression::{CallCollector, ScalarContext};
 use super::from_clause::split_conjuncts;
+use super::grouping_sets::reject_equal_aliases;
 use super::scope::ColumnVisibility;
 use super::set_function::{
     expand_set_calls, reject_postponed_calls, reject_set_calls, take_grouped_calls,
@@ -55,6 +56,7 @@ impl Binder<'_> {
             self.bind_group_keys(&select.group_by, &outputs, &output_names, &scope, ctes)?;
         super::grouping_sets::reject_repeated_keys(select, &group_keys, &outputs)?;
         reject_aggregate_keys(&group_keys, &calls, &select.group_by)?;
+        reject_equal_aliases(select, &group_keys, &output_names)?;
         let mut sort_positions = Vec::with_capacity(order.len());
         for key in order {
             let position = self.find_or_add_output(

@@ -4,7 +4,7 @@ use super::expression::CallCollector;
 use super::{Binder, CteScope, Scope};
 use crate::executor::PhysicalExpr;
 use crate::functions::unsupported;
-use crate::optimizer::compile_scalar;
+use crate::optimizer::{bare_literal, compile_scalar};
 use crate::parse::ast::FunctionCall;
 use crate::parse::relation_name;
 use crate::plan::{
@@ -101,7 +101,8 @@ impl Binder<'_> {
     }
 
     fn bind_serial_sequence(&self, args: &[PlanExpr]) -> SqlResult<PlanExpr> {
-        let [Expr::Literal(Value::Text(table)), Expr::Literal(Value::Text(column))] = args else {
+        let args: Vec<_> = args.iter().map(bare_literal).collect();
+        let [Some(Value::Text(table)), Some(Value::Text(column))] = args[..] else {
             return Err(unsupported("pg_get_serial_sequence() without two string literals"));
         };
         let name = relation_name(table)?;

@@ -19,7 +19,7 @@ const KEYWORDS: &str = "\
 /// Families of system, text search, XML and type support functions.
 const FUNCTION_PREFIXES: &str = "\
     pg_ has_ lo_ ts_ txid_ to_reg xml brin_ gin_ binary_upgrade_ int2 int4 int8 float4 float8 \
-    numeric_ hash regr_ jsonb_path_ uuid_";
+    numeric_ interval_ bool hash regr_ jsonb_path_ uuid_";
 
 /// The other functions in `pg_proc`, except those that implement operators, aggregates and I/O.
 const FUNCTIONS: &str = "\

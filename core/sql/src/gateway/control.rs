@@ -161,7 +161,7 @@ pub(super) fn in_transaction_error(command: &str) -> SqlError {
     )
 }
 
-fn no_transaction_error(keyword: &str) -> SqlError {
+pub(super) fn no_transaction_error(keyword: &str) -> SqlError {
     SqlError::new(
         SqlState::NoActiveSqlTransaction,
         format!("{keyword} can only be used in transaction blocks"),

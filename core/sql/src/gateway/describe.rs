@@ -9,6 +9,7 @@ use crate::SqlResult;
 use crate::bind::{SubstatementMode, Substatements, writing_cte};
 use crate::catalog::Table;
 use crate::parse::ast::{Expr, Parameter, QueryTerm, SelectItem};
+use crate::parse::cursor::CursorCommand;
 use crate::parse::parse_with_parameters;
 use crate::parse::statement::{Assignment, Insert, SessionCommand, Statement};
 use crate::plan::{ColumnId, ColumnInfo};
@@ -89,6 +90,13 @@ impl Gateway {
             Statement::Explain(_, inner) => {
                 self.describe_statement(inner).map(|_| vec![("plan".into(), Type::Text)])
             }
+            Statement::Session(SessionCommand::Cursor(command)) => match command {
+                CursorCommand::Declare { query, .. } => {
+                    self.describe_statement(query).map(|_| Vec::new())
+                }
+                CursorCommand::Fetch(name, _) => Ok(self.session.txn.cursors.columns(name)),
+                _ => Ok(Vec::new()),
+            },
             Statement::OnShard(_, inner) => self.describe_statement(inner),
             Statement::Execute(execute) => {
                 Ok(self.session.statements.get(&execute.name.text)?.columns.clone())

@@ -8,6 +8,7 @@
 use super::schema_edit::PendingEdit;
 use super::sequence_calls::SequenceCalls;
 use crate::functions::unsupported;
+use crate::system_names::catalog_refusal;
 
 use super::insert::{InsertSource, PendingInsert};
 use super::read::QueryExecution;
@@ -200,6 +201,9 @@ impl Gateway {
     pub(super) fn resolve_target(&self, name: &Ident) -> SqlResult<Rc<Table>> {
         if let Some(table) = self.catalog.table(&name.text) {
             return Ok(table);
+        }
+        if let Some(refusal) = catalog_refusal(name) {
+            return Err(refusal);
         }
         if self.catalog.views.contains_key(&name.text) {
             let message = format!("cannot modify view \"{}\"", name.text);

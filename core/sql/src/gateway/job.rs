@@ -325,11 +325,8 @@ impl Job {
                     JobState::Done(reply) => {
                         let mut column_types = core::mem::take(&mut self.column_types);
                         column_types.resize(reply.columns.len(), Type::Text);
-                        return Ok(JobStep::Done(Reply {
-                            traffic: self.traffic,
-                            column_types,
-                            ..reply
-                        }));
+                        let reply = Reply { traffic: self.traffic, column_types, ..reply };
+                        return Ok(JobStep::Done(gateway.session.txn.cursors.capture(reply)));
                     }
                     next => next,
                 },

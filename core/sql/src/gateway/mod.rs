@@ -11,6 +11,7 @@ mod column_defaults;
 mod commit;
 mod control;
 mod cte;
+mod cursors;
 mod ddl;
 mod describe;
 mod dml;

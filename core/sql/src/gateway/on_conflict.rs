@@ -12,10 +12,10 @@ use super::write::{Probe, WriteExecution, WritePhase};
 use super::{Gateway, column_defaults};
 use crate::SqlState;
 use crate::bind::{Binder, RowProjection};
-use crate::catalog::Table;
+use crate::catalog::{Index, Table};
 use crate::error::{SqlError, SqlResult};
-use crate::executor::KeyInterner;
-use crate::parse::ast::Ident;
+use crate::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
+use crate::parse::ast::{Expr, ExprKind, Ident};
 use crate::parse::statement::{self, ConflictTarget};
 use crate::partial_index::IndexPredicate;
 use crate::shard::ProbedRow;
@@ -64,7 +64,8 @@ impl Gateway {
     ) -> SqlResult<Rc<BoundOnConflict>> {
         let predicate =
             self.bind_index_predicate(table, alias, on_conflict.index_predicate.as_ref())?;
-        let arbiters = arbiters(table, on_conflict, predicate.as_ref())?;
+        let keys = self.bind_conflict_keys(table, &on_conflict.target)?;
+        let arbiters = arbiters(table, on_conflict, &keys, predicate.as_ref())?;
         let Some((assignments, filter)) = &on_conflict.do_update else {
             return Ok(Rc::new(BoundOnConflict { arbiters, update: None }));
         };
@@ -97,6 +98,19 @@ impl Gateway {
         Ok(Rc::new(BoundOnConflict { arbiters, update: Some((positions, projection)) }))
     }
 
+    fn bind_conflict_keys(
+        &self,
+        table: &Table,
+        target: &ConflictTarget,
+    ) -> SqlResult<Vec<PhysicalExpr>> {
+        let ConflictTarget::Keys(keys) = target else { return Ok(Vec::new()) };
+        let bind = |key: &Expr| match &key.kind {
+            ExprKind::Column { table: None, name } => column_position(table, name).map(column_key),
+            _ => Ok(Binder::new(&self.catalog, &self.settings).bind_row_expr(table, key)?.0),
+        };
+        keys.iter().map(bind).collect()
+    }
+
     /// Plans a query that evaluates `projection` over `rows`, which the gateway already holds.
     pub(super) fn plan_projection(
         &self,
@@ -108,11 +122,22 @@ impl Gateway {
     }
 }
 
-/// Infers the arbiter indexes from a column list or constraint name. A partial index qualifies if
+fn column_key(position: usize) -> PhysicalExpr {
+    PhysicalExpr::Column(ColumnSlot::Local(position))
+}
+
+fn has_keys(index: &Index, keys: &[PhysicalExpr]) -> bool {
+    let columns = index.columns.iter().copied().map(column_key);
+    let own: Vec<_> = columns.chain(index.key_exprs.iter().cloned()).collect();
+    own.iter().all(|it| keys.contains(it)) && keys.iter().all(|it| own.contains(it))
+}
+
+/// Infers the arbiter indexes from a key list or constraint name. A partial index qualifies if
 /// the conflict target's WHERE implies its predicate.
 fn arbiters(
     table: &Table,
     on_conflict: &statement::OnConflictClause,
+    keys: &[PhysicalExpr],
     predicate: Option<&IndexPredicate>,
 ) -> SqlResult<Vec<usize>> {
     let is_implied =
@@ -130,17 +155,8 @@ fn arbiters(
         ConflictTarget::Constraint(name) => {
             unique().filter(|(_, it)| it.name == name.text).map(|(position, _)| position).collect()
         }
-        ConflictTarget::Columns(names) => {
-            let positions =
-                names.iter().map(|it| column_position(table, it)).collect::<SqlResult<Vec<_>>>()?;
-            let matches_target = |columns: &[usize]| {
-                columns.iter().all(|it| positions.contains(it))
-                    && positions.iter().all(|it| columns.contains(it))
-            };
-            unique()
-                .filter(|(_, it)| matches_target(&it.columns))
-                .map(|(position, _)| position)
-                .collect()
+        ConflictTarget::Keys(_) => {
+            unique().filter(|(_, it)| has_keys(it, keys)).map(|(position, _)| position).collect()
         }
     };
     if !found.is_empty() {

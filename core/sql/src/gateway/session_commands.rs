@@ -113,6 +113,9 @@ impl Gateway {
                 session.statements.clear();
                 "DISCARD ALL"
             }
+            SessionCommand::Cursor(command) => {
+                return session.txn.cursors.run(command).map(JobState::Done);
+            }
             SessionCommand::DiscardPlans => "DISCARD PLANS",
         }))
     }

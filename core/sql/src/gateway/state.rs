@@ -17,7 +17,8 @@ use super::write::WriteExecution;
 use super::{Gateway, Reply};
 use crate::metadata::MetadataRequest;
 use crate::parse::ast::{CteBody, Ident};
-use crate::parse::statement::Statement;
+use crate::parse::cursor::CursorCommand;
+use crate::parse::statement::{SessionCommand, Statement};
 use crate::shard::ShardRequest;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
@@ -101,6 +102,15 @@ impl Gateway {
             self.session.txn.modes.level = None;
         }
         let next = match &*statement {
+            Statement::Session(SessionCommand::Cursor(CursorCommand::Declare {
+                name,
+                can_scroll,
+                query,
+            })) => {
+                self.session.txn.declare_cursor(name, *can_scroll)?;
+                JobState::Plan(Rc::clone(query))
+            }
+            Statement::Session(SessionCommand::Cursor(_)) => return Ok(JobState::Plan(statement)),
             Statement::Session(_) | Statement::CancelResharding => {
                 return self.plan_statement(&statement);
             }

@@ -3,6 +3,7 @@
 //! Locks and intents live on the shards, each under a sequence number. A partial rollback adds
 //! numbers to `rolled_back`, which every later request carries, so it need not wait for the shards.
 
+use super::cursors::Cursors;
 use super::foreign_keys::ForeignKeyAction;
 use super::options::SessionOptions;
 use super::sequence_calls::SessionSequences;
@@ -121,6 +122,7 @@ pub(super) struct Transaction {
     pub(super) rolled_back: SeqSet,
     /// Each savepoint's name and the `last_seq` at its creation.
     pub(super) savepoints: Vec<(String, u32)>,
+    pub(super) cursors: Cursors,
     /// Requests to send along with the next round. Only their errors matter.
     pub(super) notifications: Vec<MetadataRequest>,
 }
@@ -315,6 +317,7 @@ impl Gateway {
             ));
         };
         let (_, seq) = txn.savepoints[position];
+        txn.cursors.end_savepoint(position, roll_back);
         txn.savepoints.truncate(position + usize::from(roll_back));
         if roll_back {
             txn.status = TxnStatus::Running;

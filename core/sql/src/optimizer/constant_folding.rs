@@ -8,18 +8,33 @@ use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value};
 use alloc::boxed::Box;
 
-/// Folds a node whose children are already folded. Errors are deferred to execution.
-pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
+/// Looks through a cast that only gives a string literal its type.
+pub(crate) fn bare_literal(expr: &PlanExpr) -> Option<&Value> {
+    match expr {
+        Expr::Cast(operand, Type::Text | Type::Varchar(None)) => {
+            operand.literal().filter(|it| matches!(it, Value::Text(_)))
+        }
+        _ => expr.literal(),
+    }
+}
+
+/// Whether `expr` is an operation on literals.
+pub(crate) fn is_foldable(expr: &PlanExpr) -> bool {
     if matches!(expr, Expr::Literal(_) | Expr::Column(_)) || expr.subquery().is_some() {
-        return expr;
+        return false;
     }
     let mut is_constant = true;
     // `Coerce` checks that each intermediate result of integer arithmetic, such as `a + b - c`,
     // fits its type. Look through it at the operands, so that arithmetic and check are folded
     // together.
-    let unwrapped = if let Expr::Coerce(unwrapped, _) = &expr { unwrapped } else { &expr };
-    unwrapped.for_each_child(&mut |child| is_constant &= child.literal().is_some());
-    if !is_constant {
+    let unwrapped = if let Expr::Coerce(unwrapped, _) = expr { unwrapped } else { expr };
+    unwrapped.for_each_child(&mut |child| is_constant &= bare_literal(child).is_some());
+    is_constant
+}
+
+/// Folds a node whose children are already folded. Errors are deferred to execution.
+pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
+    if !is_foldable(&expr) {
         return expr;
     }
     match compile_scalar(&expr, /* columns */ &[])
@@ -66,6 +81,9 @@ pub fn compile_scalar(expr: &PlanExpr, columns: &[ColumnId]) -> SqlResult<Physic
                 )
             })?;
             Ok(Expr::Column(ColumnSlot::Local(pos)))
+        }
+        fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PhysicalExpr> {
+            bare_literal(expr).cloned().map(Expr::Literal)
         }
         fn query(&mut self, _: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
             Err(SqlError::new(SqlState::FeatureNotSupported, "cannot use subquery in this context"))

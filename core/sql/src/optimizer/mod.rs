@@ -10,6 +10,7 @@ mod simplify;
 mod volatility;
 mod walk;
 
+pub(crate) use constant_folding::{bare_literal, is_foldable};
 pub use constant_folding::{compile_scalar, fold_constants};
 pub(crate) use key_lists::MAX_UNHASHED_KEYS;
 pub use push_down_filter::{has_subquery, push_down_filters};

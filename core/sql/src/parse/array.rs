@@ -10,6 +10,14 @@ use crate::operator::Comparison;
 use alloc::vec::Vec;
 
 impl Expr {
+    /// Whether this is `table.*` or `(record).*`.
+    pub(crate) fn is_star(&self) -> bool {
+        matches!(
+            self.as_composite(),
+            Some(CompositeExpr::WholeRow(_) | CompositeExpr::Field(_, None))
+        )
+    }
+
     pub(crate) fn as_composite(&self) -> Option<&CompositeExpr> {
         if let ExprKind::Composite(composite) = &self.kind { Some(composite) } else { None }
     }

@@ -17,8 +17,8 @@ const OBJECT_TYPES: &str = "access method,aggregate,cast,collation,constraint tr
     rule,schema,server,statistics,subscription,system,tablespace,text search,transform,trigger,\
     trusted,type,user";
 
-const UNSUPPORTED_STATEMENTS: &str = "call,close,cluster,declare,do,fetch,grant,\
-    import foreign schema,listen,load,lock,merge,move,notify,reassign owned,\
+const UNSUPPORTED_STATEMENTS: &str = "call,cluster,do,grant,\
+    import foreign schema,listen,load,lock,merge,notify,reassign owned,\
     refresh materialized view,revoke,security label,unlisten";
 
 impl Parser<'_> {

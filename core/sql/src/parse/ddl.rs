@@ -70,6 +70,12 @@ impl Parser<'_> {
         Ok(key)
     }
 
+    pub(super) fn parse_index_keys(&mut self) -> SqlResult<Vec<Expr>> {
+        self.expect_symbol("(")?;
+        let keys = self.parse_comma_separated(Self::parse_index_key)?;
+        self.expect_symbol(")").map(|()| keys)
+    }
+
     /// Returns the INCLUDE columns.
     pub(super) fn parse_index_parameters(&mut self) -> SqlResult<Vec<Ident>> {
         let included = if self.eat_keyword("include") {
@@ -106,9 +112,7 @@ impl Parser<'_> {
         self.expect_keyword("on")?;
         self.eat_keyword("only");
         let (table, is_searchable) = (self.parse_table_name()?, self.parse_index_method(unique)?);
-        self.expect_symbol("(")?;
-        let keys = self.parse_comma_separated(Self::parse_index_key)?;
-        self.expect_symbol(")")?;
+        let keys = self.parse_index_keys()?;
         let included = self.parse_index_parameters()?;
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
         // A LOCAL index is stored with the rows. A GLOBAL one is sharded by its own key, and with

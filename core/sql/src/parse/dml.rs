@@ -5,7 +5,7 @@
 //! expected.
 
 use super::Parser;
-use super::ast::{ExprKind, Ident, SelectItem};
+use super::ast::{Expr, ExprKind, Ident, SelectItem};
 use super::schema::Overriding;
 use super::statement::{
     Assignment, ConflictResolution, ConflictTarget, Delete, Insert, OnConflictClause, Statement,
@@ -88,31 +88,19 @@ impl Parser<'_> {
         })
     }
 
-    fn parse_conflict_columns(&mut self) -> SqlResult<Vec<Ident>> {
-        self.expect_symbol("(")?;
-        let columns = self.parse_comma_separated(|parser| match parser.parse_expr()?.kind {
-            ExprKind::Column { table: None, name } if parser.peek_word().is_empty() => Ok(name),
-            _ => {
-                let feature = "an expression or operator class in an ON CONFLICT target";
-                Err(crate::functions::unsupported(feature).with_span(parser.prev_span()))
-            }
-        })?;
-        self.expect_symbol(")").map(|()| columns)
-    }
-
     /// Returns `None` for DO NOTHING without a conflict target.
     fn parse_on_conflict(&mut self) -> SqlResult<Option<Box<OnConflictClause>>> {
         let start = self.peek().span;
         self.pos += 2; // Skip ON CONFLICT, which the caller has matched.
         let target = if self.at_symbol("(") {
-            Some(ConflictTarget::Columns(self.parse_conflict_columns()?))
+            Some(ConflictTarget::Keys(self.parse_index_keys()?))
         } else if self.eat_keywords(&["on", "constraint"]) {
             Some(ConflictTarget::Constraint(self.parse_ident("a constraint")?))
         } else {
             None
         };
         let has_index_predicate =
-            matches!(target, Some(ConflictTarget::Columns(_))) && self.eat_keyword("where");
+            matches!(target, Some(ConflictTarget::Keys(_))) && self.eat_keyword("where");
         let index_predicate = if has_index_predicate { Some(self.parse_expr()?) } else { None };
         self.expect_keyword("do")?;
         if self.eat_keyword("nothing") {
@@ -174,6 +162,9 @@ impl Parser<'_> {
             parser.expect_symbol("(")?;
             let values = parser.parse_comma_separated(Self::parse_expr_or_default)?;
             parser.expect_symbol(")")?;
+            if values.iter().any(Expr::is_star) {
+                return Err(parser.refusal("\"*\" in a multiple-column assignment"));
+            }
             if columns.len() != values.len() {
                 let message = "number of columns does not match number of values";
                 return Err(SqlError::at(

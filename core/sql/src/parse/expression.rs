@@ -113,6 +113,9 @@ impl Parser<'_> {
             self.pos += 1 + usize::from(negated);
             left = self.parse_infix(left, operator, negated, precedence, &mut chain_precedence)?;
         }
+        if self.at_keyword("operator") && self.peek_nth(1).kind == TokenKind::Symbol("(") {
+            return Err(self.refusal("the OPERATOR() syntax"));
+        }
         self.depth -= 1;
         Ok(left)
     }
@@ -309,6 +312,8 @@ impl Parser<'_> {
             ),
             Operator::In => self.parse_in(left, negated),
             Operator::Between => {
+                self.refuse_clauses("BETWEEN", &["symmetric"])?;
+                self.eat_keyword("asymmetric");
                 let low = self.parse_subexpr(precedence + 1)?;
                 self.expect_keyword("and")?;
                 let high = self.parse_subexpr(precedence + 1)?;
@@ -417,6 +422,7 @@ impl Parser<'_> {
         if is_distinct {
             self.expect_keyword("from")?;
         } else if !self.dialect.is_sqlite() {
+            self.refuse_clauses("IS", &["document", "normalized", "nfc", "nfd", "nfkc", "nfkd"])?;
             return Err(self.unexpected("NULL, TRUE, FALSE or DISTINCT FROM"));
         }
         let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;

@@ -152,6 +152,7 @@ impl Parser<'_> {
             TableRefKind::Named(self.parse_table_name()?)
         };
         let alias = if self.eat_keyword("as") {
+            self.reject_column_definitions()?;
             Some(self.parse_ident("the table alias")?)
         } else if self.at_keyword("indexed")
             || self.at_keyword("not")

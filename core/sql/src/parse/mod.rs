@@ -11,6 +11,7 @@ mod clauses;
 mod copy;
 mod create_table;
 mod cte;
+pub mod cursor;
 mod datetime;
 mod ddl;
 mod dml;
@@ -244,6 +245,7 @@ impl<'t> Parser<'t> {
             "reset" | "show" | "discard" | "deallocate" => self.parse_session_command(&word),
             "prepare" if !self.is_keyword_at(1, "transaction") => self.parse_prepare(),
             "execute" => self.parse_execute(),
+            "declare" | "fetch" | "move" | "close" => self.parse_cursor_command(&word),
             "refresh" if !self.is_keyword_at(1, "materialized") => {
                 // REFRESH INDEX brings an asynchronously maintained global index up to date.
                 self.pos += 1;

@@ -158,6 +158,7 @@ impl Parser<'_> {
                 self.make_expr(ExprKind::Literal(value), start, 0)
             }
             "case" => self.parse_case(),
+            "current" if self.is_keyword_at(1, "of") => Err(self.refusal("WHERE CURRENT OF")),
             "variadic" if !self.dialect.is_sqlite() => {
                 Err(crate::functions::unsupported("a VARIADIC argument").with_span(start))
             }
@@ -296,6 +297,9 @@ impl Parser<'_> {
         let mut arguments = Vec::new();
         if !star && !self.at_symbol(")") {
             arguments = self.parse_comma_separated(Self::parse_expr)?;
+            if ["=>", ":=", ":"].iter().any(|it| self.at_symbol(it)) {
+                return Err(self.refusal("a named argument"));
+            }
         }
         let (order_by, within_group) = self.parse_end_of_arguments(distinct)?;
         let mut filter = None;

@@ -3,6 +3,7 @@
 use super::Parser;
 use super::TypeName;
 use super::ast::{Expr, Ident};
+use super::cursor::CursorCommand;
 use super::lexer::TokenKind;
 use super::parameter::Parameters;
 use super::statement::{Statement, TransactionModes};
@@ -28,6 +29,7 @@ pub enum SessionCommand {
     Deallocate(Option<Ident>),
     DiscardAll,
     DiscardPlans,
+    Cursor(CursorCommand),
 }
 
 #[derive(Clone, Debug, PartialEq)]

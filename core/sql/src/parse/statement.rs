@@ -435,7 +435,8 @@ pub struct OnConflictClause {
 /// Identifies the arbiter index of ON CONFLICT.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ConflictTarget {
-    Columns(Vec<Ident>),
+    /// The columns and expressions of a unique index, in any order.
+    Keys(Vec<Expr>),
     /// ON CONSTRAINT.
     Constraint(Ident),
     /// MySQL's ON DUPLICATE KEY UPDATE, with the name of the new row.

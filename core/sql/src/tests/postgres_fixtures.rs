@@ -85,6 +85,21 @@ fn sqlstates() {
 }
 
 #[test]
+fn cursors() {
+    check_fixture("cursors", include_str!("postgres_fixtures/cursors.sql"));
+}
+
+#[test]
+fn time_zones() {
+    check_fixture("time_zones", include_str!("postgres_fixtures/time_zones.sql"));
+}
+
+#[test]
+fn typed_text() {
+    check_fixture("typed_text", include_str!("postgres_fixtures/typed_text.sql"));
+}
+
+#[test]
 fn prepare() {
     check_fixture("prepare", include_str!("postgres_fixtures/prepare.sql"));
 }

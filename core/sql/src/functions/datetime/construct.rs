@@ -6,7 +6,7 @@ use crate::functions::{Builtin, FLOAT8, INT, TEXT};
 use crate::value::datetime::calendar::{
     MICROS_PER_DAY, MICROS_PER_MINUTE, UNIX_EPOCH_DAY, checked_date, checked_timestamp, day_number,
 };
-use crate::value::datetime::{Interval, from_char, iso_zone_offset, out_of_range};
+use crate::value::datetime::{Interval, from_char, out_of_range, resolve_iso_zone};
 use crate::{SqlResult, Value};
 
 pub(crate) static BUILTINS: &[Builtin] = &[
@@ -78,8 +78,10 @@ fn make_timestamp(args: &[Value]) -> SqlResult<Value> {
 }
 
 fn make_timestamptz(args: &[Value]) -> SqlResult<Value> {
-    let offset = if args.len() > 6 { iso_zone_offset(args.text(6)?)? } else { 0 };
-    timestamp(day_number_of(args)?, time_of(&args[3..])? - offset).map(Value::TimestampTz)
+    let local = timestamp(day_number_of(args)?, time_of(&args[3..])?)?;
+    let offset =
+        if args.len() > 6 { resolve_iso_zone(args.text(6)?)?.offset_at_local(local) } else { 0 };
+    timestamp(0, local - offset).map(Value::TimestampTz)
 }
 
 /// Reads years, months, weeks, days, hours, minutes and seconds.

@@ -9,7 +9,7 @@ use crate::value::datetime::calendar::{
     MICROS_PER_SECOND, checked_timestamp, is_finite, midnight_micros,
 };
 use crate::value::datetime::{
-    self, Interval, date_trunc, extract_field, out_of_range, zone_offset,
+    self, Interval, Unit, Zone, date_trunc, extract_field, out_of_range, resolve_zone,
 };
 use crate::value::{Type, Value, binary_op, cast};
 use crate::{Dialect, SqlError, SqlResult, SqlState};
@@ -119,7 +119,20 @@ fn truncate(args: &[Value]) -> SqlResult<Value> {
 }
 
 fn truncate_in_zone(args: &[Value]) -> SqlResult<Value> {
-    at_zone(&args[2], &date_trunc(args.text(0)?, &at_zone(&args[2], &args[1])?)?)
+    let (unit, instant) = (args.text(0)?, timestamp_arg(args, 1)?);
+    let zone = match resolve_zone(args.text(2)?)? {
+        Zone::Abbreviation(_, zone) => Zone::Named(zone),
+        zone => zone,
+    };
+    let offset = zone.offset_at_instant(instant);
+    let local =
+        timestamp_arg(&[date_trunc(unit, &shift(&Value::Timestamp(instant), offset)?)?], 0)?;
+    // Keeping the offset within a day tells apart the two occurrences of a repeated hour.
+    let keeps_offset = Unit::from_name(&unit.to_ascii_lowercase()).is_some_and(|it| it < Unit::Day);
+    shift(
+        &Value::TimestampTz(local),
+        -if keeps_offset { offset } else { zone.offset_at_local(local) },
+    )
 }
 
 fn shift(timestamp: &Value, micros: i64) -> SqlResult<Value> {
@@ -128,10 +141,10 @@ fn shift(timestamp: &Value, micros: i64) -> SqlResult<Value> {
 
 /// AT TIME ZONE: converts an instant to local time, or a local time to an instant.
 fn at_zone(zone: &Value, timestamp: &Value) -> SqlResult<Value> {
-    let offset = match zone {
-        Value::Text(name) => zone_offset(name)?,
+    let zone = match zone {
+        Value::Text(name) => resolve_zone(name)?,
         Value::Interval(Interval { months: 0, days: 0, micros }) => {
-            micros - micros % MICROS_PER_SECOND
+            Zone::Fixed(micros - micros % MICROS_PER_SECOND)
         }
         _ => {
             let message = "interval time zone must not include months or days";
@@ -139,8 +152,10 @@ fn at_zone(zone: &Value, timestamp: &Value) -> SqlResult<Value> {
         }
     };
     match *timestamp {
-        Value::TimestampTz(instant) => shift(&Value::Timestamp(instant), offset),
-        Value::Timestamp(local) => shift(&Value::TimestampTz(local), -offset),
+        Value::TimestampTz(instant) => {
+            shift(&Value::Timestamp(instant), zone.offset_at_instant(instant))
+        }
+        Value::Timestamp(local) => shift(&Value::TimestampTz(local), -zone.offset_at_local(local)),
         _ => Err(mismatch(1, "timestamp")),
     }
 }

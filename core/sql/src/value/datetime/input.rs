@@ -2,6 +2,7 @@
 
 use super::InputError::{FieldOverflow, InvalidFormat, Unsupported};
 use super::InputResult;
+use super::Zone;
 use super::calendar::{
     Civil, JULIAN_EPOCH_DAY, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_SECOND, UNIX_EPOCH_DAY,
     checked_date, checked_timestamp, day_number,
@@ -54,7 +55,7 @@ struct Input {
     is_bc: Option<bool>,
     is_pm: Option<bool>,
     time: Option<i64>,
-    offset: Option<i64>,
+    zone: Option<Zone>,
 }
 
 fn set_once<T>(slot: &mut Option<T>, value: T) -> InputResult<()> {
@@ -75,7 +76,7 @@ impl Input {
                 Field::Word(word) => self.read_word(word)?,
                 Field::Time(text) => set_once(&mut self.time, parse_time(text, false)?)?,
                 Field::Signed(sign, text) => {
-                    set_once(&mut self.offset, sign * parse_offset(text)?)?;
+                    set_once(&mut self.zone, Zone::Fixed(sign * parse_offset(text)?))?;
                 }
                 Field::Compound(text) => self.read_compound(text)?,
                 Field::Number(text) => self.read_number(text)?,
@@ -107,7 +108,7 @@ impl Input {
     /// Reads a negative offset that the lexer took for part of a date, and returns the rest.
     fn strip_offset<'t>(&mut self, text: &'t str) -> InputResult<&'t str> {
         let (rest, offset) = text.split_once('-').ok_or(InvalidFormat)?;
-        set_once(&mut self.offset, -parse_offset(offset)?)?;
+        set_once(&mut self.zone, Zone::Fixed(-parse_offset(offset)?))?;
         Ok(rest)
     }
 
@@ -145,7 +146,7 @@ impl Input {
             _ => match parse_zone(word) {
                 // Only after a time is an unknown word likely to be a zone.
                 Err(_) if self.time.is_none() => Err(InvalidFormat),
-                offset => set_once(&mut self.offset, offset?),
+                zone => set_once(&mut self.zone, zone?),
             },
         }
     }
@@ -158,7 +159,7 @@ impl Input {
             let time = self.strip_offset(text)?;
             self.read_compact_time(time)
         } else {
-            set_once(&mut self.offset, parse_zone(text)?)
+            set_once(&mut self.zone, parse_zone(text)?)
         }
     }
 
@@ -260,12 +261,17 @@ impl Input {
     fn finish(&self, target: Type) -> InputResult<Value> {
         let time = self.time_of_day()?;
         let omits_date = self.is_time_only && self.date_field_count() == 0;
+        if omits_date && matches!(self.zone, Some(Zone::Named(_))) {
+            return Err(Unsupported("named time zones without a date"));
+        }
         let day = if omits_date { 0 } else { self.day_number()? };
         let value = match target {
             Type::Time => return self.time.map(|_| Value::Time(time)).ok_or(InvalidFormat),
             Type::Date => checked_date(day).map(Value::Date),
             Type::TimestampTz => {
-                checked_timestamp(day, time - self.offset.unwrap_or(0)).map(Value::TimestampTz)
+                let local = day.saturating_mul(MICROS_PER_DAY).saturating_add(time);
+                let offset = self.zone.as_ref().map_or(0, |it| it.offset_at_local(local));
+                checked_timestamp(day, time - offset).map(Value::TimestampTz)
             }
             _ => checked_timestamp(day, time).map(Value::Timestamp),
         };

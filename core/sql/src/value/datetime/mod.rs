@@ -13,6 +13,7 @@ mod template;
 mod to_char;
 mod unit;
 mod zone;
+mod zone_rules;
 
 pub use arithmetic::temporal_result_type;
 pub(crate) use arithmetic::{age, binary_op};
@@ -22,7 +23,8 @@ pub(crate) use from_char::from_char;
 pub use interval::Interval;
 pub(crate) use to_char::to_char;
 pub(crate) use unit::Unit;
-pub(crate) use zone::{iso_zone_offset, zone_offset};
+pub(crate) use zone::{resolve_iso_zone, resolve_zone};
+pub(crate) use zone_rules::Zone;
 
 use crate::value::Type;
 use crate::{SqlError, SqlState};

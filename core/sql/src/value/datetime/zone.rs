@@ -1,7 +1,8 @@
-//! Time zones with a fixed offset, in microseconds east of UTC. There is no time zone database.
+//! Parses time zone names, abbreviations and offsets, the latter in microseconds east of UTC.
 
 use super::InputError::{InvalidFormat, OffsetOverflow, Unsupported};
 use super::InputResult;
+use super::Zone;
 use super::calendar::{MICROS_PER_MINUTE, MICROS_PER_SECOND};
 use super::lexer::{parse_integer, skip};
 use crate::value::Type;
@@ -51,34 +52,39 @@ pub(super) fn parse_offset(text: &str) -> InputResult<i64> {
     Ok((hours * 3_600 + minutes * 60 + seconds) * MICROS_PER_SECOND)
 }
 
-/// Resolves a lower-case abbreviation or POSIX zone. POSIX offsets, as in `utc+3`, count westward.
-pub(super) fn parse_zone(name: &str) -> InputResult<i64> {
+/// Resolves a lower-case abbreviation, name or POSIX offset, which counts westward as in `utc+3`.
+pub(super) fn parse_zone(name: &str) -> InputResult<Zone> {
     let known = ABBREVIATIONS.iter().find(|(_, names)| names.split(' ').any(|it| it == name));
     if let Some((minutes, _)) = known {
-        return Ok(minutes * MICROS_PER_MINUTE);
+        return Ok(Zone::Fixed(minutes * MICROS_PER_MINUTE));
     }
-    let name = name.strip_prefix("etc/").unwrap_or(name);
+    if let Some(zone) = Zone::from_database(name) {
+        return Ok(zone);
+    }
+
     let offset = &name[skip(name, 0, u8::is_ascii_alphabetic, "")..];
     let digits = offset.strip_prefix(['+', '-']).unwrap_or(offset);
     match (skip(digits, 0, u8::is_ascii_digit, ""), parse_offset(digits)) {
-        (1 | 2, Ok(micros)) => Ok(if offset.starts_with('-') { micros } else { -micros }),
-        _ => Err(Unsupported("time zones other than fixed offsets and common abbreviations")),
+        (1 | 2, Ok(micros)) => {
+            Ok(Zone::Fixed(if offset.starts_with('-') { micros } else { -micros }))
+        }
+        _ => Err(Unsupported("time zones other than IANA names, offsets and common abbreviations")),
     }
 }
 
-pub(crate) fn zone_offset(name: &str) -> SqlResult<i64> {
+pub(crate) fn resolve_zone(name: &str) -> SqlResult<Zone> {
     parse_zone(&name.to_ascii_lowercase()).map_err(|it| it.describe(name, Type::TimestampTz))
 }
 
-/// Like `zone_offset`, except that a bare offset needs a sign and counts eastward.
-pub(crate) fn iso_zone_offset(name: &str) -> SqlResult<i64> {
+/// Like `resolve_zone`, except that a bare offset needs a sign and counts eastward.
+pub(crate) fn resolve_iso_zone(name: &str) -> SqlResult<Zone> {
     let offset = match name.split_at_checked(1) {
         Some(("+", digits)) => parse_offset(digits),
         Some(("-", digits)) => parse_offset(digits).map(|it| -it),
         _ if name.starts_with(char::is_numeric) => Err(InvalidFormat),
-        _ => return zone_offset(name),
+        _ => return resolve_zone(name),
     };
-    offset.map_err(|_| {
+    offset.map(Zone::Fixed).map_err(|_| {
         SqlError::new(SqlState::InvalidParameterValue, format!("invalid time zone \"{name}\""))
     })
 }

@@ -8,6 +8,7 @@ use crate::parts::{Call, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql::parse::ast::ExprKind;
 use shardlab_sql::parse::statement::{ConflictTarget, Statement, TransactionControl};
 
 #[derive(Clone, Debug, Default)]
@@ -70,8 +71,8 @@ fn written_rows(statement: &Statement, shape: Shape) -> Option<Written> {
             .map(|it| &it.target)
         {
             None => return Some(Written::Inserted(Key::new(&equalities))),
-            Some(ConflictTarget::Columns(key)) => {
-                equalities.retain(|name, _| key.iter().any(|it| it.text == *name));
+            Some(ConflictTarget::Keys(key)) => {
+                equalities.retain(|name, _| key.iter().any(|it| matches!(&it.kind, ExprKind::Column { name: column, .. } if column.text == *name)));
             }
             Some(ConflictTarget::Constraint(_) | ConflictTarget::AnyUniqueKey(_)) => {
                 equalities.clear()
