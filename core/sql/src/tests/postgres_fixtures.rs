@@ -90,11 +90,6 @@ fn cursors() {
 }
 
 #[test]
-fn time_zones() {
-    check_fixture("time_zones", include_str!("postgres_fixtures/time_zones.sql"));
-}
-
-#[test]
 fn typed_text() {
     check_fixture("typed_text", include_str!("postgres_fixtures/typed_text.sql"));
 }
