@@ -2,6 +2,7 @@
 //!
 //! SMALLINT and INTEGER are computed in 64 bits, so `range_checked` adds their overflow check.
 
+use super::cast::strip_text_cast;
 use super::set_function::SetCall;
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::SqlState;
@@ -112,7 +113,7 @@ impl Binder<'_> {
         Ok(self.fold_keeping_type(bound))
     }
 
-    /// A bare string literal takes its type from the context, which a computed string must not.
+    /// A literal alone would take its type from the context, or from its magnitude.
     fn fold_keeping_type(&self, expr: PlanExpr) -> PlanExpr {
         if !is_foldable(&expr) {
             return expr;
@@ -121,6 +122,13 @@ impl Binder<'_> {
         match fold_constants(expr, self.dialect) {
             text @ Expr::Literal(Value::Text(_)) if !self.dialect.is_sqlite() => {
                 Expr::Cast(text.into(), data_type)
+            }
+            Expr::Literal(value @ Value::Integer(number))
+                if data_type.is_integer()
+                    && data_type != Type::of_integer_literal(number)
+                    && !self.dialect.is_sqlite() =>
+            {
+                Expr::Cast(Expr::Literal(value).into(), data_type)
             }
             folded => folded,
         }
@@ -236,11 +244,12 @@ impl Binder<'_> {
                 for member in list {
                     let mut member = self.bind_expr(member, scope, ctes, calls)?;
                     // PostgreSQL converts a list of constants to the type that they share with the operand.
-                    if list.len() > 1
-                        && matches!(member.literal(), Some(Value::Numeric(_)))
-                        && self.infer_type(&value) == Some(Type::Float4)
-                    {
-                        self.coerce(&mut member, Type::Float4, span)?;
+                    match (self.infer_type(&value).filter(|_| list.len() > 1), member.literal()) {
+                        (Some(Type::Float4), Some(Value::Numeric(_))) => {
+                            self.coerce(&mut member, Type::Float4, span)?
+                        }
+                        (Some(Type::Char(_)), _) => strip_text_cast(&mut member),
+                        _ => {}
                     }
                     self.coerce_comparison(&mut value, &mut member, span)?;
                     members.push(member);
@@ -260,7 +269,10 @@ impl Binder<'_> {
                 let pattern = self.bind_expr(&operands.1, scope, ctes, calls)?;
                 let escape = operands.2.as_ref();
                 let escape = escape.map(|it| self.bind_expr(it, scope, ctes, calls)).transpose()?;
-                let data_type = self.infer_type(&text).filter(|it| !it.is_string());
+                let data_type = [&text, &pattern]
+                    .into_iter()
+                    .filter_map(|it| self.infer_type(it))
+                    .find(|it| !it.is_string());
                 if let (Some(data_type), false) = (data_type, self.dialect.is_sqlite()) {
                     if data_type == Type::Bytes {
                         return Err(crate::functions::unsupported("LIKE on bytea").with_span(span));
@@ -428,14 +440,20 @@ impl Binder<'_> {
         }
         self.coerce_literal(expr, data_type, span)?;
         match self.infer_type(expr) {
-            Some(data_type) if !data_type.is_number() => {
+            Some(data_type)
+                if !data_type.is_number() || data_type.is_float() && op == BinaryOp::Modulo =>
+            {
                 let message = format!(
                     "operator {} does not exist for type {}",
                     op.symbol(),
                     data_type.name()
                 );
-                Err(SqlError::at(SqlState::UndefinedFunction, span, message)
-                    .hint("use || to concatenate strings"))
+                let hint = if data_type.is_float() {
+                    "cast the operand, as in x::numeric"
+                } else {
+                    "use || to concatenate strings"
+                };
+                Err(SqlError::at(SqlState::UndefinedFunction, span, message).hint(hint))
             }
             _ => Ok(()),
         }

@@ -12,6 +12,8 @@ use crate::operator::BinaryOp;
 use crate::optimizer::bare_literal;
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value};
+use crate::{SqlError, SqlState};
+use alloc::format;
 use alloc::vec::Vec;
 
 /// The wider of two types, ignoring unknown ones.
@@ -112,12 +114,33 @@ impl Binder<'_> {
         Ok(())
     }
 
+    /// Fails unless `expr` converts to the type that it shares with its alternatives.
+    pub(super) fn check_alternative(
+        &self,
+        expr: &PlanExpr,
+        common: Option<Type>,
+        span: Span,
+    ) -> SqlResult<()> {
+        match common.zip(self.infer_type(expr)) {
+            Some((common, actual))
+                if !actual.is_comparable_with(common) && !self.dialect.is_sqlite() =>
+            {
+                let message =
+                    format!("types {} and {} cannot be matched", common.name(), actual.name());
+                Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Coerces alternatives, such as CASE results, to their common type.
     pub(super) fn unify_types(&self, exprs: &mut [&mut PlanExpr], span: Span) -> SqlResult<()> {
         if self.dialect.is_sqlite() {
             return Ok(());
         }
-        match self.common_type(exprs.iter().map(|it| &**it)) {
+        let common = self.common_type(exprs.iter().map(|it| &**it));
+        exprs.iter().try_for_each(|it| self.check_alternative(it, common, span))?;
+        match common {
             Some(data_type) if data_type != Type::Text => {
                 exprs.iter_mut().try_for_each(|it| self.coerce(it, data_type, span))
             }

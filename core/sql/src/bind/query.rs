@@ -155,6 +155,7 @@ impl Binder<'_> {
         }
         for row in &mut values {
             for (expr, data_type) in row.iter_mut().zip(&types) {
+                self.check_alternative(expr, data_type.filter(|_| !self.is_insert_source), span)?;
                 // Numbers are widened to the column's common type. String literals have no type
                 // yet (`None`) and adopt it too, except in an INSERT, where they must stay untyped
                 // to take the type of the target column later.

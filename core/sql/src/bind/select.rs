@@ -224,6 +224,16 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<usize> {
         if let Some(position) = resolve_output_ref(expr, names, names.len())? {
+            let is_rival = |(name, (output, _)): (&String, &(PlanExpr, Span))| {
+                *name == names[position] && *output != outputs[position].0
+            };
+            if matches!(expr.kind, ExprKind::Column { .. })
+                && !self.dialect.is_sqlite()
+                && names.iter().zip(&*outputs).any(is_rival)
+            {
+                let message = format!("ORDER BY \"{}\" is ambiguous", names[position]);
+                return Err(SqlError::at(SqlState::AmbiguousColumn, expr.span, message));
+            }
             return Ok(position);
         }
         let bound = self.bind_expr(expr, scope, ctes, calls)?;

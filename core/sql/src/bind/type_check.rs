@@ -8,6 +8,7 @@ use super::Binder;
 use super::cast::cast_expr;
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
+use crate::functions::unsupported;
 use crate::operator::BinaryOp;
 use crate::plan::{Aggregate, Expr, Function, PlanExpr};
 use crate::value::{Type, Value, apply_numeric_affinity, temporal_result_type};
@@ -18,6 +19,8 @@ impl Binder<'_> {
     /// from context.
     pub(super) fn infer_type(&self, expr: &PlanExpr) -> Option<Type> {
         let boolean_type = if self.dialect.is_sqlite() { Type::Integer } else { Type::Boolean };
+        // The type of alternatives that are all untyped.
+        let default_type = (!self.dialect.is_sqlite()).then_some(Type::Text);
         match expr {
             Expr::Literal(value) => match value {
                 Value::Null | Value::Text(_) => None,
@@ -66,12 +69,13 @@ impl Binder<'_> {
                 }
             },
             Expr::Negate(operand) => self.infer_type(operand).map(Type::without_precision),
+            Expr::BitNot(operand) if !self.dialect.is_sqlite() => self.infer_type(operand),
             Expr::BitNot(_) => Some(Type::BigInt),
             Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
             Expr::Convert(_, target) => Some(target.data_type),
             Expr::Case { arms, otherwise: else_result, .. } => {
                 let results = arms.iter().map(|(_, result)| result).chain(else_result.as_deref());
-                self.common_type(results)
+                self.common_type(results).or(default_type)
             }
             Expr::Call(function, args) => match function {
                 Function::Composite(op) => Some(op.result_type()),
@@ -97,7 +101,7 @@ impl Binder<'_> {
                 Function::Uniform => self.common_type(args.iter().skip(1)),
                 Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
                 Function::NullIf => args.first().and_then(|it| self.infer_type(it)),
-                _ => self.common_type(args.iter()),
+                _ => self.common_type(args.iter()).or(default_type),
             },
             Expr::ScalarSubquery(plan) => {
                 let id = plan.columns.first()?;
@@ -201,15 +205,12 @@ impl Binder<'_> {
         }
         let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
         super::json::reject_json_comparison(left.or(right)).map_err(|it| it.with_span(span))?;
-        // The types are known now, so casts of string literals have served their purpose too.
-        for side in [&mut *lhs, &mut *rhs] {
-            if let Expr::Cast(inner, data_type) = side
-                && let Expr::Literal(value @ Value::Text(_)) = &**inner
-            {
-                *side = Expr::Literal(
-                    self.cast_value(value, *data_type).map_err(|it| it.with_span(span))?,
-                );
-            }
+        // The left operand keeps its cast, because IN, BETWEEN and CASE compare it again.
+        if let Expr::Cast(inner, data_type) = rhs
+            && let Expr::Literal(value @ Value::Text(_)) = &**inner
+        {
+            *rhs =
+                Expr::Literal(self.cast_value(value, *data_type).map_err(|it| it.with_span(span))?);
         }
         match (left, right) {
             (None, Some(data_type)) => self.coerce_untyped(lhs, data_type, span),
@@ -299,7 +300,13 @@ impl Binder<'_> {
     }
 
     pub(super) fn require_boolean(&self, expr: &PlanExpr, span: Span) -> SqlResult<()> {
-        self.infer_placeholder(expr, Type::Boolean);
+        if !self.infer_placeholder(expr, Type::Boolean)
+            && !self.dialect.is_sqlite()
+            && let Some(text @ Value::Text(_)) = expr.literal()
+        {
+            self.cast_value(text, Type::Boolean).map_err(|it| it.with_span(span))?;
+            return Err(unsupported("a string literal as a condition").with_span(span));
+        }
         match self.infer_type(expr) {
             Some(data_type) if !self.dialect.is_sqlite() && data_type != Type::Boolean => {
                 let message =

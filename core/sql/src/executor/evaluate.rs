@@ -11,7 +11,7 @@ use super::{ColumnSlot, Executor, OuterRow, PhysicalExpr, ResourceMeter, RowFlow
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
-use crate::operator::{BinaryOp, Comparison};
+use crate::operator::Comparison;
 use crate::plan::{Expr, Function};
 use crate::value::{
     Type, Value, apply_numeric_affinity, binary_op, cast, check_integer_range, coerce_to_number,
@@ -394,18 +394,7 @@ impl Executor<'_> {
         for (op, next) in rest {
             let next = self.evaluate_ref(next, row, &mut scratch)?;
             value = binary_op(*op, &value, next, self.dialect)?;
-            // A left shift truncates instead of overflowing.
-            value = match value {
-                Value::Integer(bits) if *op == BinaryOp::ShiftLeft => {
-                    let is_smallint = data_type == Type::SmallInt;
-                    Value::Integer(if is_smallint {
-                        (bits as i16).into()
-                    } else {
-                        (bits as i32).into()
-                    })
-                }
-                value => check_integer_range(value, data_type)?,
-            };
+            value = check_integer_range(value, data_type)?;
         }
         Ok(value)
     }

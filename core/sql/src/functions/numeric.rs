@@ -25,6 +25,16 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("#", &[SMALLINT, SMALLINT], SMALLINT, xor),
     Builtin::scalar("#", &[INT, INT], INT, xor),
     Builtin::scalar("#", &[BIGINT, BIGINT], BIGINT, xor),
+    Builtin::scalar("<<", &[SMALLINT, INT], SMALLINT, |args| {
+        shift(args, |it, by| ((it << (by % 32)) as i16).into())
+    }),
+    Builtin::scalar("<<", &[INT, INT], INT, |args| {
+        shift(args, |it, by| ((it << (by % 32)) as i32).into())
+    }),
+    Builtin::scalar("<<", &[BIGINT, INT], BIGINT, |args| shift(args, i64::wrapping_shl)),
+    Builtin::scalar(">>", &[SMALLINT, INT], SMALLINT, |args| shift(args, |it, by| it >> (by % 32))),
+    Builtin::scalar(">>", &[INT, INT], INT, |args| shift(args, |it, by| it >> (by % 32))),
+    Builtin::scalar(">>", &[BIGINT, INT], BIGINT, |args| shift(args, i64::wrapping_shr)),
     Builtin::scalar("sqrt", &[NUMERIC], NUMERIC, sqrt),
     Builtin::scalar("exp", &[NUMERIC], NUMERIC, |args| args.decimal(0)?.exp().map(Value::Numeric)),
     Builtin::scalar("ln", &[NUMERIC], NUMERIC, |args| positive(args, 0)?.ln().map(Value::Numeric)),
@@ -59,6 +69,11 @@ fn division_by_zero() -> SqlError {
 
 fn xor(args: &[Value]) -> SqlResult<Value> {
     Ok(Value::Integer(args.int(0)? ^ args.int(1)?))
+}
+
+/// PostgreSQL uses the processor's shifts, which reduce the distance modulo the word size.
+fn shift(args: &[Value], apply: fn(i64, u32) -> i64) -> SqlResult<Value> {
+    Ok(Value::Integer(apply(args.int(0)?, args.int(1)? as u32)))
 }
 
 /// NaN counts as positive.

@@ -146,7 +146,9 @@ impl Parser<'_> {
                 return self.parse_number(negative, start);
             }
         }
-        let operand = self.parse_subexpr(UNARY_PRECEDENCE)?;
+        let is_loose = symbol == "~" && !self.dialect.is_sqlite();
+        let operand =
+            self.parse_subexpr(if is_loose { BUILTIN_PRECEDENCE + 1 } else { UNARY_PRECEDENCE })?;
         let height = operand.height;
         match symbol {
             "+" => Ok(operand),
@@ -197,6 +199,9 @@ impl Parser<'_> {
                 ">=" => (BinaryOp::Compare(Comparison::GreaterEqual), precedences.ordering),
                 "&" => (BinaryOp::BitAnd, precedences.bitwise),
                 "|" => (BinaryOp::BitOr, precedences.bitwise),
+                "<<" | ">>" if !is_sqlite => {
+                    return Some((Operator::Builtin(symbol), false, BUILTIN_PRECEDENCE));
+                }
                 "<<" => (BinaryOp::ShiftLeft, precedences.bitwise),
                 ">>" => (BinaryOp::ShiftRight, precedences.bitwise),
                 "+" => (BinaryOp::Add, precedences.additive),

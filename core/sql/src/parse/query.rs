@@ -240,11 +240,19 @@ impl Parser<'_> {
         }
         let expr = self.parse_expr()?;
         let name = if self.eat_keyword("as") {
-            Some(self.parse_label("a column alias")?)
+            Some(self.parse_column_alias()?)
         } else {
             self.eat_ident()
         };
         Ok(SelectItem::Expr(expr, name))
+    }
+
+    /// MySQL and SQLite also accept a string.
+    fn parse_column_alias(&mut self) -> SqlResult<super::ast::Ident> {
+        if !matches!(self.peek().kind, TokenKind::StringLiteral(_)) {
+            return self.parse_label("a column alias");
+        }
+        Ok(super::ast::Ident { span: self.peek().span, text: self.parse_string_constant()? })
     }
 
     /// Parses a name after AS or a dot, where reserved keywords are allowed.

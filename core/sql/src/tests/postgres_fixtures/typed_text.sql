@@ -24,3 +24,16 @@ SELECT id, email FROM account;
 SELECT coalesce(realm, 'x'), email || 'y'::text FROM account GROUP BY coalesce(realm, 'x'::text), email || 'y';
 -- x ANNy
 -- x Boy
+SELECT ARRAY['a'] || CASE WHEN id = 1 THEN '{b}' ELSE 'c' END FROM account;
+-- {a,"{b}"}
+-- {a,c}
+SELECT 'a'::char(3) IN ('b', 'a '), 'a'::char(3) IN ('b', 'a '::text);
+-- t t
+SELECT coalesce(id, email) FROM account;
+-- ERROR 42804
+VALUES (1), ('a'::text);
+-- ERROR 42804
+SELECT id AS a, email AS a FROM account ORDER BY a;
+-- ERROR 42702
+SELECT (3000000000 - 1000000000) * 2, 1 << 33, 1::bigint << 65, 1::smallint << 15, -8 >> 33, ~ 1 + 2;
+-- 4000000000 2 2 -32768 -4 -4

@@ -5,6 +5,7 @@
 
 use super::{Decimal, digits, overflow_error};
 use crate::error::SqlResult;
+use crate::functions::unsupported;
 use crate::limits;
 use alloc::format;
 use alloc::string::String;
@@ -20,6 +21,9 @@ impl fmt::Display for Decimal {
         if scale > 0 { write!(out, ".{fraction:0>scale$}") } else { Ok(()) }
     }
 }
+
+const POSTGRES_MAX_INTEGER_DIGITS: i64 = 131_072;
+const POSTGRES_MAX_SCALE: i64 = 16_383;
 
 impl Decimal {
     /// Returns `None` for invalid syntax and an error on overflow.
@@ -58,7 +62,13 @@ impl Decimal {
         let digit_count = integer_part.len() as i64 + fraction.len() as i64;
         // A loose bound that avoids huge allocations; `from_digits` enforces the exact limit.
         if digit_count > 3 * max_digits || scale.abs() > 2 * max_digits {
-            return Err(overflow_error());
+            let fits_postgres =
+                digit_count - scale <= POSTGRES_MAX_INTEGER_DIGITS && scale <= POSTGRES_MAX_SCALE;
+            return Err(if fits_postgres {
+                unsupported(format_args!("a numeric with more than {max_digits} digits"))
+            } else {
+                overflow_error()
+            });
         }
         let mut magnitude = digits::parse(&format!("{integer_part}{fraction}"));
         if scale < 0 {
