@@ -90,6 +90,11 @@ fn cursors() {
 }
 
 #[test]
+fn named_time_zones() {
+    check_fixture("named_time_zones", include_str!("postgres_fixtures/named_time_zones.sql"));
+}
+
+#[test]
 fn typed_text() {
     check_fixture("typed_text", include_str!("postgres_fixtures/typed_text.sql"));
 }

@@ -1,3 +1,5 @@
+-- Named time zones around their transitions.
+
 SELECT timestamp '2024-03-31 02:30' AT TIME ZONE 'Europe/Berlin';
 -- 2024-03-31 01:30:00+00
 SELECT timestamp '2024-10-27 02:30' AT TIME ZONE 'europe/berlin';
