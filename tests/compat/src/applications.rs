@@ -47,6 +47,8 @@ pub fn run(server: &str, directory: &Path) -> Result<Vec<Graded>> {
         database
             .client
             .batch_execute(&format!("rollback; deallocate all; begin; {RESET_SEQUENCES}"))?;
+        // Our statements commit one by one, so their deferred constraints are checked at once too.
+        database.client.batch_execute("set constraints all immediate")?;
         let mut graded = compare(&mut cluster.clone(), &mut database, &generator, statement)?;
         graded.calls = statement.calls;
         Ok(graded)

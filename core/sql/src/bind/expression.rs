@@ -187,7 +187,11 @@ impl Binder<'_> {
                 // A negated literal is folded to a constant whose type follows from its value, so
                 // it cannot be out of range and gets no check.
                 let is_literal = matches!(operand.kind, ExprKind::Literal(_));
-                Ok(if is_literal { negated } else { self.range_checked(negated) })
+                Ok(if is_literal {
+                    fold_constants(negated, self.dialect)
+                } else {
+                    self.range_checked(negated)
+                })
             }
             ExprKind::BitNot(operand) => {
                 self.bind_boxed(operand, scope, ctes, calls).map(Expr::BitNot)

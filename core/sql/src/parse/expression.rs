@@ -478,6 +478,9 @@ mod tests {
     fn accepts_only_bytewise_collations() {
         let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
         assert_eq!(error_state(r#"SELECT 'a' COLLATE "C", 'b' COLLATE "POSIX""#), None);
-        assert_eq!(error_state(r#"SELECT 'a' COLLATE "de_DE""#), Some(SqlState::UndefinedObject));
+        assert_eq!(
+            error_state(r#"SELECT 'a' COLLATE "de_DE""#),
+            Some(SqlState::FeatureNotSupported)
+        );
     }
 }
