@@ -59,8 +59,17 @@ impl<'e> Connection<'e> {
         let client = Arc::clone(&self.transport.client);
         let interrupt = Interrupt { client, deadline: self.deadline("statement_timeout") };
         let start = || self.cluster().start(self.id, statement);
-        let is_query = matches!(statement, Statement::Query(_));
-        match if is_query { interrupt.watch(start) } else { start() } {
+        let is_interruptible = !statement.changes_schema()
+            && matches!(
+                statement,
+                Statement::Query(_)
+                    | Statement::Insert(_)
+                    | Statement::Update(_)
+                    | Statement::Delete(_)
+                    | Statement::Execute(_)
+                    | Statement::Explain(..)
+            );
+        match if is_interruptible { interrupt.watch(start) } else { start() } {
             Progress::Done(Err(error)) if error.state == SqlState::QueryCanceled => {
                 Err(interrupt.error().unwrap_or(error))
             }

@@ -23,9 +23,14 @@ pub(crate) struct Transaction {
     log: TransactionLog,
 }
 
+fn is_irreversible(statement: &Statement) -> bool {
+    statement.changes_schema()
+        || matches!(statement, Statement::Truncate(it) if it.restart_identity)
+}
+
 /// Whether the statement needs a block to be atomic with those that follow it.
 fn joins_implicit_block(statement: &Statement) -> bool {
-    !statement.changes_schema()
+    !is_irreversible(statement)
         && match statement {
             Statement::Transaction(control) => matches!(control, Control::Set(_)),
             Statement::Session(SessionCommand::DiscardAll)
@@ -63,7 +68,7 @@ impl Connection<'_> {
             _ => self.run_on_cluster(statement).await,
         };
         if let Ok(reply) = &result {
-            self.batch_has_ddl |= statement.changes_schema();
+            self.batch_has_ddl |= is_irreversible(statement);
             self.record(statement, text, reply);
         }
         if self.block().is_none() {

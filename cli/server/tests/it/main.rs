@@ -2,4 +2,5 @@
 
 mod clients;
 mod harness;
+mod hostile;
 mod protocol;

@@ -168,3 +168,15 @@ Refused statements: 1 of 16
 ";
     assert_eq!(server.stop(), expected);
 }
+
+#[test]
+fn a_batch_can_restart_an_identity() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("create table s (id serial); insert into s default values");
+    assert_eq!(
+        client.run("truncate s restart identity; insert into s default values returning id"),
+        "TRUNCATE TABLE, 1, INSERT 0 1, idle"
+    );
+    server.stop();
+}

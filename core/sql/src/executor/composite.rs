@@ -49,7 +49,7 @@ pub(super) fn call(op: CompositeOp, args: &[Value]) -> SqlResult<Value> {
             quantify(test, all, value, array)?
         }
         (CompositeOp::Record, [Value::Record(template), fields @ ..]) => {
-            require_bounded_size(fields)?;
+            require_bounded_size(fields, &|it| template.type_at(it))?;
             Value::Record(
                 Record { columns: Rc::clone(&template.columns), fields: fields.to_vec() }.into(),
             )

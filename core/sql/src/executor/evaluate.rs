@@ -307,7 +307,7 @@ impl Executor<'_> {
                 otherwise.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))
             }
             Expr::Cast(operand, data_type) => {
-                cast(&self.evaluate(operand, row)?, *data_type, self.dialect)
+                self.charge_value(cast(&self.evaluate(operand, row)?, *data_type, self.dialect)?)
             }
             Expr::Convert(operand, target) => {
                 target.cast(&self.evaluate(operand, row)?, self.dialect)
@@ -367,8 +367,8 @@ impl Executor<'_> {
             Value::Text(text) if text.len() > LONG_STRING_BYTES => {
                 self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?;
             }
-            Value::Array(array) if array.size_bytes() > LONG_STRING_BYTES as u64 => {
-                self.charge_memory(array.size_bytes() as usize / STRING_BYTES_PER_VALUE)?;
+            Value::Array(_) | Value::Jsonb(_) if value.size_bytes() > LONG_STRING_BYTES as u64 => {
+                self.charge_memory(value.size_bytes() as usize / STRING_BYTES_PER_VALUE)?;
             }
             Value::Bytes(bytes) if bytes.len() > LONG_STRING_BYTES => {
                 self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?;

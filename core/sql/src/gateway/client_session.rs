@@ -14,6 +14,8 @@ use crate::variables::Variables;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+const CLEANUP_SESSION: u32 = u32::MAX;
+
 /// The state of an open transaction block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlockStatus {
@@ -81,15 +83,31 @@ impl Cluster {
             self.gateway.with_session(session, |it| it.session.temporary_tables.clone());
         self.gateway.close_session(session);
         self.run_background_jobs();
+        self.orphaned_tables.extend(temporary);
+        self.drop_orphaned_tables();
+    }
+
+    /// Does nothing while a transaction is open, because DDL would have to wait for it.
+    pub(super) fn drop_orphaned_tables(&mut self) {
+        if self.orphaned_tables.is_empty()
+            || self.gateway.sessions.values().any(|it| it.txn.id.is_some())
+        {
+            return;
+        }
+        let orphaned = core::mem::take(&mut self.orphaned_tables);
         let tables =
-            self.gateway.catalog.tables.values().filter(|it| temporary.contains(&it.created_at));
+            self.gateway.catalog.tables.values().filter(|it| orphaned.contains(&it.created_at));
         let names: Vec<_> =
             tables.map(|it| Ident { text: it.name.clone(), span: Span::default() }).collect();
         if !names.is_empty() {
-            // Like all DDL, this waits for open transactions. If there are any, the tables remain.
             let options = DropOptions { if_exists: true, cascade: true };
-            self.start(session, &Statement::Drop(DropStatement { kind: "table", names, options }));
-            self.close_session(session);
+            self.start(
+                CLEANUP_SESSION,
+                &Statement::Drop(DropStatement { kind: "table", names, options }),
+            );
+            self.close_session(CLEANUP_SESSION);
+            // The next call retries any table that remains.
+            self.orphaned_tables = orphaned;
         }
     }
 }

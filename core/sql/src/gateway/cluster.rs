@@ -4,6 +4,7 @@ use super::{Gateway, Job, JobStep, Reply, Responses, Round, Settings};
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
 use crate::parse::{parse, statement::Statement};
 use crate::shard::ShardStore;
+use crate::txn::Timestamp;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::rc::Rc;
 use alloc::vec;
@@ -22,6 +23,8 @@ pub struct Cluster {
     pub(super) shards: Vec<ShardStore>,
     /// Oldest first.
     blocked: Vec<(u32, Task)>,
+    /// The creation times of closed sessions' temporary tables.
+    pub(super) orphaned_tables: Vec<Timestamp>,
     /// A shard has applied a command since garbage was last collected.
     may_have_garbage: bool,
     /// Total rows processed by the shards.
@@ -75,6 +78,7 @@ impl Cluster {
             service,
             shards,
             blocked: Vec::new(),
+            orphaned_tables: Vec::new(),
             may_have_garbage: false,
             rows_processed: 0,
         }
@@ -137,6 +141,7 @@ impl Cluster {
     }
 
     fn start_owned(&mut self, session: u32, statement: Statement) -> Progress {
+        self.drop_orphaned_tables();
         self.start_job(session, Job::new(session, Rc::new(statement)))
     }
 

@@ -153,6 +153,9 @@ impl Gateway {
     /// Learns the time and the catalog from a reply of the metadata service.
     pub fn observe(&mut self, reply: &MetadataReply) {
         self.observe_timestamp(reply.now);
+        self.sequence_blocks.retain(|id, block| {
+            reply.setval_times.get(id).is_none_or(|at| *at < block.reserved_at)
+        });
         if reply.catalog.version > self.catalog.version {
             Rc::make_mut(&mut self.estimates).change_catalog(&self.catalog, &reply.catalog);
             self.committed_catalog = Rc::clone(&reply.catalog);

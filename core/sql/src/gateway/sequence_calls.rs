@@ -24,6 +24,7 @@ pub(super) struct SequenceBlock {
     sequence: Rc<Sequence>,
     position: Position,
     remaining: i64,
+    pub(super) reserved_at: Timestamp,
 }
 
 /// The state behind `currval` and `lastval`.
@@ -70,8 +71,10 @@ impl SequenceRequest {
             Some(&MetadataResponse::SequencePosition(position)),
         ) = (update, input.answer())
         {
+            let reserved_at = input.metadata.last().map_or(gateway.now, |it| it.now);
             let adjacent = old.filter(|it| sequence.skip(it.position, it.remaining) == position);
-            let mut block = adjacent.unwrap_or(SequenceBlock { sequence, position, remaining: 0 });
+            let mut block =
+                adjacent.unwrap_or(SequenceBlock { sequence, position, remaining: 0, reserved_at });
             block.remaining = block.remaining.saturating_add(count);
             gateway.sequence_blocks.insert(block.sequence.id.clone(), block);
         }
@@ -279,7 +282,7 @@ impl Gateway {
             .sequence_blocks
             .extract_if(.., |_, block| catalog.sequences.values().all(|it| *it != block.sequence));
         stale
-            .map(|(_, SequenceBlock { sequence, position, remaining })| {
+            .map(|(_, SequenceBlock { sequence, position, remaining, .. })| {
                 let update = SequenceUpdate::Set {
                     position,
                     expected: Some(sequence.skip(position, remaining)),
@@ -296,4 +299,20 @@ fn reservation(sequence: &Rc<Sequence>, demand: i64) -> SequenceRequest {
         Rc::clone(sequence),
         SequenceUpdate::Reserve(demand.saturating_add(sequence.cache - 1)),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Cluster, Settings, Value};
+
+    #[test]
+    fn a_restart_invalidates_the_reservations_of_other_gateways() {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.run("create table t (id serial); insert into t default values").unwrap();
+        let other_gateway = cluster.gateway.clone();
+        cluster.run("truncate t restart identity").unwrap();
+        cluster.gateway = other_gateway;
+        let replies = cluster.run("insert into t default values returning id").unwrap();
+        assert_eq!(replies[0].rows[0][0], Value::Integer(1));
+    }
 }

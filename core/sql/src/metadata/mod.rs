@@ -41,6 +41,7 @@ pub struct Metadata {
     /// The first unreserved row ID of each table.
     row_ids: BTreeMap<Timestamp, i64>,
     sequence_states: BTreeMap<SequenceId, sequences::SequenceState>,
+    setval_times: Rc<BTreeMap<SequenceId, Timestamp>>,
     feed_cursors: BTreeMap<String, Timestamp>,
     prepared: BTreeMap<String, prepared::Registration>,
     schema_lock: schema_lock::SchemaLock,
@@ -133,7 +134,12 @@ impl MetadataService {
     pub fn handle(&mut self, request: &MetadataRequest, now: Time) -> MetadataReply {
         self.clock.tick = self.clock.tick.saturating_add(1);
         let response = self.dispatch(request, now);
-        MetadataReply { now: self.clock, catalog: Rc::clone(&self.durable.catalog), response }
+        MetadataReply {
+            now: self.clock,
+            catalog: Rc::clone(&self.durable.catalog),
+            setval_times: Rc::clone(&self.durable.setval_times),
+            response,
+        }
     }
 
     fn dispatch(&mut self, request: &MetadataRequest, now: Time) -> SqlResult<MetadataResponse> {

@@ -121,6 +121,8 @@ impl MetadataService {
         durable.catalog = Rc::clone(catalog);
         durable.schema_lock = SchemaLock { latest: txn, is_held: false, last_committed: txn };
         durable.sequence_states.retain(|id, _| catalog.sequences.values().any(|it| it.id == *id));
+        Rc::make_mut(&mut durable.setval_times)
+            .retain(|id, _| durable.sequence_states.contains_key(id));
         durable
             .row_ids
             .retain(|table, _| catalog.tables.values().any(|it| it.created_at == *table));

@@ -4,6 +4,7 @@ use super::{MetadataResponse, MetadataService};
 use crate::SqlResult;
 use crate::sequence::{Position, Sequence};
 use crate::txn::{Timestamp, restart_error};
+use alloc::rc::Rc;
 
 #[derive(Clone, Copy, Debug)]
 pub enum SequenceUpdate {
@@ -51,6 +52,11 @@ impl MetadataService {
                 state.set_at = at;
                 state.position =
                     if expected.is_none_or(|it| it == before) { position } else { before };
+                if expected.is_none() {
+                    let now = self.clock;
+                    Rc::make_mut(&mut self.durable_mut().setval_times)
+                        .insert(sequence.id.clone(), now);
+                }
             }
             SequenceUpdate::Set { .. } => {}
         }

@@ -6,6 +6,7 @@ use crate::catalog::Catalog;
 use crate::sequence::{Position, Sequence};
 use crate::statistics::Estimates;
 use crate::txn::{GcHorizon, LiveTxns, Outcome, Timestamp, TxnContext, TxnId};
+use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -153,6 +154,8 @@ pub struct MetadataReply {
     pub now: Timestamp,
     /// The catalog in effect at `now`.
     pub catalog: Rc<Catalog>,
+    /// When `setval` last moved each sequence, which invalidates earlier reservations.
+    pub setval_times: Rc<BTreeMap<SequenceId, Timestamp>>,
     pub response: SqlResult<MetadataResponse>,
 }
 

@@ -31,15 +31,17 @@ pub(crate) fn member_text(member: &Value, data_type: Type) -> String {
 
 /// Nested members count double, because each level of quoting can double the length of their text.
 /// The limit on this size therefore also bounds the nesting depth.
-fn weighted_size(members: &[Value]) -> u64 {
-    let size = |member: &Value| match member {
-        Value::Array(array) => 2 * weighted_size(&array.elements),
-        Value::Record(record) => 2 * weighted_size(&record.fields),
-        scalar => scalar.size_bytes(),
-    };
+fn weighted_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> u64 {
     let mut total = 1;
-    for member in members {
-        total += size(member);
+    for (position, member) in members.iter().enumerate() {
+        total += match (member, type_at(position)) {
+            (Value::Array(array), _) => 2 * weighted_size(&array.elements, &|_| array.element_type),
+            (Value::Record(record), _) => {
+                2 * weighted_size(&record.fields, &|it| record.type_at(it))
+            }
+            (Value::Text(_), Type::Char(Some(length))) => member.size_bytes().max(length.into()),
+            _ => member.size_bytes(),
+        };
         if total > limits::MAX_COMPOSITE_BYTES {
             break;
         }
@@ -47,8 +49,11 @@ fn weighted_size(members: &[Value]) -> u64 {
     total
 }
 
-pub(crate) fn require_bounded_size(members: &[Value]) -> SqlResult<()> {
-    if weighted_size(members) <= limits::MAX_COMPOSITE_BYTES {
+pub(crate) fn require_bounded_size(
+    members: &[Value],
+    type_at: &dyn Fn(usize) -> Type,
+) -> SqlResult<()> {
+    if weighted_size(members, type_at) <= limits::MAX_COMPOSITE_BYTES {
         return Ok(());
     }
     let message = format!("array or record exceeds {} bytes", limits::MAX_COMPOSITE_BYTES);
@@ -68,6 +73,10 @@ fn field_text(field: &Value, data_type: Type) -> String {
 }
 
 impl Record {
+    pub(crate) fn type_at(&self, position: usize) -> Type {
+        self.columns.get(position).map_or(Type::Any, |(_, data_type)| *data_type)
+    }
+
     #[must_use]
     pub fn to_text(&self) -> String {
         let fields = self.fields.iter().zip(&*self.columns);

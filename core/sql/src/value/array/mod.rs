@@ -84,7 +84,7 @@ impl Array {
         if element_count(&dimensions)? != elements.len() {
             return Err(subscript_error("array dimensions do not match the number of elements"));
         }
-        require_bounded_size(&elements)?;
+        require_bounded_size(&elements, &|_| element_type)?;
         if elements.is_empty() {
             dimensions.clear();
         }

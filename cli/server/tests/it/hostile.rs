@@ -1,0 +1,46 @@
+//! One client must not leave the server unusable for the others.
+
+use crate::harness::{TestServer, frame};
+
+#[test]
+fn a_timeout_interrupts_a_write() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("set statement_timeout = 20");
+    assert_eq!(
+        client.run("insert into t select i, 0 from generate_series(21, 500000) i"),
+        "57014, idle"
+    );
+    assert_eq!(server.connect().run("select count(*) from t"), "20, SELECT 1, idle");
+    server.stop();
+}
+
+#[test]
+fn padding_and_json_count_toward_memory_limits() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    client.run("create table wide (c char(10000000), a char(10000000)[], j jsonb)");
+    client.run("insert into wide (c, j) values ('x', to_jsonb(repeat('x', 1000000)))");
+    assert_eq!(client.run("update wide set a = array_fill('x'::text, array[9])"), "54000, idle");
+    assert_eq!(
+        client.run("select length(row(c, c, c, c, c, c, c)::text) from wide"),
+        "54000, idle"
+    );
+    assert_eq!(
+        client.run("select count(j || to_jsonb(i)) from wide, generate_series(1, 5000) i"),
+        "53200, idle"
+    );
+    server.stop();
+}
+
+#[test]
+fn temporary_tables_are_dropped_after_other_transactions_end() {
+    let server = TestServer::start();
+    let (mut owner, mut other) = (server.connect(), server.connect());
+    owner.run("create temp table scratch (n int)");
+    other.run("begin; delete from t");
+    assert_eq!(owner.exchange(&frame("X", b"")), "closed");
+    other.run("commit");
+    assert_eq!(other.run("create temp table scratch (n int)"), "CREATE TABLE, idle");
+    server.stop();
+}
