@@ -1,5 +1,6 @@
 //! A connection's life cycle, and the simple query protocol.
 
+use crate::driver_queries;
 use crate::engine::{Engine, wait_for};
 use crate::extended::Portal;
 use crate::interrupt::has_passed;
@@ -154,6 +155,8 @@ impl<'e> Connection<'e> {
     }
 
     async fn simple_query(&mut self, text: &str) -> SqlResult<()> {
+        let substitute = driver_queries::substitute(text, self.cluster().gateway().catalog());
+        let text = substitute.as_deref().unwrap_or(text);
         self.source = text.into();
         let statements =
             parse(text, Dialect::Postgres).map_err(|it| self.record_error(text, it))?;

@@ -1,6 +1,7 @@
 //! The extended query protocol: prepared statements and portals.
 
 use crate::connection::Connection;
+use crate::driver_queries;
 use crate::report::{self, ReportCommand};
 use crate::response::protocol_error;
 use crate::types::{Field, Format, decode_value, oid_of, type_of};
@@ -62,7 +63,9 @@ impl Connection<'_> {
     }
 
     fn prepare(&self, request: &Parse) -> SqlResult<PreparedStatement> {
-        let text = &request.query;
+        let substitute =
+            driver_queries::substitute(&request.query, self.cluster().gateway().catalog());
+        let text = substitute.as_ref().unwrap_or(&request.query);
         let declared: Vec<_> =
             request.type_oids.iter().copied().map(type_of).collect::<SqlResult<_>>()?;
         let described = self.cluster().describe(self.id, text, &declared);
@@ -80,10 +83,20 @@ impl Connection<'_> {
         })
     }
 
+    fn current_statement(&self, name: &str) -> SqlResult<Rc<PreparedStatement>> {
+        let mut cluster = self.cluster();
+        let prepared = cluster.revalidate(self.id, name)?;
+        match driver_queries::refresh(&prepared.text, cluster.gateway().catalog()) {
+            Some(text) => cluster.describe(self.id, &text, &prepared.parameter_types).map(Rc::new),
+            None => Ok(prepared),
+        }
+    }
+
     fn bind(&mut self, request: Bind) -> SqlResult<()> {
         let statement_name = request.statement_name.as_deref().unwrap_or_default();
-        let prepared = self.cluster().revalidate(self.id, statement_name)?;
+        let prepared = self.current_statement(statement_name)?;
         let arguments = decode_arguments(&request, &prepared.parameter_types)?;
+        driver_queries::check_arguments(&prepared.text, &arguments)?;
         let portal = Portal {
             text: prepared.text.as_str().into(),
             statement: (!prepared.text.is_empty())

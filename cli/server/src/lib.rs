@@ -8,6 +8,7 @@
 mod binary;
 mod connection;
 mod copy;
+mod driver_queries;
 mod engine;
 mod extended;
 mod interrupt;

@@ -13,7 +13,7 @@ type TypeEntry = (Type, u32, u32, i16);
 const TEXT: TypeEntry = (Type::Text, 25, 1009, -1);
 const UNKNOWN_OID: u32 = 705;
 
-const TYPES: [TypeEntry; 22] = [
+pub(crate) const TYPES: [TypeEntry; 22] = [
     (Type::Boolean, 16, 1000, 1),
     (Type::Bytes, 17, 1001, -1),
     (Type::Name, 19, 1003, 64),

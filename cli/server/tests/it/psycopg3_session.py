@@ -61,3 +61,10 @@ assert [row[:2] for row in report] == [("cross-shard write", 1)], report
 assert db.execute("select sum(n) from t where id = any(%s)", [[1, 9]], prepare=True).fetchone() == (10,)
 for binary in [False, True]:
     assert db.execute("select from t", binary=binary).pgresult.ntuples == 20
+
+assert psycopg.types.TypeInfo.fetch(db, "hstore") is None
+has_table = """SELECT pg_catalog.pg_class.relname FROM pg_catalog.pg_class JOIN pg_catalog.pg_namespace
+    ON pg_catalog.pg_namespace.oid = pg_catalog.pg_class.relnamespace WHERE relname = %s"""
+assert db.execute(has_table, ["later"], prepare=True).fetchall() == []
+db.execute("create table later (id int)")
+assert db.execute(has_table, ["later"], prepare=True).fetchall() == [("later",)]
