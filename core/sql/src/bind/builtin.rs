@@ -34,6 +34,7 @@ impl Binder<'_> {
         }
         let names = Function::names().filter(|it| !functions::is_operator(it));
         SqlError::at(SqlState::UndefinedFunction, *span, format!("function {name} does not exist"))
+            .hint("stored functions are not supported, and an import skips CREATE FUNCTION")
             .with_suggestion(nearest(name, names))
     }
 

@@ -4,6 +4,7 @@ use super::Parser;
 use super::ast::{
     Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, Select, SelectItem,
 };
+use super::lexer::TokenKind;
 use super::statement::{ConflictTarget, OnConflictClause};
 use crate::SqlResult;
 use crate::error::Span;
@@ -19,6 +20,18 @@ impl Parser<'_> {
     /// Whether the next word starts a clause, although it could also be a table alias.
     pub(super) fn at_mysql_clause(&self) -> bool {
         self.at_keyword("lock") && self.is_keyword_at(1, "in") || self.at_index_hint()
+    }
+
+    /// Parses the name after AS, which may be a string.
+    pub(super) fn parse_column_alias(&mut self) -> SqlResult<Ident> {
+        let alias = match &self.peek().kind {
+            TokenKind::StringLiteral(text) if !text.is_empty() => {
+                Ident { text: text.clone(), span: self.peek().span }
+            }
+            _ => return self.parse_label("a column alias"),
+        };
+        self.pos += 1;
+        Ok(alias)
     }
 
     fn at_index_hint(&self) -> bool {

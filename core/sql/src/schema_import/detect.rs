@@ -63,6 +63,29 @@ pub fn needs_import(text: &str) -> bool {
             || fails_on_foreign_syntax(text, has(&SCHEMA_PREFIXES)))
 }
 
+/// Whether a table definition has a type or an option that only MySQL has.
+pub(super) fn is_mysql(tokens: &[Token]) -> bool {
+    const PHRASES: [&[&str]; 10] = [
+        &["auto_increment"],
+        &["tinyint"],
+        &["mediumint"],
+        &["mediumtext"],
+        &["longtext"],
+        &["int", "unsigned"],
+        &["bigint", "unsigned"],
+        &[")", "engine"],
+        &["unique", "key"],
+        &["on", "update", "current_timestamp"],
+    ];
+    let mut found = false;
+    for_each_statement(tokens, |statement| {
+        let mut suffixes = (0..statement.len()).map(|it| TokenReader::new(&statement[it..]));
+        found |= TokenReader::new(statement).at(&["create", "table"])
+            && suffixes.any(|it| PHRASES.iter().any(|words| it.at(words)));
+    });
+    found
+}
+
 fn is_citus_call(mut statement: TokenReader<'_>) -> bool {
     statement.eat(&["select"])
         && statement.skip_to(&["create_distributed_table", "create_reference_table"])

@@ -79,6 +79,7 @@ struct DeferredStatement {
 
 #[derive(Clone, Debug, Default)]
 struct SchemaImporter {
+    is_mysql: bool,
     drafts: Vec<TableDraft>,
     /// From CREATE TYPE and CREATE DOMAIN.
     user_types: Vec<(QualifiedName, MappedType)>,
@@ -122,7 +123,8 @@ fn is_passthrough(statement: &[Token]) -> bool {
 #[must_use]
 pub fn import_schema(text: &str) -> ImportedSchema {
     let tokens = lexer::tokenize(text);
-    let mut importer = SchemaImporter::default();
+    let mut importer =
+        SchemaImporter { is_mysql: detect::is_mysql(&tokens), ..SchemaImporter::default() };
     for_each_statement(&tokens, |statement| importer.read_statement(statement));
     importer.emit()
 }

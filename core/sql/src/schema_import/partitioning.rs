@@ -148,6 +148,13 @@ impl SchemaImporter {
         if key_exprs.len() > 1 {
             self.warn(line, &draft.name, "only the first column of the partition key is used");
         }
+        if matches!(method, "range" | "list") {
+            self.warn(
+                line,
+                &draft.name,
+                "partition bounds become shard boundaries and are not enforced",
+            );
+        }
         draft.distribution = match method {
             "range" => TableDistribution::Range(column),
             "list" => TableDistribution::List(column),

@@ -164,6 +164,9 @@ impl SchemaImporter {
                 column.default = Some(reader.take_until(&COLUMN_OPTION_KEYWORDS).into());
             } else if reader.eat(&["auto_increment"]) {
                 column.auto_increments = true;
+                let reason = "AUTO_INCREMENT imported as a sequence: NULL and 0 do not generate a \
+                    value, and explicit values do not advance it";
+                self.warn(line, &object, reason);
             } else if let Some(sql) = self.read_generated(&mut reader) {
                 column.generated_sql = Some(sql);
             } else if reader.eat(&["on", "update"]) {

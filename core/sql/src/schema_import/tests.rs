@@ -149,7 +149,7 @@ fn partitions_determine_sharding() {
         ],
     );
     // Partitions such as `b1` become shards of their parent, not tables of their own.
-    assert!(!text.contains("b1") && warnings.is_empty(), "{text}{warnings:?}");
+    assert!(!text.contains("b1") && warnings.len() == 1, "{text}{warnings:?}");
 }
 
 #[test]
@@ -271,7 +271,10 @@ fn cockroachdb_locality_determines_sharding() {
             "shard by list (city) in (('seattle', 'boston'))",
         ],
     );
-    assert!(warnings.is_empty(), "{warnings:?}");
+    assert_eq!(
+        warnings,
+        ["line 10: rides: partition bounds become shard boundaries and are not enforced"]
+    );
 }
 
 #[test]
@@ -455,6 +458,10 @@ fn reports_each_change_to_handwritten_mysql() {
     for (sql, warning) in [
         ("create table t (id binary(16) primary key)", "type binary imported as bytea"),
         ("create table t (id int unsigned auto_increment)", "type int unsigned imported as bigint"),
+        ("create table t (id int auto_increment)", "explicit values do not advance it"),
+        ("create table t (f float) engine = InnoDB", "float imported as real"),
+        ("create table t (r real) engine=CSV", "real imported as double precision"),
+        ("create table t (a timestamp) engine=CSV", "ignores the time zone"),
         ("create table t (k enum('b', 'a'))", "type enum imported as text"),
         ("create table t (d date default '0000-00-00', key (d))", "t.d: DEFAULT skipped"),
         ("create table t (a text, unique key u (a(9)))", "key on a column prefix"),

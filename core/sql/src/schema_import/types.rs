@@ -138,12 +138,34 @@ fn read_builtin_type(mut name: &str, reader: &mut TokenReader<'_>) -> MappedType
     MappedType::approximate(&format!("{name} unsigned"), widened)
 }
 
+/// Corrects the types whose names mean something else in MySQL.
+fn mysql_type(mapped: MappedType) -> MappedType {
+    let (name, warning) = match mapped.name.as_str() {
+        "float" => (
+            "real",
+            "MySQL's float imported as real, which prints and computes with another precision",
+        ),
+        "real" => ("double precision", "MySQL's real imported as double precision"),
+        name if name.starts_with("timestamp") && mapped.warning.is_none() => (
+            name,
+            "MySQL's timestamp imported as PostgreSQL's, which ignores the time zone and keeps \
+             fractional seconds by default",
+        ),
+        _ => return mapped,
+    };
+    let lost = if mapped.warning.is_some() { "; its modifiers are ignored" } else { "" };
+    MappedType { warning: Some(format!("{warning}{lost}")), ..MappedType::exact(name) }
+}
+
 impl SchemaImporter {
     /// Unknown types map to TEXT.
     pub(super) fn read_type(&self, reader: &mut TokenReader<'_>) -> Option<MappedType> {
         let path = reader.qualified_name()?;
         let mut mapped =
             self.user_type(&path).cloned().unwrap_or_else(|| read_builtin_type(&path.name, reader));
+        if self.is_mysql {
+            mapped = mysql_type(mapped);
+        }
         let mut is_array = reader.eat(&["array"]);
         while reader.at(&["["]) {
             is_array |= reader.bracketed().is_some();

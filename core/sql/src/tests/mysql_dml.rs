@@ -47,3 +47,10 @@ fn replace_cascades_to_the_children_of_a_displaced_row() {
     );
     assert_on_all_layouts(&setup, "table c", &["1"]);
 }
+
+#[test]
+fn string_aliases_and_date_fields() {
+    let query = "select year(\"A b\"), month(\"A b\"), day(\"A b\"::timestamp) \
+        from (select date '2020-03-04' as 'A b') d";
+    assert_on_all_layouts(SETUP, query, &["2020 3 4"]);
+}

@@ -26,6 +26,15 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("extract", &[TEXT, DATE], NUMERIC, extract),
     Builtin::scalar("extract", &[TEXT, INTERVAL], NUMERIC, extract),
     Builtin::scalar("extract", &[TEXT, TIME], NUMERIC, extract),
+    Builtin::scalar("year", &[TIMESTAMPTZ], Param::Of(Type::Integer), |args| {
+        mysql_field("year", &args[0])
+    }),
+    Builtin::scalar("month", &[TIMESTAMPTZ], Param::Of(Type::Integer), |args| {
+        mysql_field("month", &args[0])
+    }),
+    Builtin::scalar("day", &[TIMESTAMPTZ], Param::Of(Type::Integer), |args| {
+        mysql_field("day", &args[0])
+    }),
     Builtin::scalar("date_part", &[TEXT, TIMESTAMPTZ], FLOAT8, date_part),
     Builtin::scalar("date_part", &[TEXT, TIMESTAMP], FLOAT8, date_part),
     Builtin::scalar("date_part", &[TEXT, INTERVAL], FLOAT8, date_part),
@@ -86,6 +95,11 @@ pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("overlaps", &[TIME, INTERVAL, TIME, TIME], BOOL, overlaps).non_strict(),
     Builtin::scalar("overlaps", &[TIME, INTERVAL, TIME, INTERVAL], BOOL, overlaps).non_strict(),
 ];
+
+/// MySQL's YEAR, MONTH and DAY.
+fn mysql_field(field: &str, value: &Value) -> SqlResult<Value> {
+    cast(&extract(&[Value::text(field), value.clone()])?, Type::Integer, Dialect::Postgres)
+}
 
 fn timestamp_arg(args: &[Value], pos: usize) -> SqlResult<i64> {
     match args[pos] {
