@@ -135,8 +135,10 @@ pub fn load_spec(
     let folder = path.parent().and_then(Path::parent).unwrap_or(Path::new("."));
     let expected = fs::read(&folder.join("expected").join(format!("{name}.out")))?;
     let permutations = spec::parse_expected(&expected, &spec);
-    if permutations.is_empty() || permutations.iter().any(|it| it.steps.is_empty()) {
-        return Err(with_path(spec::SpecError::NoPermutations));
+    if permutations.len() != spec.permutation_count()
+        || permutations.iter().any(|it| it.steps.is_empty())
+    {
+        return Err(with_path(spec::SpecError::MissingPermutations));
     }
     Ok((spec, permutations))
 }

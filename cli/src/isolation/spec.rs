@@ -9,8 +9,8 @@ pub enum SpecError {
     UnknownKeyword(String),
     #[error("expected `{0}`")]
     MissingBrace(char),
-    #[error("its expected output has no permutations")]
-    NoPermutations,
+    #[error("its expected output does not have each of its permutations")]
+    MissingPermutations,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,6 +18,21 @@ pub struct IsolationSpec {
     /// SQL blocks that run before each permutation.
     pub setup: Vec<String>,
     pub sessions: Vec<SpecSession>,
+    listed_permutations: usize,
+}
+
+impl IsolationSpec {
+    /// A specification that lists no permutations runs every interleaving of its sessions.
+    #[must_use]
+    pub fn permutation_count(&self) -> usize {
+        if self.listed_permutations > 0 {
+            return self.listed_permutations;
+        }
+        let positions = self.sessions.iter().flat_map(|it| 1..=it.steps.len());
+        positions
+            .zip(1..)
+            .fold(1, |count: usize, (own, overall)| count.saturating_mul(overall) / own)
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -78,7 +93,12 @@ pub fn parse_spec(text: &str) -> Result<IsolationSpec, SpecError> {
                 rest = tail;
             }
             // Permutations are read from the expected output instead.
-            "permutation" => return Ok(spec),
+            "permutation" => {
+                let first_words = rest.lines().filter_map(|it| it.split_whitespace().next());
+                spec.listed_permutations =
+                    1 + first_words.filter(|it| *it == "permutation").count();
+                return Ok(spec);
+            }
             other => return Err(SpecError::UnknownKeyword(other.into())),
         }
     }
@@ -151,7 +171,7 @@ pub fn parse_expected(text: &str, spec: &IsolationSpec) -> Vec<Permutation> {
             let mut spec_steps = spec.sessions.iter().flat_map(|session| &session.steps);
             let step = spec_steps.find(|(step_name, _)| step_name == name);
             let sql = step.map_or("", |(_, sql)| sql.as_str());
-            let output = output.strip_prefix(sql).unwrap_or(output);
+            let output = output.trim_start().strip_prefix(sql).unwrap_or(output);
             let end = output.find("\nstep ").unwrap_or(output.len());
             events.push((name.to_owned(), parse_outcome(&output[..end])));
             rest = &output[end..];

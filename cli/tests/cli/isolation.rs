@@ -11,6 +11,7 @@ step read { select v from t; }
 step write { update t set v = 12; }
 session b
 step other { update t set v = 11; }
+permutation read other write
 ";
 
 const EXPECTED: &str = "\
@@ -53,4 +54,17 @@ fn only_the_expected_output_passes() {
 fn running_nothing_does_not_pass() {
     assert_eq!(exit_code(SPEC, ""), Some(2));
     assert_eq!(exit_code(&SPEC.replace("v int", "v polygon"), EXPECTED), Some(1));
+}
+
+#[test]
+fn missing_permutations_do_not_pass() {
+    assert_eq!(exit_code(&format!("{SPEC}permutation read write"), EXPECTED), Some(2));
+    assert_eq!(exit_code(&SPEC.replace("permutation", "#"), EXPECTED), Some(2));
+}
+
+#[test]
+fn a_wait_is_recognized_after_a_multiline_step() {
+    let expected =
+        EXPECTED.replace("update t set v = 11;", "\n\tupdate t set v = 11;\n <waiting ...>");
+    assert_eq!(exit_code(SPEC, &expected), Some(1));
 }
