@@ -15,6 +15,7 @@ use crate::parse::statement::Statement;
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan};
 use crate::value::Row;
 use crate::{SqlError, SqlResult, SqlState};
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -23,7 +24,7 @@ use core::cell::OnceCell;
 #[derive(Clone, Debug)]
 pub(crate) enum Substatement {
     Write(Rc<Statement>),
-    Read { plan: LogicalPlan, column_info: Vec<ColumnInfo>, locking: Option<LockingSelect> },
+    Read { plan: Box<LogicalPlan>, column_info: Vec<ColumnInfo>, locking: Option<LockingSelect> },
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -123,7 +124,14 @@ impl Binder<'_> {
                 .zip(types)
                 .map(|(name, data_type)| ColumnInfo { name, data_type, source: None })
                 .collect();
-            Ok((Substatement::Read { plan, column_info: binder.columns.clone(), locking }, outputs))
+            Ok((
+                Substatement::Read {
+                    plan: plan.into(),
+                    column_info: binder.columns.clone(),
+                    locking,
+                },
+                outputs,
+            ))
         })
     }
 

@@ -43,7 +43,7 @@ enum Consumer {
     Client { after: Option<Timestamp> },
     /// REFRESH INDEX. The lock keeps a slow refresh from overwriting a later one. An idle feed
     /// needs none, so the refresh reads once without it.
-    Index { relocation: Relocation, is_locked: bool },
+    Index { relocation: Box<Relocation>, is_locked: bool },
 }
 
 #[derive(Clone, Debug)]
@@ -175,8 +175,12 @@ impl Gateway {
             target_shards: shards,
             index,
         };
-        Ok(FeedRead::new(name, table, Consumer::Index { relocation, is_locked: false })
-            .request_cursor(Timestamp::ZERO))
+        Ok(FeedRead::new(
+            name,
+            table,
+            Consumer::Index { relocation: relocation.into(), is_locked: false },
+        )
+        .request_cursor(Timestamp::ZERO))
     }
 }
 

@@ -126,10 +126,10 @@ impl Gateway {
         match substatement {
             Substatement::Write(write) => Ok(JobState::Plan(write)),
             Substatement::Read { plan, column_info, locking: Some(locking) } => {
-                self.plan_locking_select(plan, &column_info, locking)
+                self.plan_locking_select(*plan, &column_info, locking)
             }
             Substatement::Read { plan, column_info, locking: None } => {
-                let read = self.plan_read(plan, &column_info, /* is_explain */ false)?;
+                let read = self.plan_read(*plan, &column_info, /* is_explain */ false)?;
                 Ok(JobState::Read(read.into(), Continuation::Return(Vec::new())))
             }
         }
