@@ -209,6 +209,8 @@ fn is_serialization_failure(outcome: &StepOutcome) -> bool {
 struct PendingStep {
     name: String,
     remaining_statements: Vec<String>,
+    /// The rows of its queries so far.
+    rows: Option<Vec<Vec<String>>>,
 }
 
 struct PermutationRunner {
@@ -345,8 +347,11 @@ impl PermutationRunner {
                 return Ok(Some(format!("cannot start {name}: its session is blocked")));
             }
             self.started.push(name.clone());
-            self.pending[index] =
-                PendingStep { name: name.clone(), remaining_statements: statements(&sql)? };
+            self.pending[index] = PendingStep {
+                name: name.clone(),
+                remaining_statements: statements(&sql)?,
+                rows: None,
+            };
             self.resume(index, None)?;
             while let Some((session, reply)) = self.database.resume_next_blocked() {
                 self.resume(session as usize - 1, Some(reply))?;
@@ -380,9 +385,12 @@ impl PermutationRunner {
             };
             let outcome = classify_reply(result)?;
             let failed = matches!(outcome, StepOutcome::Failed(_));
-            // A multi-statement step reports only its last result.
+            if let StepOutcome::Rows(rows) = &outcome {
+                self.pending[index].rows.get_or_insert_default().extend_from_slice(rows);
+            }
             if failed || self.pending[index].remaining_statements.is_empty() {
-                self.events.push((name, outcome));
+                let rows = self.pending[index].rows.take().filter(|_| !failed);
+                self.events.push((name, rows.map_or(outcome, StepOutcome::Rows)));
                 self.pending[index].remaining_statements.clear();
                 return Ok(());
             }

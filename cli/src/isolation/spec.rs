@@ -191,11 +191,12 @@ fn parse_outcome(output: &str) -> StepOutcome {
     }
     let is_separator =
         |line: &&str| line.starts_with('-') && line.chars().all(|it| it == '-' || it == '+');
-    let Some(separator) = lines.iter().position(is_separator) else { return StepOutcome::Done };
-    // A footer such as "(1 row)" ends the table.
-    let rows = lines[separator + 1..]
-        .iter()
-        .take_while(|line| !line.ends_with(" row)") && !line.ends_with(" rows)"));
+    if !lines.iter().any(is_separator) {
+        return StepOutcome::Done;
+    }
+    // A step has one table per query, and a footer such as "(1 row)" ends each.
+    let tables = lines.split(|line| line.ends_with(" row)") || line.ends_with(" rows)"));
+    let rows = tables.flat_map(|table| table.iter().skip_while(|it| !is_separator(it)).skip(1));
     let cells = |line: &&str| line.split('|').map(|cell| normalize_cell(cell.trim())).collect();
     StepOutcome::Rows(rows.map(cells).collect())
 }

@@ -247,14 +247,6 @@ impl Parser<'_> {
         Ok(SelectItem::Expr(expr, name))
     }
 
-    /// MySQL and SQLite also accept a string.
-    fn parse_column_alias(&mut self) -> SqlResult<super::ast::Ident> {
-        if !matches!(self.peek().kind, TokenKind::StringLiteral(_)) {
-            return self.parse_label("a column alias");
-        }
-        Ok(super::ast::Ident { span: self.peek().span, text: self.parse_string_constant()? })
-    }
-
     /// Parses a name after AS or a dot, where reserved keywords are allowed.
     pub(super) fn parse_label(&mut self, expected: &str) -> SqlResult<super::ast::Ident> {
         if let Some(name) = self.eat_ident() {

@@ -31,7 +31,9 @@ impl Parser<'_> {
         if !options.analyze && self.eat_keyword("query") {
             self.expect_keyword("plan")?;
         }
-        if (self.is_keyword_at(1, "analyze") || self.is_keyword_at(1, "format"))
+        const UNSUPPORTED: [&str; 7] =
+            ["verbose", "costs", "settings", "buffers", "wal", "timing", "summary"];
+        if ["analyze", "format"].iter().chain(&UNSUPPORTED).any(|it| self.is_keyword_at(1, it))
             && self.eat_symbol("(")
         {
             self.parse_comma_separated(|parser| {
@@ -39,6 +41,12 @@ impl Parser<'_> {
                     options.analyze = true;
                 } else if parser.eat_keywords(&["format", "json"]) {
                     options.json = true;
+                } else if let Some(name) = UNSUPPORTED.iter().find(|it| parser.eat_keyword(it)) {
+                    let message = alloc::format!("EXPLAIN option {name} is not supported");
+                    return Err(crate::SqlError::new(
+                        crate::SqlState::FeatureNotSupported,
+                        message,
+                    ));
                 } else if !parser.eat_keywords(&["format", "text"]) {
                     return Err(parser.unexpected("ANALYZE, FORMAT TEXT or FORMAT JSON"));
                 }

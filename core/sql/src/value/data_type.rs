@@ -138,10 +138,10 @@ impl Type {
                     Self::Boolean
                 }
             }
-            "smallint" | "int2" | "tinyint" => Self::SmallInt,
-            "int" | "integer" | "int4" | "mediumint" | "serial" | "signed" | "unsigned" => {
-                Self::Integer
-            }
+            "smallint" | "int2" => Self::SmallInt,
+            "tinyint" if dialect.is_sqlite() => Self::SmallInt,
+            "mediumint" if dialect.is_sqlite() => Self::Integer,
+            "int" | "integer" | "int4" | "serial" | "signed" | "unsigned" => Self::Integer,
             "bigint" | "int8" | "bigserial" => Self::BigInt,
             "real" | "float" | "float4" | "float8" | "double" => Self::Real,
             "text" | "varchar" | "char" | "character" | "bpchar" | "clob" | "nvarchar"

@@ -29,7 +29,7 @@ fn a_shard_rejects_exactly_the_columns_that_it_lacks() {
         ("insert into t (id, b) values (40, 1)", missing),
         ("update t set a = 1 returning a", Ok(30)),
         ("on shard s0 update t set b = a returning b", Ok(10)),
-        ("on shard s0 alter table t drop id", Err(SqlState::InvalidTableDefinition)),
+        ("on shard s0 alter table t drop id", Err(SqlState::FeatureNotSupported)),
         ("on shard s0 alter table t drop a", Ok(0)),
         ("select a from t where id = 1", missing),
         ("on shard s1 select a from t", Ok(20)),
