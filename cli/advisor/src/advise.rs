@@ -1,0 +1,111 @@
+//! `shardlab advise`: recommends a sharding design.
+
+use crate::Result;
+use crate::inputs::{InputArgs, in_file};
+use shardlab_advisor::export::{export, report};
+use shardlab_advisor::model::{ExportFile, Report, TableDesign};
+use shardlab_advisor::{Advisor, simulate};
+use std::fs;
+use std::io::{self, IsTerminal, Write};
+use std::path::{Path, PathBuf};
+
+#[derive(Debug, Clone, clap::Args)]
+pub struct AdviseArgs {
+    #[command(flatten)]
+    inputs: InputArgs,
+    /// Print the report as JSON, which --design can read back.
+    #[arg(long)]
+    json: bool,
+    /// Stop after the cost model's ranking, without simulating the finalists.
+    #[arg(long)]
+    no_simulation: bool,
+    /// Write the target's definitions, a runbook, an HTML report and a scenario to this directory.
+    #[arg(long, value_name = "DIR")]
+    export: Option<PathBuf>,
+    /// Exit with 1 if more than this share of the calls, such as `5%`, scatters under the saved
+    /// design or is not understood.
+    #[arg(long, value_name = "SHARE", requires = "design", value_parser = parse_share)]
+    max_scatter: Option<f64>,
+}
+
+#[derive(serde::Serialize)]
+struct JsonReport<'a> {
+    tables: &'a [TableDesign],
+    #[serde(flatten)]
+    report: &'a Report,
+}
+
+fn parse_share(text: &str) -> Result<f64> {
+    let share = match text.strip_suffix('%') {
+        Some(percent) => percent.trim().parse::<f64>()? / 100.0,
+        None => text.parse()?,
+    };
+    if (0.0..=1.0).contains(&share) {
+        Ok(share)
+    } else {
+        Err("expected a share such as 5% or 0.05".into())
+    }
+}
+
+/// Returns whether the design is within `--max-scatter`.
+pub fn advise(args: &AdviseArgs) -> Result<bool> {
+    let mut advisor = args.inputs.advisor()?;
+    let finalists = if args.no_simulation { 0 } else { advisor.ranking.candidates.len() };
+    for number in 1..=finalists {
+        if io::stderr().is_terminal() {
+            eprintln!("Simulating design {number} of {finalists}");
+        }
+        advisor.simulate_next();
+    }
+    let report = advisor.report();
+    if let Some(directory) = &args.export {
+        write_export(&advisor, &report, directory)?;
+    }
+    let tables = &report.candidates[0].design.tables;
+    let output = if args.json {
+        serde_json::to_string_pretty(&JsonReport { tables, report: &report })?
+    } else {
+        report::text(&report)
+    };
+    writeln!(io::stdout(), "{}", output.trim_end())?;
+    args.max_scatter.map_or(Ok(true), |limit| is_within(&report, limit))
+}
+
+/// Uses the cost model, which covers every call, whereas the simulation replays a sample.
+fn is_within(report: &Report, limit: f64) -> Result<bool> {
+    let coverage = &report.coverage;
+    let scatter =
+        report.candidates[0].estimated.scatter_share.filter(|_| coverage.understood_calls > 0);
+    let scatter = scatter.ok_or("--max-scatter needs a query log or pg_stat_statements")?;
+    let understood = coverage.understood_calls as f64 / coverage.calls as f64;
+    let (scatter, unknown) = (scatter * understood, 1.0 - understood);
+    eprintln!(
+        "{:.2} % of the calls scatter and {:.2} % were not understood; the limit is {:.2} %",
+        scatter * 100.0,
+        unknown * 100.0,
+        limit * 100.0
+    );
+    Ok(scatter + unknown <= limit)
+}
+
+fn write_export(advisor: &Advisor, report: &Report, directory: &Path) -> Result<()> {
+    let design = &report.candidates[0].design;
+    let mut export = export(&advisor.input.schema, design, &advisor.options);
+    export.files.push(ExportFile { name: "report.html".into(), text: report::html(report) });
+    match simulate::scenario(advisor, design) {
+        Ok(text) => export.files.push(ExportFile { name: "design.lab".into(), text }),
+        Err(error) => eprintln!("warning: no scenario was written: {error}"),
+    }
+    in_file(directory, fs::create_dir_all(directory))?;
+    for file in &export.files {
+        let path = directory.join(&file.name);
+        in_file(&path, fs::write(&path, &file.text))?;
+    }
+    eprintln!(
+        "Wrote {} files to {}. {}",
+        export.files.len(),
+        directory.display(),
+        export.validation
+    );
+    Ok(())
+}

@@ -1,0 +1,22 @@
+//! Renders a sharding design for real databases, and as a runbook and a report.
+#![no_std]
+
+extern crate alloc;
+
+pub mod report;
+
+use alloc::vec::Vec;
+use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema};
+
+/// The target's definitions and the migration runbook.
+pub fn export(_schema: &Schema, _design: &Design, _options: &Options) -> Export {
+    Export::default()
+}
+
+pub fn refused_constraints(
+    _schema: &Schema,
+    _design: &Design,
+    _options: &Options,
+) -> Vec<RefusedConstraint> {
+    Vec::new()
+}

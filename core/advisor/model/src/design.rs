@@ -1,0 +1,130 @@
+//! Sharding designs and the user's choices.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+
+use crate::Relation;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Target {
+    /// Hash partitions on other servers, through postgres_fdw.
+    #[default]
+    Postgres,
+    Citus,
+    Vitess,
+    CockroachDb,
+    MongoDb,
+    Cassandra,
+    DynamoDb,
+}
+
+impl Target {
+    /// Every target with its keyword and display name.
+    pub const ALL: [(Self, &'static str, &'static str); 7] = [
+        (Self::Postgres, "postgres", "PostgreSQL with postgres_fdw"),
+        (Self::Citus, "citus", "Citus"),
+        (Self::Vitess, "vitess", "Vitess"),
+        (Self::CockroachDb, "cockroachdb", "CockroachDB"),
+        (Self::MongoDb, "mongodb", "MongoDB"),
+        (Self::Cassandra, "cassandra", "Cassandra"),
+        (Self::DynamoDb, "dynamodb", "DynamoDB"),
+    ];
+
+    #[must_use]
+    pub fn keyword(self) -> &'static str {
+        Self::ALL[self as usize].1
+    }
+
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        Self::ALL[self as usize].2
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Options {
+    pub target: Target,
+    pub shards: usize,
+    /// The expected multiple of the present data and traffic.
+    pub growth: f64,
+    pub pins: Vec<Pin>,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { target: Target::default(), shards: 4, growth: 1.0, pins: Vec::new() }
+    }
+}
+
+/// Fixes choices for one table. The search decides those that are `None`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Pin {
+    pub table: String,
+    pub placement: Option<Placement>,
+    /// May name a column that the table gets by backfill.
+    pub key: Option<Vec<String>>,
+    pub global_indexes: Option<Vec<String>>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Placement {
+    /// Stays whole on the first shard.
+    #[default]
+    Unsharded,
+    /// Distributed by the hash of its key.
+    Sharded,
+    /// Copied to every shard.
+    Reference,
+    /// Sharded by a column that it must first be given.
+    Backfill,
+}
+
+impl Placement {
+    #[must_use]
+    pub fn has_key(self) -> bool {
+        matches!(self, Self::Sharded | Self::Backfill)
+    }
+
+    #[must_use]
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::Unsharded => "unsharded",
+            Self::Sharded => "sharded",
+            Self::Reference => "reference",
+            Self::Backfill => "backfill",
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Design {
+    /// In the order of `Schema::tables`.
+    pub tables: Vec<TableDesign>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TableDesign {
+    pub table: String,
+    pub placement: Placement,
+    pub key: Vec<String>,
+    /// The name of the co-location group, such as `warehouse`; empty without a key.
+    pub group: String,
+    /// The relation to the parent whose key is copied. The parent may need a backfill too.
+    pub backfill: Option<Relation>,
+    /// The columns that each get a global index.
+    pub global_indexes: Vec<String>,
+}
+
+impl Design {
+    #[must_use]
+    pub fn table(&self, name: &str) -> Option<&TableDesign> {
+        self.tables.iter().find(|it| it.table == name)
+    }
+}

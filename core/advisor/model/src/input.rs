@@ -1,0 +1,197 @@
+//! The contents of the user's files.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+
+/// A value in PostgreSQL's text format; `None` is NULL.
+pub type Cell = Option<String>;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Input {
+    pub schema: Schema,
+    pub workload: Workload,
+    pub sources: Vec<Source>,
+}
+
+/// A file that was read.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Source {
+    pub name: String,
+    /// For example `PostgreSQL csvlog`.
+    pub format: String,
+    pub summary: String,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Schema {
+    /// CREATE TYPE, DOMAIN and SEQUENCE statements for PostgreSQL, without semicolons.
+    pub prerequisites: Vec<String>,
+    pub tables: Vec<Table>,
+    /// CREATE VIEW statements, without semicolons.
+    pub views: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Table {
+    pub name: String,
+    pub columns: Vec<Column>,
+    /// Includes the primary key and unique constraints.
+    pub indexes: Vec<Index>,
+    pub foreign_keys: Vec<Relation>,
+    /// Conditions in PostgreSQL's syntax.
+    pub checks: Vec<String>,
+    pub rows: Option<u64>,
+    pub bytes: Option<u64>,
+    /// A bounded sample of the user's rows, in their original order.
+    pub sample: Vec<Vec<Cell>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Column {
+    pub name: String,
+    /// The type in PostgreSQL's syntax, never a serial.
+    pub sql_type: String,
+    pub kind: Kind,
+    pub enum_labels: Vec<String>,
+    pub not_null: bool,
+    /// An expression in PostgreSQL's syntax; `None` if `is_serial`.
+    pub default: Option<String>,
+    /// The expression of a stored generated column.
+    pub generated: Option<String>,
+    /// Filled from a sequence.
+    pub is_serial: bool,
+    pub stats: Option<ColumnStats>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    #[default]
+    Text,
+    Integer,
+    Numeric,
+    Float,
+    Boolean,
+    Uuid,
+    Bytes,
+    Date,
+    Timestamp,
+    Enum,
+    Json,
+    Array,
+    Other,
+}
+
+/// From `pg_stats`, or computed from rows.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ColumnStats {
+    pub distinct: f64,
+    pub null_share: f64,
+    pub average_bytes: u32,
+    /// Values with their shares of the rows, most common first.
+    pub common_values: Vec<(String, f64)>,
+    pub histogram: Vec<String>,
+    /// Between the order of the values and that of the rows.
+    pub correlation: Option<f64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Index {
+    pub name: String,
+    pub columns: Vec<String>,
+    /// The key of an expression index, which has no `columns`.
+    pub expression: Option<String>,
+    pub is_unique: bool,
+    pub is_primary: bool,
+    pub predicate: Option<String>,
+}
+
+/// `columns` of `table` refer to `parent_columns` of `parent`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Relation {
+    /// Empty unless declared.
+    pub name: String,
+    pub table: String,
+    pub columns: Vec<String>,
+    pub parent: String,
+    pub parent_columns: Vec<String>,
+    /// For example `ON DELETE CASCADE`.
+    pub actions: String,
+    pub evidence: Evidence,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Evidence {
+    #[default]
+    Declared,
+    Join,
+    Name,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Workload {
+    /// Queries and DML, without transaction control, settings and catalog queries.
+    pub templates: Vec<Template>,
+    /// A bounded, uniform sample of the transactions whose values are known, in log order.
+    pub sample: Vec<Vec<Call>>,
+    /// Whether `sample` comes from a log, as opposed to one example per template.
+    pub is_traced: bool,
+    /// The time that the calls span.
+    pub seconds: Option<f64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Template {
+    /// With `$n` in place of the parameters and literals.
+    pub sql: String,
+    pub calls: u64,
+    pub total_ms: Option<f64>,
+    pub total_rows: Option<u64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Call {
+    /// Index into `Workload::templates`.
+    pub template: usize,
+    /// SQL literals, such as `7`, `'x'` or `NULL`; the first is `$1`.
+    pub arguments: Vec<String>,
+}
+
+impl Schema {
+    #[must_use]
+    pub fn table(&self, name: &str) -> Option<&Table> {
+        self.tables.iter().find(|it| it.name == name)
+    }
+}
+
+impl Table {
+    #[must_use]
+    pub fn position(&self, column: &str) -> Option<usize> {
+        self.columns.iter().position(|it| it.name == column)
+    }
+
+    #[must_use]
+    pub fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|it| it.name == name)
+    }
+
+    /// Empty if there is none.
+    #[must_use]
+    pub fn primary_key(&self) -> &[String] {
+        self.indexes.iter().find(|it| it.is_primary).map_or(&[], |it| &it.columns)
+    }
+}

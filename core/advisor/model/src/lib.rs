@@ -1,0 +1,14 @@
+//! The advisor's inputs, designs and reports, as plain data.
+//!
+//! Names are unquoted and case-sensitive. A *share* is a fraction from 0 to 1.
+#![no_std]
+
+extern crate alloc;
+
+mod design;
+mod input;
+mod report;
+
+pub use design::*;
+pub use input::*;
+pub use report::*;

@@ -1,0 +1,3 @@
+pub fn report(advisor: &crate::Advisor) -> crate::model::Report {
+    crate::model::Report { candidates: advisor.ranking.candidates.clone(), ..Default::default() }
+}

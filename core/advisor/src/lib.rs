@@ -1,0 +1,58 @@
+//! Finds a sharding design for a schema and a query log; see `docs/design/advisor.md`.
+//!
+//! 1. `input` reads the files.
+//! 2. `access` finds the tables, filters and joins of each statement.
+//! 3. `search` ranks designs on a cost model.
+//! 4. `simulate` runs the finalists on the simulated database.
+//! 5. `answer` explains the result, and `export` renders it.
+#![no_std]
+
+extern crate alloc;
+
+pub mod access;
+pub mod answer;
+pub mod input;
+pub mod search;
+pub mod simulate;
+
+pub use shardlab_advisor_export as export;
+pub use shardlab_advisor_model as model;
+
+use access::Analysis;
+use alloc::string::String;
+use model::{Input, Options, Report};
+use search::Ranking;
+
+/// A ranking of designs, refined by simulating one finalist at a time.
+pub struct Advisor {
+    pub input: Input,
+    pub options: Options,
+    pub analysis: Analysis,
+    pub ranking: Ranking,
+}
+
+impl Advisor {
+    /// Ranks designs on the cost model. Fails if the options do not fit the schema.
+    pub fn new(input: Input, options: Options) -> Result<Self, String> {
+        let analysis = access::analyze(&input);
+        let ranking = search::rank(&input, &analysis, &options)?;
+        Ok(Self { input, options, analysis, ranking })
+    }
+
+    /// Simulates the next finalist. Returns false if none was left.
+    pub fn simulate_next(&mut self) -> bool {
+        let candidates = &self.ranking.candidates;
+        let Some(next) = candidates.iter().position(|it| it.measured.is_none()) else {
+            return false;
+        };
+        self.ranking.candidates[next].measured =
+            Some(simulate::measure(self, &candidates[next].design));
+        search::rerank(&mut self.ranking);
+        true
+    }
+
+    #[must_use]
+    pub fn report(&self) -> Report {
+        answer::report(self)
+    }
+}
