@@ -1,0 +1,2 @@
+//! Tests of the advisor and its commands, linked as one binary.
+
