@@ -1,0 +1,53 @@
+//! The result of the search.
+
+use crate::model::{Candidate, KeyCandidate};
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, Default)]
+pub struct Ranking {
+    /// The finalists, best first. The first obeys the pins.
+    pub candidates: Vec<Candidate>,
+    /// One for each candidate, in the same order.
+    pub evaluations: Vec<Evaluation>,
+    /// The possible keys of each table, in the order of the tables.
+    pub keys: Vec<KeyCandidate>,
+}
+
+/// The cost model's view of one design.
+#[derive(Clone, Debug, Default)]
+pub struct Evaluation {
+    /// By template; `None` if it was not understood.
+    pub plans: Vec<Option<Plan>>,
+    /// The named parts of `Candidate::cost`, in the same order for every design.
+    pub costs: Vec<(&'static str, f64)>,
+    /// False only for the baseline.
+    pub obeys_pins: bool,
+}
+
+/// How a statement runs as it is written, except that an INSERT supplies a backfilled key.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Plan {
+    pub route: Route,
+    /// The cost of one call, where 1 is a call to one shard. `Candidate::cost` includes it,
+    /// multiplied by the template's share of the understood calls.
+    pub cost: f64,
+    /// The sharded tables whose key the statement does not give.
+    pub unrouted_tables: Vec<usize>,
+    /// Whether it combines tables whose rows are on different shards.
+    pub has_distributed_join: bool,
+}
+
+/// A statement takes the last of the routes that its tables need.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Route {
+    #[default]
+    SingleShard,
+    /// Gives several key values, or also writes a global index.
+    MultiShard,
+    /// Finds the shard through a global index.
+    GlobalIndex,
+    /// Writes every copy of a reference table.
+    ReferenceWrite,
+    /// Goes to every shard for lack of a key.
+    Scatter,
+}
