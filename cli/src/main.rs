@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use shardlab_cli::placement::{compare, rebalance, shard_key};
+use shardlab_advisor_cli::{advise, verify};
+use shardlab_cli::placement::{compare, rebalance};
 use shardlab_cli::scenario::{interleavings, keywords, link, run};
 use shardlab_cli::sql::{tpch, workload};
 use shardlab_cli::{check, course, isolation, node, plan, raft_tests, router, sql, sweep, vectors};
@@ -37,9 +38,15 @@ enum Command {
     Link(link::LinkArgs),
     /// Compare placement strategies by balance, data movement, fan-out, memory and lookup time.
     Place(compare::PlaceArgs),
-    /// Recommend a shard key for a CSV table.
-    #[command(alias = "key")]
-    ShardKey(shard_key::ShardKeyArgs),
+    /// Recommend a sharding design for a schema and a query log.
+    ///
+    /// Exits with 1 if the design exceeds --max-scatter.
+    #[command(aliases = ["key", "shard-key"])]
+    Advise(advise::AdviseArgs),
+    /// Run a design on real PostgreSQL or MongoDB servers, and compare it with the prediction.
+    ///
+    /// Exits with 1 if the rows per shard or the shards touched differ.
+    Verify(verify::VerifyArgs),
     /// Plan capacity: peak rate, storage, shard count and cost.
     ///
     /// Numbers can end in k, M or bn. Exits with 1 if the plan is too small.
@@ -71,8 +78,8 @@ enum Command {
     Check(check::CheckArgs),
     /// Replay Hermitage or PostgreSQL isolation tests and compare with the published results.
     ///
-    /// Compares blocking, errors and rows. Permutations with unsupported SQL are skipped and
-    /// counted. Exits with 1 if there is an unexplained difference.
+    /// Compares blocking, SQLSTATEs and rows. Exits with 1 unless every permutation matches; one
+    /// that is skipped for unsupported SQL does not.
     Isolation(isolation::IsolationArgs),
     /// Run SQL on sharded tables and show results, plans and network traffic.
     ///
@@ -117,7 +124,8 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Run(args) => run::run(&args)?,
         Command::Link(args) => link::link(&args)?,
         Command::Place(args) => compare::place(&args)?,
-        Command::ShardKey(args) => shard_key::recommend(&args)?,
+        Command::Advise(args) => advise::advise(&args).map_err(|it| it as Box<dyn Error>)?,
+        Command::Verify(args) => verify::verify(&args).map_err(|it| it as Box<dyn Error>)?,
         Command::Plan(args) => plan::plan(&args)?,
         Command::Course(args) => course::check_documents(&args)?,
         Command::Rebalance(args) => rebalance::run(&args)?,

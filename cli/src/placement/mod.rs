@@ -2,4 +2,3 @@
 
 pub mod compare;
 pub mod rebalance;
-pub mod shard_key;

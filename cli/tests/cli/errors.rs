@@ -13,7 +13,7 @@ fn invalid_input_is_reported_with_its_cause() {
         ("run missing bad", "bad:1:1: error:"),
         ("link --decode x", "invalid link: "),
         ("place --column 0", "found `0`"),
-        ("shard-key bad --nodes 0", "--nodes"),
+        ("advise bad --shards 0", "--shards"),
         ("rebalance bad", "line 1: expected `group`, `shards` or `shard`, found `nonsense`"),
         ("interleavings bad", "at least two sessions"),
         ("sweep bad --seeds 9..1", "expected a non-empty range"),

@@ -65,7 +65,6 @@ pub mod range;
 pub mod rebalance;
 pub mod rendezvous;
 pub mod ring;
-pub mod shard_key;
 pub mod skeleton;
 pub mod slots;
 pub mod strategy;

@@ -1,2 +1,1 @@
 //! Tests of the advisor and its commands, linked as one binary.
-

@@ -68,7 +68,6 @@ pub use shardlab_ids::{
     DecodedField, DecodedId, IdDecodeError, IdScheme, decode as decode_id,
     timestamp::format_timestamp,
 };
-pub use shardlab_placement::shard_key;
 pub use view_model::*;
 
 use crate::lab::{ClusterView, Lab, LabView, Registry};

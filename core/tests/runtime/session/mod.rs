@@ -327,39 +327,3 @@ fn traffic_follows_file_key_frequencies() {
         );
     }
 }
-
-#[test]
-fn placement_matches_shard_key_estimate() {
-    let mut table = String::from("id,tenant\n");
-    for row in 0..3_000_u32 {
-        let tenant = if row % 5 < 2 { 0 } else { row % 151 };
-        table.push_str(&format!("{row},acme{tenant}\n"));
-    }
-    let mut sample = shard_key::TableSample::new(table.as_bytes());
-    let is_last_chunk = true;
-    sample.read(table.as_bytes(), is_last_chunk);
-    let requirements = shard_key::ShardingRequirements {
-        nodes: 8,
-        target_nodes: 9,
-        queries: Vec::new(),
-        queries_guessed: false,
-    };
-    for (column, column_name) in ["id", "tenant"].into_iter().enumerate() {
-        let estimate =
-            shard_key::measure(&sample, &shard_key::ShardKey::hashed(&[column]), &requirements)
-                .expect("sample should have rows");
-        let metric_value = |text: &str, name: &str| {
-            let mut session = Session::open(LABS, text);
-            session.add_file("t.csv", table.as_bytes());
-            while !session.compute(5_000) {}
-            let found = session.final_metrics().into_iter().find(|it| it.name == name);
-            found.map_or(0.0, |it| it.value as f64 / 1e6)
-        };
-        let text = format!("place jump, 8 nodes\nload file \"t.csv\" column \"{column_name}\"\n");
-        // The metric `balance` is the fullest node's key count divided by the mean.
-        let balance = metric_value(&text, "balance");
-        assert!((balance - estimate.imbalance).abs() < 1e-3, "{balance} {}", estimate.imbalance);
-        let moved = metric_value(&format!("{text}at 1s join n9\n"), "moved");
-        assert!((moved - estimate.moved_share).abs() < 1e-3, "{moved} {}", estimate.moved_share);
-    }
-}
