@@ -3,7 +3,13 @@
 
 extern crate alloc;
 
+mod backfill;
+pub mod mongodb;
+pub mod postgres;
+pub mod quote;
 pub mod report;
+
+pub use backfill::{Backfill, backfills, migrated_schema};
 
 use alloc::vec::Vec;
 use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema};

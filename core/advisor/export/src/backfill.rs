@@ -1,0 +1,55 @@
+//! Gives tables the shard keys of their parents.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+use shardlab_advisor_model::{Column, Design, Relation, Schema};
+
+/// One table that copies its key from a parent. Tables are positions in the design.
+pub struct Backfill<'a> {
+    pub table: usize,
+    pub parent: usize,
+    pub relation: &'a Relation,
+}
+
+/// The backfills of a design, parents first.
+#[must_use]
+pub fn backfills(design: &Design) -> Vec<Backfill<'_>> {
+    let tables = || design.tables.iter().enumerate();
+    let mut children: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for (table, relation) in tables().filter_map(|(at, it)| Some((at, it.backfill.as_ref()?))) {
+        children.entry(&relation.parent).or_default().push((table, relation));
+    }
+    let mut ready: Vec<_> = tables().filter(|it| it.1.backfill.is_none()).map(|it| it.0).collect();
+    let mut ordered = Vec::new();
+    while let Some(parent) = ready.pop() {
+        let name = design.tables[parent].table.as_str();
+        for (table, relation) in children.remove(name).unwrap_or_default() {
+            ordered.push(Backfill { table, parent, relation });
+            ready.push(table);
+        }
+    }
+    ordered
+}
+
+/// The schema with each backfilled key appended as a last column, typed as in the parent.
+/// Constraints and sample rows are unchanged.
+#[must_use]
+pub fn migrated_schema(schema: &Schema, design: &Design) -> Schema {
+    let mut migrated = schema.clone();
+    for Backfill { table, parent, .. } in backfills(design) {
+        for (name, source) in design.tables[table].key.iter().zip(&design.tables[parent].key) {
+            let source = migrated.tables.get(parent).and_then(|it| it.column(source)).cloned();
+            if let (Some(source), Some(table)) = (source, migrated.tables.get_mut(table))
+                && table.column(name).is_none()
+            {
+                table.columns.push(Column {
+                    name: name.clone(),
+                    sql_type: source.sql_type,
+                    kind: source.kind,
+                    enum_labels: source.enum_labels,
+                    ..Column::default()
+                });
+            }
+        }
+    }
+    migrated
+}
