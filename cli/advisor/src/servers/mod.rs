@@ -1,1 +1,11 @@
-//! Real database servers on loopback.
+//! Real database servers on the local machine, which are removed on drop and on termination signals.
+
+mod binaries;
+mod cleanup;
+mod postgres;
+mod process;
+
+pub use self::postgres::Postgres;
+pub use binaries::Package;
+pub use cleanup::Cleanup;
+pub use process::{Directory, Process, free_ports, run};

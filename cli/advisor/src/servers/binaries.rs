@@ -1,0 +1,56 @@
+//! Finds the programs of a database package.
+
+use crate::Result;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+/// Debian installs PostgreSQL's servers in `VERSION/bin` under this directory, outside PATH.
+const DEBIAN_POSTGRES_ROOT: &str = "/usr/lib/postgresql";
+
+/// Programs that are installed in one directory, and the packages that provide them.
+#[derive(Clone, Copy, Debug)]
+pub struct Package {
+    programs: &'static [&'static str],
+    debian: Option<&'static str>,
+    conda: &'static str,
+}
+
+impl Package {
+    pub const POSTGRES: Self =
+        Self { programs: &["initdb", "postgres"], debian: Some("postgresql"), conda: "postgresql" };
+    pub const MONGODB: Self =
+        Self { programs: &["mongod", "mongos"], debian: None, conda: "mongodb" };
+    pub const VALKEY: Self =
+        Self { programs: &["valkey-server", "valkey-cli"], debian: None, conda: "valkey-server" };
+    pub const ETCD: Self = Self { programs: &["etcd"], debian: Some("etcd-server"), conda: "etcd" };
+
+    /// Returns the directory of the programs. If `bin_dir` is given, no other is searched.
+    pub fn find(self, bin_dir: Option<&Path>) -> Result<PathBuf> {
+        let candidates = bin_dir.map_or_else(search_path, |it| vec![it.into()]);
+        let is_complete = |dir: &PathBuf| self.programs.iter().all(|it| dir.join(it).is_file());
+        let found = candidates.into_iter().find(is_complete);
+        Ok(std::path::absolute(found.ok_or_else(|| self.missing_message(bin_dir))?)?)
+    }
+
+    fn missing_message(self, bin_dir: Option<&Path>) -> String {
+        format!(
+            "could not find {} in {}. Run {}`micromamba create -p DIR -c conda-forge {}` and pass \
+             --bin-dir DIR/bin",
+            self.programs.join(" and "),
+            bin_dir.map_or("PATH or CONDA_PREFIX".into(), Path::to_string_lossy),
+            self.debian.map(|it| format!("`apt install {it}`, or ")).unwrap_or_default(),
+            self.conda,
+        )
+    }
+}
+
+fn search_path() -> Vec<PathBuf> {
+    let versions = fs::read_dir(DEBIAN_POSTGRES_ROOT).into_iter().flatten().flatten();
+    let mut versions: Vec<_> = versions.collect();
+    versions.sort_by_key(|it| it.file_name().to_string_lossy().parse::<u32>().ok());
+    env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .filter(|it| it.is_absolute())
+        .chain(versions.iter().rev().map(|it| it.path().join("bin")))
+        .chain(env::var_os("CONDA_PREFIX").map(|it| Path::new(&it).join("bin")))
+        .collect()
+}

@@ -1,0 +1,99 @@
+//! PostgreSQL servers. They trust every client, so they listen only on Unix sockets in a private
+//! directory.
+
+use super::{Directory, Process, run};
+use crate::Result;
+use postgres::{Config, NoTls};
+use std::os::unix::fs::{MetadataExt, chown};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+/// Ports only name the socket files, so they cannot conflict with other servers.
+const FIRST_PORT: u16 = 5432;
+const COMMON_SETTINGS: [&str; 3] = ["fsync=off", "autovacuum=off", "timezone=UTC"];
+
+/// Independent, empty servers with the superuser `postgres`.
+#[derive(Debug)]
+pub struct Postgres {
+    processes: Vec<Process>,
+    directory: Directory,
+    /// The user and group to run as in place of root, which PostgreSQL refuses.
+    account: Option<(u32, u32)>,
+}
+
+impl Postgres {
+    /// Starts `count` servers. Each of `settings` has the form `name=value`.
+    pub fn start(bin_dir: &Path, count: usize, settings: &[&str]) -> Result<Self> {
+        let directory = Directory::new("postgres")?;
+        let is_root = directory.path().metadata()?.uid() == 0;
+        let account =
+            is_root.then(|| account("postgres").or_else(|_| account("nobody"))).transpose()?;
+        chown(directory.path(), account.map(|it| it.0), account.map(|it| it.1))?;
+        let mut servers = Self { processes: Vec::new(), directory, account };
+        servers.create_data_directories(bin_dir, count)?;
+        for server in 0..count {
+            servers.processes.push(servers.spawn(bin_dir, server, settings)?);
+        }
+        for (server, process) in servers.processes.iter().enumerate() {
+            process.wait_until(|| Ok(servers.config(server).connect(NoTls)?))?;
+        }
+        Ok(servers)
+    }
+
+    /// The value for `PGHOST`. The first server has the default port.
+    #[must_use]
+    pub fn socket_dir(&self) -> &Path {
+        self.directory.path()
+    }
+
+    #[must_use]
+    pub fn config(&self, server: usize) -> Config {
+        let mut config = Config::new();
+        config.host_path(self.socket_dir()).port(port(server)).user("postgres").dbname("postgres");
+        config
+    }
+
+    fn create_data_directories(&self, bin_dir: &Path, count: usize) -> Result<()> {
+        let initdb = |locale| {
+            let mut command = self.command(&bin_dir.join("initdb"));
+            command.args(["-A", "trust", "-U", "postgres", "--no-sync", "-D", "data0"]);
+            run(command.args(["--encoding=UTF8", "--locale", locale]))
+        };
+        initdb("C.UTF-8").or_else(|_| initdb("C"))?;
+        // Copying is much faster than running initdb again.
+        for server in 1..count {
+            run(self.command(Path::new("cp")).args(["-Rp", "data0", &format!("data{server}")]))?;
+        }
+        Ok(())
+    }
+
+    fn spawn(&self, bin_dir: &Path, server: usize, settings: &[&str]) -> Result<Process> {
+        let mut command = self.command(&bin_dir.join("postgres"));
+        command.args(["-D", &format!("data{server}"), "-p", &port(server).to_string()]);
+        command.args(["-h", "", "-k"]).arg(self.socket_dir());
+        for setting in COMMON_SETTINGS.iter().chain(settings) {
+            command.args(["-c", setting]);
+        }
+        // SIGQUIT is an immediate shutdown that includes the backends.
+        Process::spawn_with_stop_signal(&mut command, Some("QUIT"))
+    }
+
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new(program);
+        command.current_dir(self.directory.path());
+        if let Some((user, group)) = self.account {
+            command.uid(user).gid(group);
+        }
+        command
+    }
+}
+
+fn port(server: usize) -> u16 {
+    FIRST_PORT + server as u16
+}
+
+fn account(name: &str) -> Result<(u32, u32)> {
+    let id = |option| run(Command::new("id").args([option, name]));
+    Ok((id("-u")?.trim().parse()?, id("-g")?.trim().parse()?))
+}
