@@ -275,8 +275,7 @@ impl Table {
         };
         let rule = rule.declared();
         match rule {
-            // A reference table is copied to every shard, so it has no shard key.
-            ShardingRule::Reference => rule.keyword().into(),
+            ShardingRule::Reference | ShardingRule::Unsharded => rule.keyword().into(),
             ShardingRule::Subpartitioned(levels) => {
                 let (outer, inner) = columns.split_at(levels.outer_column_count);
                 format!("{}, then {}", level(&levels.outer, outer), level(&levels.inner, inner))

@@ -29,6 +29,9 @@ pub(super) fn prune_shards(
     shard_count: usize,
     conditions: &[PlanExpr],
 ) -> ShardSet {
+    if *rule == ShardingRule::Unsharded {
+        return Some(alloc::vec![0]);
+    }
     let pruner = Pruner { rule, key, shard_count, prefix_budget: Cell::new(MAX_PREFIXES) };
     let ShardingRule::Subpartitioned(subpartitioning) = rule.declared() else {
         return pruner.prune_conjunction(&[], conditions);

@@ -57,7 +57,10 @@ pub(super) fn global_index_table(
     table: &Table,
     index: &Index,
 ) -> Option<Rc<Table>> {
-    if layout.shard_count() == 1 || table.is_reference() || index.scope == IndexScope::Local {
+    if layout.shard_count() == 1
+        || !table.sharding.rule.has_key()
+        || index.scope == IndexScope::Local
+    {
         return None;
     }
     // Each shard searches its part of the backing table through a local index.

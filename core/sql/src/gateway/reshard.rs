@@ -134,6 +134,9 @@ impl Gateway {
         if table.is_reference() {
             return Err(invalid(format!("reference table \"{}\" has no shard key", table.name)));
         }
+        if !table.sharding.rule.has_key() {
+            return Err(invalid(format!("table \"{}\" is not sharded", table.name)));
+        }
         let value = Binder::new(&self.catalog, &self.settings).eval_constant(value)?;
         Ok((
             table.sharding.rule.clone(),

@@ -83,7 +83,10 @@ impl Gateway {
         let forbids_subpartitioning = |rule: &ShardingRule| {
             matches!(
                 rule,
-                ShardingRule::Ring(_) | ShardingRule::Subpartitioned(_) | ShardingRule::Reference
+                ShardingRule::Ring(_)
+                    | ShardingRule::Subpartitioned(_)
+                    | ShardingRule::Reference
+                    | ShardingRule::Unsharded
             )
         };
         if forbids_subpartitioning(&outer.rule) || forbids_subpartitioning(&inner.rule) {
@@ -125,6 +128,9 @@ impl Gateway {
             ));
         }
         let rule = match (&clause.method, &*types) {
+            (ShardMethod::Unsharded, _) => {
+                return Ok(Sharding::by_column(0, ShardingRule::Unsharded));
+            }
             (ShardMethod::Reference, _) => {
                 return Ok(Sharding::by_column(
                     /* unused column */ 0,
@@ -171,7 +177,7 @@ impl Gateway {
                 let is_compatible = |(position, data_type): (&usize, &Type)| {
                     colocated_table.columns[*position].data_type.has_same_representation(*data_type)
                 };
-                if *rule == ShardingRule::Reference
+                if !rule.has_key()
                     || colocated_key.len() != types.len()
                     || !colocated_key.iter().zip(&types).all(is_compatible)
                 {

@@ -302,7 +302,7 @@ impl WriteExecution {
     /// Whether rows with equal keys in the index are on the same shard.
     pub(super) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
-            || self.table.is_reference()
+            || !self.table.sharding.rule.has_key()
             || index.backing_table.is_none()
                 && self.table.sharding.columns.iter().all(|column| index.columns.contains(column))
     }

@@ -150,22 +150,22 @@ impl Parser<'_> {
 
     /// Parses SHARD BY or SUBPARTITION BY and one of: `HASH (a, b)`, `HASH (c) USING citus`, `RING
     /// (c)`, `RANGE (c) AT (10, 20)`, `RANGE (a, b) AT ((1, 5), (2))`, `LIST (c) IN (('a', 'b'),
-    /// ('c'))`, `(c) COLOCATE WITH t`, `REFERENCE`.
+    /// ('c'))`, `(c) COLOCATE WITH t`, `REFERENCE`, `NONE`.
     ///
     /// USING emulates another database's hash function, RING is consistent hashing, AT lists split
     /// points, COLOCATE places rows as table `t` does, and REFERENCE copies the table to every
-    /// shard.
+    /// shard. NONE keeps it on the first shard.
     fn parse_shard_level(&mut self) -> SqlResult<ShardBy> {
         let start = self.peek().span;
         self.pos += 1; // The caller has checked that this token is SHARD or SUBPARTITION.
         self.expect_keyword("by")?;
-        let keyword = ["reference", "hash", "ring", "range", "list"]
+        let keyword = ["none", "reference", "hash", "ring", "range", "list"]
             .into_iter()
             .find(|it| self.eat_keyword(it));
         if keyword.is_none() && !self.at_symbol("(") {
-            return Err(self.unexpected("HASH, RING, RANGE, LIST or REFERENCE"));
+            return Err(self.unexpected("HASH, RING, RANGE, LIST, REFERENCE or NONE"));
         }
-        let columns = if keyword == Some("reference") {
+        let columns = if matches!(keyword, Some("reference" | "none")) {
             Vec::new()
         } else {
             self.parse_ident_list("a column")?
@@ -184,6 +184,7 @@ impl Parser<'_> {
             }
             Some("range") => ShardMethod::Range(self.parse_value_lists("at")?),
             Some("list") => ShardMethod::List(self.parse_value_lists("in")?),
+            Some("none") => ShardMethod::Unsharded,
             Some(_) => ShardMethod::Reference,
             None => {
                 if !self.eat_keyword("colocate") {

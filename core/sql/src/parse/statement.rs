@@ -338,6 +338,8 @@ pub enum ShardMethod {
     ColocateWith(Ident),
     /// Replicated to every shard.
     Reference,
+    /// `NONE`: whole on the first shard.
+    Unsharded,
 }
 
 #[derive(Clone, Debug, PartialEq)]

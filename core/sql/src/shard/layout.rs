@@ -46,7 +46,7 @@ impl Layout {
     /// Combines the declared part of `rule` with this layout's splits.
     pub(crate) fn apply(&self, rule: &ShardingRule) -> ShardingRule {
         let declared = rule.declared().clone();
-        if self.splits.is_empty() || declared == ShardingRule::Reference {
+        if self.splits.is_empty() || !declared.has_key() {
             return declared;
         }
         ShardingRule::Split(Rc::new(SplitRule { declared, layout: self.clone() }))

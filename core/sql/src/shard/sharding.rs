@@ -11,7 +11,7 @@ use shardlab_base::hash::{StableHasher, mix};
 /// A table's shard key and placement rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sharding {
-    /// Positions of the shard key columns; unused for a reference (fully replicated) table.
+    /// Positions of the shard key columns; a placeholder if the rule has no key.
     pub columns: Vec<usize>,
     pub rule: ShardingRule,
 }
@@ -37,6 +37,8 @@ pub enum ShardingRule {
     Split(Rc<SplitRule>),
     /// Every shard has all rows.
     Reference,
+    /// The first shard has all rows.
+    Unsharded,
 }
 
 /// Two-level placement: the leading key columns select a contiguous group of shards, and the rest
@@ -100,6 +102,12 @@ pub(super) fn hash_key(key: &[Value]) -> u64 {
 const VNODES_PER_SHARD: u64 = 128;
 
 impl ShardingRule {
+    /// Whether a row's shard depends on its values.
+    #[must_use]
+    pub fn has_key(&self) -> bool {
+        !matches!(self, Self::Reference | Self::Unsharded)
+    }
+
     /// The rule as written in SHARD BY, without later splits.
     #[must_use]
     pub fn declared(&self) -> &Self {
@@ -149,7 +157,7 @@ impl ShardingRule {
                 lists.iter().position(|it| it.contains(value)).unwrap_or(lists.len()) % shards
             }
             Self::Split(split) => split.shard(key),
-            Self::Reference => 0,
+            Self::Reference | Self::Unsharded => 0,
         }
     }
 
@@ -195,6 +203,7 @@ impl ShardingRule {
             Self::Subpartitioned(levels) => levels.outer.keyword(),
             Self::Split(split) => split.declared.keyword(),
             Self::Reference => "REFERENCE",
+            Self::Unsharded => "NONE",
         }
     }
 }

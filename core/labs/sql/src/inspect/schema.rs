@@ -20,7 +20,7 @@ pub(super) fn column_views(table: &Table) -> Vec<ColumnView> {
     let views = table.columns.iter().enumerate().map(|(position, column)| ColumnView {
         name: column.name.clone(),
         data_type: column.data_type.name(),
-        is_shard_key: !table.is_reference() && table.sharding.columns.contains(&position),
+        is_shard_key: table.sharding.rule.has_key() && table.sharding.columns.contains(&position),
         constraints: constraints(table, position),
     });
     views.collect()

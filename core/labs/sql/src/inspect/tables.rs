@@ -65,7 +65,7 @@ fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
     let partitions: Vec<_> = shards.iter().map(|shard| shard.map(size)).collect();
     let rows = partitions.iter().flatten().map(|it| it.rows);
     let columns: Vec<String> = table.columns.iter().map(|it| it.name.clone()).collect();
-    let tenant_column = table.sharding.columns.first().filter(|_| !table.is_reference());
+    let tenant_column = table.sharding.columns.first().filter(|_| table.sharding.rule.has_key());
     TableView {
         name: table.name.clone(),
         columns: column_views(table),
@@ -87,6 +87,7 @@ fn describe_sharding(table: &Table) -> String {
     match table.sharding.rule.declared() {
         ShardingRule::Reference => "replicated to every shard".into(),
         ShardingRule::Vendor(vendor, _) => format!("by hash of {key}, using {}", vendor.keyword()),
+        ShardingRule::Unsharded => "whole on the first shard".into(),
         ShardingRule::Subpartitioned(_) => {
             format!("by {}", table.describe_sharding().to_lowercase())
         }

@@ -9,7 +9,6 @@ use crate::gateway::dml::{as_row_id, column_position};
 use crate::parse::ast::Ident;
 use crate::parse::schema::DropOptions;
 use crate::plan::{Expr, ExprRewriter};
-use crate::shard::ShardingRule;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::{format, rc::Rc};
 
@@ -68,8 +67,7 @@ pub(in crate::gateway) fn drop_column(
     if table.columns.len() == 1 {
         return Err(error(SqlState::FeatureNotSupported, "it is the only column"));
     }
-    if !dropped.shift(&mut table.sharding.columns) && table.sharding.rule != ShardingRule::Reference
-    {
+    if !dropped.shift(&mut table.sharding.columns) && table.sharding.rule.has_key() {
         return Err(error(SqlState::FeatureNotSupported, "it is part of the shard key")
             .hint("change the shard key first with ALTER TABLE ... SHARD BY"));
     }
