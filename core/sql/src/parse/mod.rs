@@ -51,7 +51,7 @@ use alloc::vec::Vec;
 use ast::Ident;
 pub use lexer::lexemes;
 use lexer::{Token, TokenKind};
-pub use normalize::normalize;
+pub use normalize::{LiteralContext, normalize};
 pub(crate) use parameter::parse_with_parameters;
 pub use requote::{find_identifier, without_double_quotes};
 pub(crate) use requote::{quote_ident, quote_regclass, relation_name};

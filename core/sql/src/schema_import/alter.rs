@@ -75,6 +75,9 @@ impl SchemaImporter {
         mut reader: TokenReader<'_>,
         line: u32,
     ) {
+        if self.is_drafting_only && self.migrate(draft, reader).is_some() {
+            return;
+        }
         let action_start = reader;
         if reader.eat(&["add"]) {
             reader.eat(&["column"]);

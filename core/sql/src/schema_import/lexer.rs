@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TokenKind {
+pub enum TokenKind {
     /// An unquoted identifier or keyword, in lower case.
     Word,
     QuotedIdent,
@@ -15,12 +15,12 @@ pub(super) enum TokenKind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Token {
-    pub(super) kind: TokenKind,
+pub struct Token {
+    pub kind: TokenKind,
     /// Without quotes.
-    pub(super) text: String,
+    pub text: String,
     /// 1-based.
-    pub(super) line: u32,
+    pub line: u32,
 }
 
 /// A symbol is listed before any shorter one that it starts with, so the first match is longest.
@@ -41,7 +41,7 @@ struct Lexer<'t> {
 }
 
 /// Normalizes every statement terminator to `;`.
-pub(super) fn tokenize(text: &str) -> Vec<Token> {
+pub fn tokenize(text: &str) -> Vec<Token> {
     let mut lexer = Lexer {
         text,
         pos: 0,

@@ -7,14 +7,16 @@
 
 mod alter;
 mod constraints;
+mod definitions;
 mod detect;
-mod draft;
+pub mod draft;
 mod emit;
 mod emit_table;
 mod expression;
-mod lexer;
+pub mod lexer;
+mod migration;
 mod partitioning;
-mod reader;
+pub mod reader;
 mod script;
 mod table;
 #[cfg(test)]
@@ -27,13 +29,14 @@ use super::parse::parse;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+pub use definitions::Definitions;
 pub use detect::needs_import;
 use draft::TableDraft;
 pub(crate) use expression::quote_identifier;
 use lexer::{Token, TokenKind};
 use reader::{QualifiedName, TokenReader};
 use script::Script;
-use types::MappedType;
+pub use types::MappedType;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportedSchema {
@@ -80,6 +83,10 @@ struct DeferredStatement {
 #[derive(Clone, Debug, Default)]
 struct SchemaImporter {
     is_mysql: bool,
+    /// Whether the drafts are the result, as in `Definitions`, so that nothing can be deferred.
+    is_drafting_only: bool,
+    /// The name and SQL of each sequence, if `is_drafting_only`.
+    sequences: Vec<(String, String)>,
     drafts: Vec<TableDraft>,
     /// From CREATE TYPE and CREATE DOMAIN.
     user_types: Vec<(QualifiedName, MappedType)>,
@@ -202,7 +209,11 @@ impl SchemaImporter {
             quote_identifier(&name),
             self.translate(reader.tokens)
         );
-        self.add_prerequisite(&sql, &name, line);
+        if self.is_drafting_only {
+            self.sequences.push((name, sql.trim_end().into()));
+        } else {
+            self.add_prerequisite(&sql, &name, line);
+        }
     }
 
     fn read_statement(&mut self, statement: &[Token]) {

@@ -5,22 +5,22 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct QualifiedName {
-    pub(super) schema: Option<String>,
-    pub(super) name: String,
+pub struct QualifiedName {
+    pub schema: Option<String>,
+    pub name: String,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TokenReader<'t> {
-    pub(super) tokens: &'t [Token],
+pub struct TokenReader<'t> {
+    pub tokens: &'t [Token],
 }
 
 impl<'t> TokenReader<'t> {
-    pub(super) fn new(tokens: &'t [Token]) -> Self {
+    pub fn new(tokens: &'t [Token]) -> Self {
         Self { tokens }
     }
 
-    pub(super) fn peek(&self) -> Option<&'t Token> {
+    pub fn peek(&self) -> Option<&'t Token> {
         self.tokens.first()
     }
 
@@ -31,14 +31,14 @@ impl<'t> TokenReader<'t> {
     }
 
     /// Whether the next tokens are the keywords or symbols `words`, in this order.
-    pub(super) fn at(&self, words: &[&str]) -> bool {
+    pub fn at(&self, words: &[&str]) -> bool {
         let matched = |(token, word): (&Token, &&str)| {
             matches!(token.kind, TokenKind::Word | TokenKind::Symbol) && token.text == **word
         };
         self.tokens.len() >= words.len() && self.tokens.iter().zip(words).all(matched)
     }
 
-    pub(super) fn eat(&mut self, words: &[&str]) -> bool {
+    pub fn eat(&mut self, words: &[&str]) -> bool {
         let matched = self.at(words);
         if matched {
             self.tokens = &self.tokens[words.len()..];
@@ -48,7 +48,7 @@ impl<'t> TokenReader<'t> {
 
     /// Strips `words` from the end, as for `CREATE INDEX ... GLOBAL`. They stay if an
     /// operand is expected there: in `... WHERE global`, the word is a column.
-    pub(super) fn eat_suffix(&mut self, words: &[&str]) -> bool {
+    pub fn eat_suffix(&mut self, words: &[&str]) -> bool {
         let (before, last) = self.tokens.split_at(self.tokens.len().saturating_sub(words.len()));
         let expects_operand = |it: &Token| match it.kind {
             TokenKind::Symbol => it.text != ")",
@@ -63,12 +63,12 @@ impl<'t> TokenReader<'t> {
     }
 
     /// Consumes and returns whichever of `words` comes next.
-    pub(super) fn eat_any(&mut self, words: &[&'static str]) -> Option<&'static str> {
+    pub fn eat_any(&mut self, words: &[&'static str]) -> Option<&'static str> {
         words.iter().copied().find(|word| self.eat(&[word]))
     }
 
     /// Reads `[[database.]schema.]name`, discarding the database.
-    pub(super) fn qualified_name(&mut self) -> Option<QualifiedName> {
+    pub fn qualified_name(&mut self) -> Option<QualifiedName> {
         let mut path = QualifiedName { schema: None, name: self.name()? };
         while self.eat(&["."]) {
             let name = self.name()?;
@@ -77,13 +77,13 @@ impl<'t> TokenReader<'t> {
         Some(path)
     }
 
-    pub(super) fn name(&mut self) -> Option<String> {
+    pub fn name(&mut self) -> Option<String> {
         self.peek().filter(|it| matches!(it.kind, TokenKind::Word | TokenKind::QuotedIdent))?;
         self.next().map(|it| it.text.clone())
     }
 
     /// Consumes a balanced bracket pair and returns its contents.
-    pub(super) fn bracketed(&mut self) -> Option<&'t [Token]> {
+    pub fn bracketed(&mut self) -> Option<&'t [Token]> {
         let (open, close) = match self.peek()? {
             token if token.kind != TokenKind::Symbol => return None,
             token if token.text == "(" => ("(", ")"),
@@ -111,7 +111,7 @@ impl<'t> TokenReader<'t> {
     }
 
     /// Consumes at least one token, stopping before any of `words` outside brackets.
-    pub(super) fn take_until(&mut self, words: &[&str]) -> &'t [Token] {
+    pub fn take_until(&mut self, words: &[&str]) -> &'t [Token] {
         let start = self.tokens;
         let mut is_first = true;
         while self.peek().is_some() && (is_first || !words.iter().any(|word| self.at(&[word]))) {
@@ -124,7 +124,7 @@ impl<'t> TokenReader<'t> {
     }
 
     /// Advances to any of `words` outside brackets. Returns false at the end of input.
-    pub(super) fn skip_to(&mut self, words: &[&str]) -> bool {
+    pub fn skip_to(&mut self, words: &[&str]) -> bool {
         while self.peek().is_some() {
             if words.iter().any(|word| self.at(&[word])) {
                 return true;
@@ -137,7 +137,7 @@ impl<'t> TokenReader<'t> {
     }
 
     /// Reads a parenthesized column list; `None` if it contains an expression.
-    pub(super) fn column_list(&mut self) -> Option<Vec<String>> {
+    pub fn column_list(&mut self) -> Option<Vec<String>> {
         split_commas(self.bracketed()?).into_iter().map(key_column).collect()
     }
 }
@@ -160,7 +160,7 @@ fn key_column(tokens: &[Token]) -> Option<String> {
 }
 
 /// Splits at commas outside brackets.
-pub(super) fn split_commas(tokens: &[Token]) -> Vec<&[Token]> {
+pub fn split_commas(tokens: &[Token]) -> Vec<&[Token]> {
     let mut reader = TokenReader::new(tokens);
     let mut parts = Vec::new();
     while reader.peek().is_some() {

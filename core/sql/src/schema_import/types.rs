@@ -13,13 +13,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct MappedType {
+pub struct MappedType {
     /// The supported type as SQL, with its modifiers.
-    pub(super) name: String,
+    pub name: String,
+    /// The name of the type that `name` approximates; otherwise empty.
+    pub source: String,
     /// Set unless the type is equivalent to that of the source.
     pub(super) warning: Option<String>,
     /// The labels of MySQL's inline ENUM.
-    pub(super) enum_values: Vec<String>,
+    pub enum_values: Vec<String>,
 }
 
 impl MappedType {
@@ -28,7 +30,11 @@ impl MappedType {
     }
 
     fn approximate(source: &str, name: &str) -> Self {
-        Self { warning: Some(format!("type {source} imported as {name}")), ..Self::exact(name) }
+        Self {
+            warning: Some(format!("type {source} imported as {name}")),
+            source: source.into(),
+            ..Self::exact(name)
+        }
     }
 
     pub(super) fn builtin(&self) -> Option<Type> {
