@@ -1,5 +1,6 @@
 //! Integration tests of the command line, linked as one binary.
 
+mod advise;
 mod deploy;
 mod errors;
 mod histories;

@@ -1,15 +1,71 @@
-//! Renders a report.
+//! Renders a report as HTML or as plain text, from the same sections.
+
+mod diagram;
+mod markup;
+mod plain;
+mod sections;
+
+use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_advisor_model::Report;
-pub const STYLE: &str = "";
-/// The sections of the answer as escaped HTML, for the page and for `html`.
-pub fn body(_report: &Report) -> String {
-    String::new()
+
+const STYLE: &str = concat!(
+    include_str!("../../../../../static/style/tokens.css"),
+    include_str!("../../../../../static/style/advice.css"),
+    "body { max-width: 70rem; margin: auto; padding: var(--space-4); font-family: var(--sans);",
+    " color: var(--text); background: var(--background); }",
+);
+
+struct Section {
+    title: String,
+    blocks: Vec<Block>,
 }
-/// A self-contained document.
-pub fn html(_report: &Report) -> String {
-    String::new()
+
+/// All strings are unescaped.
+enum Block {
+    Paragraph(String),
+    /// Pairs of label and value.
+    Figures(Vec<(&'static str, String)>),
+    Diagram(Vec<diagram::Group>),
+    /// The first row and the first column are headings.
+    Table(Vec<Vec<String>>),
+    Findings(Vec<Finding>),
 }
-pub fn text(_report: &Report) -> String {
-    String::new()
+
+#[derive(Default)]
+struct Finding {
+    title: String,
+    sql: String,
+    explanation: String,
+    remedy: String,
+}
+
+/// The answer as escaped HTML, styled by `advice.css`.
+#[must_use]
+pub fn body(report: &Report) -> String {
+    markup::render(&sections::of(report))
+}
+
+/// A self-contained document that loads nothing and runs no script.
+#[must_use]
+pub fn html(report: &Report) -> String {
+    format!(
+        r#"<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+<title>Sharding design</title>
+<style>{STYLE}</style>
+<main><h1>Sharding design</h1>{}</main>
+</html>
+"#,
+        body(report)
+    )
+}
+
+#[must_use]
+pub fn text(report: &Report) -> String {
+    plain::render(&sections::of(report))
 }

@@ -1,0 +1,114 @@
+//! Arranges a design as one tree of tables per co-location group.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use shardlab_advisor_model::{Design, Placement, Relation, TableDesign};
+
+/// Deeper tables start a new tree, which keeps the diagram narrow.
+const MAX_DEPTH: usize = 4;
+
+pub(super) struct Group {
+    pub title: String,
+    /// `Sharded` also covers backfilled tables.
+    pub placement: Placement,
+    pub size: usize,
+    pub roots: Vec<Node>,
+}
+
+pub(super) struct Node {
+    pub table: String,
+    pub key: String,
+    pub notes: Vec<String>,
+    /// The tables of the group that refer to this one.
+    pub children: Vec<Self>,
+}
+
+type Tables<'a> = BTreeMap<&'a str, &'a TableDesign>;
+
+struct Layout<'a> {
+    tables: Tables<'a>,
+    parents: BTreeMap<&'a str, Vec<&'a str>>,
+}
+
+pub(super) fn groups(design: &Design, relations: &[Relation]) -> Vec<Group> {
+    let tables: Tables<'_> = design.tables.iter().map(|it| (&*it.table, it)).collect();
+    let mut layout = Layout { tables, parents: BTreeMap::new() };
+    for relation in relations.iter().filter(|it| it.table != it.parent) {
+        let parents = layout.parents.entry(&relation.table).or_default();
+        if !parents.contains(&&*relation.parent) {
+            parents.push(&relation.parent);
+        }
+    }
+    let mut members = BTreeMap::<_, Vec<_>>::new();
+    design.tables.iter().for_each(|it| members.entry(group_of(it)).or_default().push(it));
+    let mut groups: Vec<_> =
+        members.into_iter().map(|(group, it)| layout.group(group, &it)).collect();
+    groups.sort_by_key(|it| (!it.placement.has_key(), Reverse(it.size)));
+    groups
+}
+
+fn group_of(table: &TableDesign) -> (Placement, &str) {
+    if table.placement.has_key() {
+        (Placement::Sharded, &table.group)
+    } else {
+        (table.placement, "")
+    }
+}
+
+impl<'a> Layout<'a> {
+    fn parents_of(&self, table: &TableDesign) -> impl Iterator<Item = &'a TableDesign> {
+        let names = self.parents.get(&*table.table).into_iter().flatten();
+        names.filter_map(|name| self.tables.get(name).copied())
+    }
+
+    /// The source of the table's key, or else its most specific parent in the same group.
+    fn tree_parent(&self, table: &'a TableDesign) -> Option<&'a str> {
+        let parents = self.parents_of(table).filter(|it| group_of(it) == group_of(table));
+        let closest = parents.max_by_key(|it| self.parents_of(it).count());
+        table.backfill.as_ref().map(|it| &*it.parent).or(closest.map(|it| &*it.table))
+    }
+
+    fn group(&self, (placement, name): (Placement, &str), members: &[&'a TableDesign]) -> Group {
+        let mut children = BTreeMap::<_, Vec<_>>::new();
+        members.iter().for_each(|it| children.entry(self.tree_parent(it)).or_default().push(*it));
+        // The tables without a parent sort first. Any that remain are in a cycle, or too deep.
+        let mut roots = Vec::new();
+        while let Some((_, tables)) = children.pop_first() {
+            roots.extend(tables.into_iter().map(|it| self.node(it, &mut children, 0)));
+        }
+        let title = match placement {
+            Placement::Reference => "Copied to every shard".into(),
+            Placement::Unsharded => "Unsharded, on the first shard".into(),
+            Placement::Sharded | Placement::Backfill => format!("Sharded by {name}"),
+        };
+        Group { title, placement, size: members.len(), roots }
+    }
+
+    fn node(
+        &self,
+        table: &'a TableDesign,
+        unplaced: &mut BTreeMap<Option<&'a str>, Vec<&'a TableDesign>>,
+        depth: usize,
+    ) -> Node {
+        let children = if depth < MAX_DEPTH { unplaced.remove(&Some(&*table.table)) } else { None };
+        let backfill = table.backfill.iter().map(|it| format!("backfill from {}", it.parent));
+        let indexes = table.global_indexes.iter().map(|it| format!("global index on {it}"));
+        let remote = self
+            .parents_of(table)
+            .filter(|it| it.placement != Placement::Reference && group_of(it) != group_of(table))
+            .map(|it| format!("refers to {} across shards", it.table));
+        Node {
+            table: table.table.clone(),
+            key: table.key.join(", "),
+            notes: backfill.chain(indexes).chain(remote).collect(),
+            children: children
+                .into_iter()
+                .flatten()
+                .map(|it| self.node(it, unplaced, depth + 1))
+                .collect(),
+        }
+    }
+}
