@@ -12,6 +12,7 @@ extern crate alloc;
 pub mod access;
 pub mod answer;
 pub mod input;
+pub mod risks;
 pub mod search;
 pub mod simulate;
 
@@ -35,6 +36,7 @@ impl Advisor {
     /// Ranks designs on the cost model. Fails if the options do not fit the schema.
     pub fn new(input: Input, options: Options) -> Result<Self, String> {
         let analysis = access::analyze(&input);
+        analysis.check_workload()?;
         let ranking = search::rank(&input, &analysis, &options)?;
         Ok(Self { input, options, analysis, ranking })
     }

@@ -1,8 +1,23 @@
 //! Finds the tables, filters and joins of each statement. Tables and columns are positions.
+//!
+//! The analysis walks the syntax tree without binding it, so unknown functions, types and operators
+//! do not prevent a statement from being classified.
 
-use crate::model::*;
-use alloc::string::String;
-use alloc::vec::Vec;
+mod catalog;
+mod classes;
+mod condition;
+mod expression;
+pub(crate) mod names;
+mod query;
+mod relations;
+mod relations_by_name;
+mod rewrite;
+mod statement;
+
+pub(crate) use relations::unique_keys;
+
+use crate::model::{Input, Relation};
+use alloc::{format, string::String, vec::Vec};
 
 #[derive(Clone, Debug, Default)]
 pub struct Analysis {
@@ -20,9 +35,11 @@ pub struct Shape {
     pub classes: Vec<Binding>,
     /// For each parameter, the table and column that it is compared with or assigned to.
     pub parameters: Vec<Option<(usize, usize)>>,
+    /// Columns that are equated directly, not through a value, as pairs of access and column.
+    pub joins: Vec<[(usize, usize); 2]>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Access {
     pub table: usize,
     pub operation: Operation,
@@ -32,10 +49,13 @@ pub struct Access {
     pub ranges: Vec<usize>,
     /// Columns that UPDATE or DO UPDATE may change.
     pub updated: Vec<usize>,
+    /// Columns that only some branches of an OR filter, as in `$1 IS NULL OR a = $1`.
+    pub optional: Vec<usize>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Operation {
+    #[default]
     Read,
     Insert,
     Update,
@@ -43,9 +63,10 @@ pub enum Operation {
 }
 
 /// Parameters are positions in `Call::arguments`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Binding {
     /// Only joined.
+    #[default]
     Free,
     /// One value that is not a parameter, such as a default or `now()`.
     Constant,
@@ -56,6 +77,41 @@ pub enum Binding {
     Array(usize),
 }
 
-pub fn analyze(_input: &Input) -> Analysis {
-    todo!()
+impl Access {
+    #[must_use]
+    pub fn class_of(&self, column: usize) -> Option<usize> {
+        self.equalities.iter().find(|it| it.0 == column).map(|it| it.1)
+    }
+}
+
+impl Shape {
+    #[must_use]
+    pub fn binding(&self, access: &Access, column: usize) -> &Binding {
+        access.class_of(column).map_or(&Binding::Free, |class| &self.classes[class])
+    }
+}
+
+impl Analysis {
+    /// Fails if there are statements, but none of them uses the schema.
+    pub(crate) fn check_workload(&self) -> Result<(), String> {
+        if self.shapes.is_empty() || self.shapes.iter().flatten().any(|it| !it.accesses.is_empty())
+        {
+            return Ok(());
+        }
+        let reason = self.shapes.iter().find_map(|it| it.as_ref().err());
+        let reason = reason.map(|it| format!(" ({it})")).unwrap_or_default();
+        Err(format!(
+            "no statement of the workload matches a table of the schema{reason}; \
+             check that the files come from the same database"
+        ))
+    }
+}
+
+#[must_use]
+pub fn analyze(input: &Input) -> Analysis {
+    let catalog = catalog::Catalog::new(&input.schema);
+    let templates = input.workload.templates.iter();
+    let shapes: Vec<_> = templates.map(|it| statement::shape(&catalog, &it.sql)).collect();
+    let relations = relations::infer(&input.schema, &shapes);
+    Analysis { shapes, relations }
 }

@@ -1,0 +1,111 @@
+//! Combines declared foreign keys with the relations that joins and names suggest.
+
+use super::{Shape, relations_by_name};
+use crate::model::{Evidence, Relation, Schema, Table};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{string::String, vec::Vec};
+
+/// An inferred relation.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Reference {
+    pub table: usize,
+    pub columns: Vec<usize>,
+    pub parent: usize,
+    pub parent_columns: Vec<usize>,
+}
+
+/// The primary key, then the other keys that are unique among all rows.
+pub(crate) fn unique_keys(table: &Table) -> Vec<Vec<usize>> {
+    let mut indexes: Vec<_> =
+        table.indexes.iter().filter(|it| it.is_unique || it.is_primary).collect();
+    indexes.retain(|it| it.predicate.is_none() && !it.columns.is_empty());
+    indexes.sort_by_key(|it| (!it.is_primary, it.columns.len()));
+    indexes
+        .iter()
+        .filter_map(|index| index.columns.iter().map(|it| table.position(it)).collect())
+        .collect()
+}
+
+pub(super) fn infer(schema: &Schema, shapes: &[Result<Shape, String>]) -> Vec<Relation> {
+    let keys: Vec<_> = schema.tables.iter().map(unique_keys).collect();
+    let named = relations_by_name::infer(schema, &keys);
+    let joined: BTreeSet<_> =
+        shapes.iter().flatten().flat_map(|it| from_joins(it, &keys)).collect();
+    let named_parents: BTreeMap<_, _> =
+        named.iter().map(|it| ((it.table, &it.columns), it.parent)).collect();
+    // Two children of one parent can be joined without either referring to the other.
+    let joins_siblings = |it: &Reference| {
+        let parent = named_parents.get(&(it.table, &it.columns));
+        parent.is_some() && parent == named_parents.get(&(it.parent, &it.parent_columns))
+    };
+    let mut unnamed: Vec<_> = joined.iter().filter(|it| !joins_siblings(it)).collect();
+    // A one-to-one join suggests both directions. An extension table tends to have the longer name.
+    unnamed.sort_by_key(|it| schema.tables[it.parent].name.len());
+    let confirmed = named.iter().filter(|it| joined.contains(it));
+    let by_join = confirmed.chain(unnamed).map(|it| (it, Evidence::Join));
+    let mut relations: Vec<_> = schema.tables.iter().map(|it| it.foreign_keys.clone()).collect();
+    for (reference, evidence) in by_join.chain(named.iter().map(|it| (it, Evidence::Name))) {
+        let new = reference.to_relation(schema, evidence);
+        let covers = |columns: &[String]| new.columns.iter().all(|it| columns.contains(it));
+        let is_known = relations[reference.table].iter().any(|it| covers(&it.columns));
+        let is_reverse = relations[reference.parent]
+            .iter()
+            .any(|it| it.parent == new.table && covers(&it.parent_columns));
+        let is_generated = reference
+            .columns
+            .iter()
+            .any(|it| schema.tables[reference.table].columns[*it].is_serial);
+        if !is_known && !is_reverse && !is_generated {
+            relations[reference.table].push(new);
+        }
+    }
+    relations.concat()
+}
+
+/// A join that covers a unique key of one side refers to that side.
+fn from_joins(shape: &Shape, keys: &[Vec<Vec<usize>>]) -> Vec<Reference> {
+    let both_ways: BTreeSet<_> =
+        shape.joins.iter().flat_map(|[a, b]| [(*a, *b), (*b, *a)]).collect();
+    let references =
+        both_ways.into_iter().filter_map(|((child, column), (parent, parent_column))| {
+            let (child, parent) = (&shape.accesses[child], &shape.accesses[parent]);
+            let counterpart = |key_column: &usize| {
+                if *key_column == parent_column {
+                    return Some(column);
+                }
+                let class = parent.class_of(*key_column)?;
+                child.equalities.iter().find(|it| it.1 == class).map(|it| it.0)
+            };
+            let is_copy = parent.operation == super::Operation::Insert;
+            keys[parent.table]
+                .iter()
+                .filter(|key| !is_copy && key.contains(&parent_column))
+                .find_map(|key| {
+                    let columns = key.iter().map(counterpart).collect::<Option<_>>()?;
+                    Some(Reference {
+                        table: child.table,
+                        columns,
+                        parent: parent.table,
+                        parent_columns: key.clone(),
+                    })
+                })
+        });
+    references.filter(|it| it.table != it.parent || it.columns != it.parent_columns).collect()
+}
+
+impl Reference {
+    fn to_relation(&self, schema: &Schema, evidence: Evidence) -> Relation {
+        let (table, parent) = (&schema.tables[self.table], &schema.tables[self.parent]);
+        let names = |table: &Table, columns: &[usize]| {
+            columns.iter().map(|it| table.columns[*it].name.clone()).collect()
+        };
+        Relation {
+            table: table.name.clone(),
+            columns: names(table, &self.columns),
+            parent: parent.name.clone(),
+            parent_columns: names(parent, &self.parent_columns),
+            evidence,
+            ..Relation::default()
+        }
+    }
+}
