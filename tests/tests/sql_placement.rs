@@ -53,7 +53,7 @@ fn published_keys_land_on_their_shards() {
     let boundary_keys = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
     assert_eq!(shards_of("vitess_numeric", "bigint", 7, &boundary_keys), [0, 1, 1, 2, 5, 6]);
     // The real 1.0 must hash like the integer 1. With 65,536 shards, the top two bytes count.
-    let rule = ShardingRule::Vendor(VendorHash::VitessHash, Type::BigInt);
+    let rule = ShardingRule::Vendor(VendorHash::VitessHash, [Type::BigInt].into());
     assert_eq!(rule.shard(&[Value::Real(1.0)], 65_536), 0x166b);
 }
 

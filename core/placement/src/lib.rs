@@ -69,6 +69,7 @@ pub mod skeleton;
 pub mod slots;
 pub mod strategy;
 pub mod table;
+mod valkey;
 
 pub use anchor::Anchor;
 pub use bounded::Bounded;

@@ -86,6 +86,7 @@ impl PlacementMap {
             Self::Maglev(maglev) => maglev.join_all(specs),
             Self::Preset(preset) => preset.join_all(specs),
             Self::Ring(ring) => ring.join_all(specs),
+            Self::Slots(slots) => slots.join_all(specs),
             _ => specs.iter().for_each(|spec| map.join(spec)),
         }
         map
@@ -94,10 +95,12 @@ impl PlacementMap {
     /// Whether `count` initial nodes should join in one batch instead of one by one. Maglev then
     /// builds its table only once, and a preset ring can space its tokens (points) evenly. A plain
     /// ring sorts its points only once, but that cannot be spread over frames, so it must be small.
+    /// Redis slots start as one contiguous range per node.
     #[must_use]
     pub fn prefers_batch_join(&self, count: usize) -> bool {
         match self {
             Self::Ring(ring) => ring.builds_within_ui_frame(count),
+            Self::Slots(slots) => slots.prefers_batch_join(),
             _ => matches!(self, Self::Maglev(_) | Self::Preset(_)),
         }
     }
@@ -108,6 +111,7 @@ impl PlacementMap {
         match self {
             Self::Maglev(maglev) => maglev.join_deferred(specs),
             Self::Ring(ring) => ring.join_all(specs),
+            Self::Slots(slots) => slots.join_all(specs),
             // Only the initial nodes get evenly spaced tokens.
             Self::Preset(preset) if preset.ring().points().is_empty() => preset.join_all(specs),
             _ => specs.iter().for_each(|spec| self.join(spec)),

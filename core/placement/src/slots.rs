@@ -4,7 +4,7 @@
 //! the routing table is modelled as two bytes per slot, for the owner's ID.
 
 use super::table::PartitionTable;
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::{HashedKey, NodeSpec, Owners, Placement, valkey};
 use shardlab_base::NodeId;
 use shardlab_base::hash::crc16;
 
@@ -43,7 +43,19 @@ pub struct Slots {
 impl Slots {
     #[must_use]
     pub fn new(count: u32, slot_hash: SlotHash) -> Self {
-        Self { slot_hash, table: PartitionTable::new(count) }
+        let table = match (slot_hash, count) {
+            (SlotHash::Redis, valkey::SLOT_COUNT) => PartitionTable::valkey(),
+            _ => PartitionTable::new(count),
+        };
+        Self { slot_hash, table }
+    }
+
+    pub(crate) fn prefers_batch_join(&self) -> bool {
+        self.table.prefers_batch_join()
+    }
+
+    pub(crate) fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
+        self.table.join_all(specs);
     }
 
     #[must_use]

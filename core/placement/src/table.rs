@@ -1,6 +1,6 @@
 //! Maps fixed partitions to weighted nodes with minimal movement.
 
-use super::{NO_OWNER, Owners};
+use super::{NO_OWNER, NodeSpec, Owners, valkey};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
@@ -9,6 +9,8 @@ pub struct PartitionTable {
     partition_owners: Vec<NodeId>,
     /// (node, weight) pairs, in join order. Weights are relative to each other.
     nodes: Vec<(NodeId, u32)>,
+    /// Whether partitions are assigned as by `valkey-cli`.
+    emulates_valkey: bool,
 }
 
 impl PartitionTable {
@@ -17,6 +19,27 @@ impl PartitionTable {
         Self {
             partition_owners: alloc::vec![NO_OWNER; partitions.max(1) as usize],
             nodes: Vec::new(),
+            emulates_valkey: false,
+        }
+    }
+
+    pub(crate) fn valkey() -> Self {
+        Self { emulates_valkey: true, ..Self::new(valkey::SLOT_COUNT) }
+    }
+
+    /// Whether `join_all` would create a Valkey cluster, which differs from joining one by one.
+    pub(crate) fn prefers_batch_join(&self) -> bool {
+        self.emulates_valkey && self.nodes.is_empty()
+    }
+
+    pub(crate) fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
+        if !self.prefers_batch_join() {
+            return specs.iter().for_each(|spec| self.join(spec.node, spec.weight));
+        }
+        self.nodes = specs.iter().map(|spec| (spec.node, spec.weight.max(1))).collect();
+        valkey::create(&mut self.partition_owners, &self.nodes);
+        if specs.windows(2).any(|pair| pair[0].weight != pair[1].weight) {
+            self.rebalance();
         }
     }
 
@@ -87,6 +110,9 @@ impl PartitionTable {
         if total_weight == 0 {
             self.partition_owners.fill(NO_OWNER);
             return;
+        }
+        if self.emulates_valkey {
+            return valkey::rebalance(&mut self.partition_owners, &self.nodes);
         }
         // Largest remainder method; ties go to the earlier node.
         let quota = |weight: u32| len * u64::from(weight) / total_weight;

@@ -13,7 +13,7 @@ use crate::bind::Binder;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
 use crate::limits;
-use crate::parse::ast::Expr;
+use crate::parse::ast::{Expr, Ident};
 use crate::parse::statement::{ShardBy, ShardMethod};
 use crate::shard::{Sharding, ShardingRule, Subpartitioning, VendorHash};
 use crate::value::{Type, Value};
@@ -22,6 +22,22 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 const MAX_SUBPARTITIONS: i64 = 4_096;
+
+fn bind_vendor_hash(keyword: &Ident, clause: &ShardBy, types: &[Type]) -> SqlResult<ShardingRule> {
+    let (vendor, name) = (parse_choice(keyword, &VendorHash::ALL)?, &keyword.text);
+    if types.len() > 1 && !vendor.supports_composite_keys() {
+        let message = format!("hash function \"{name}\" requires a single-column shard key");
+        return Err(SqlError::at(SqlState::InvalidTableDefinition, clause.span, message));
+    }
+    let key_types = types.iter().zip(&clause.columns).map(|(data_type, column)| {
+        vendor.key_type(*data_type).ok_or_else(|| {
+            let message =
+                format!("hash function \"{name}\" does not support type {}", data_type.name());
+            SqlError::at(SqlState::DatatypeMismatch, column.span, message)
+        })
+    });
+    Ok(ShardingRule::Vendor(vendor, key_types.collect::<SqlResult<_>>()?))
+}
 
 impl Gateway {
     /// Binds the SHARD BY clause, or falls back to the configured default.
@@ -139,27 +155,12 @@ impl Gateway {
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
             (ShardMethod::Ring, _) => ShardingRule::ring(self.catalog.layout.initial_shards),
-            (ShardMethod::VendorHash(keyword), [data_type]) => {
-                let vendor = parse_choice(keyword, &VendorHash::ALL)?;
-                let Some(data_type) = vendor.key_type(*data_type) else {
-                    let message = format!(
-                        "hash function \"{}\" does not support type {}",
-                        keyword.text,
-                        data_type.name()
-                    );
-                    return Err(SqlError::at(
-                        SqlState::DatatypeMismatch,
-                        clause.columns[0].span,
-                        message,
-                    ));
-                };
-                ShardingRule::Vendor(vendor, data_type)
-            }
+            (ShardMethod::VendorHash(keyword), _) => bind_vendor_hash(keyword, clause, &types)?,
             (ShardMethod::List(lists), [_]) => {
                 ShardingRule::List(self.eval_constant_lists(lists, &types)?)
             }
-            (ShardMethod::VendorHash(_) | ShardMethod::List(_), _) => {
-                return reject("LIST and USING require a single-column shard key");
+            (ShardMethod::List(_), _) => {
+                return reject("LIST requires a single-column shard key");
             }
             (ShardMethod::Range(bounds), _) => {
                 if bounds.iter().any(|it| it.len() > types.len()) {

@@ -75,14 +75,14 @@ pub struct IndexDraft {
     pub line: u32,
 }
 
-/// How a table is sharded. Except in `Native`, the string is the shard key column.
+/// How a table is sharded. Except in `Native`, the strings are shard key columns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum TableDistribution {
     #[default]
     Unspecified,
-    Hash(String),
+    Hash(Vec<String>),
     /// Uses the hash function of another database.
-    VendorHash(String, VendorHash),
+    VendorHash(Vec<String>, VendorHash),
     /// The bounds are in `TableDraft::partitions`.
     Range(String),
     /// The lists are in `TableDraft::partitions`.

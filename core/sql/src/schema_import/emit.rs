@@ -20,6 +20,11 @@ fn add_constraint(script: &mut Script, table: &str, constraint: &Clause) -> crat
     script.push(&format!("alter table {} add {}", quote_identifier(table), constraint.sql))
 }
 
+fn shard_by_hash(columns: &[String]) -> String {
+    let columns: Vec<_> = columns.iter().map(|it| quote_identifier(it)).collect();
+    format!(" shard by hash ({})", columns.join(", "))
+}
+
 impl SchemaImporter {
     /// Emits the types and sequences, the tables in dependency order, the foreign keys that close
     /// cycles, and then the deferred statements.
@@ -109,27 +114,21 @@ impl SchemaImporter {
             TableDistribution::Native(rule) => format!(" shard by {rule}"),
             // A reference table is copied to every shard.
             TableDistribution::Reference => " shard by reference".to_string(),
-            TableDistribution::Hash(column) => {
-                format!(" shard by hash ({})", quote_identifier(column))
-            }
-            TableDistribution::VendorHash(column, vendor_hash) => {
-                // The source database's hash function applies only if the key's type was imported
+            TableDistribution::Hash(columns) => shard_by_hash(columns),
+            TableDistribution::VendorHash(columns, vendor_hash) => {
+                // The source database's hash function applies only if the key's types were imported
                 // unchanged: not lossily, which sets `warning`.
-                let mapped =
-                    draft.columns.iter().find(|it| it.name == *column).map(|it| &it.data_type);
-                let mapped = mapped.filter(|it| it.warning.is_none());
-                let data_type = mapped.and_then(super::types::MappedType::builtin);
-                if data_type.and_then(|it| vendor_hash.key_type(it)).is_some() {
-                    return format!(
-                        " shard by hash ({}) using {}",
-                        quote_identifier(column),
-                        vendor_hash.keyword()
-                    );
+                let key_type = |name: &String| {
+                    let mapped = &draft.columns.iter().find(|it| it.name == *name)?.data_type;
+                    vendor_hash.key_type(mapped.builtin().filter(|_| mapped.warning.is_none())?)
+                };
+                if columns.iter().all(|it| key_type(it).is_some()) {
+                    return format!("{} using {}", shard_by_hash(columns), vendor_hash.keyword());
                 }
                 let reason = "the source's hash function is not supported for this key type; row \
                  placement will differ";
                 self.warn(draft.line, &draft.name, reason);
-                format!(" shard by hash ({})", quote_identifier(column))
+                shard_by_hash(columns)
             }
             TableDistribution::List(column) => {
                 let lists = draft.partitions.iter().filter_map(|it| match it {
@@ -157,7 +156,7 @@ impl SchemaImporter {
     fn fall_back_to_hash(&mut self, draft: &TableDraft, column: &str) -> String {
         let reason = "no partition bounds found; using hash sharding";
         self.warn(draft.line, &draft.name, reason);
-        format!(" shard by hash ({})", quote_identifier(column))
+        shard_by_hash(&[column.into()])
     }
 
     /// Sorted boundaries between range partitions. The outermost bounds are omitted unless an

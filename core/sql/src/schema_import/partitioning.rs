@@ -12,6 +12,7 @@ use super::draft::{ColumnDraft, PartitionBound, TableDistribution, TableDraft};
 use super::lexer::{Token, TokenKind};
 use super::reader::{QualifiedName, TokenReader, split_commas};
 use super::types::MappedType;
+use crate::limits::MAX_SHARD_KEY_COLUMNS;
 use crate::shard::VendorHash;
 use alloc::string::String;
 use alloc::vec;
@@ -25,6 +26,12 @@ fn range_bound(tokens: &[Token]) -> Option<Vec<Token>> {
     };
     // Only the first column of a composite bound is used.
     split_commas(tokens).first().filter(|it| !it.iter().any(is_unbounded)).map(|it| (*it).into())
+}
+
+/// Returns `None` for any expression but a column.
+fn column_name(expr: &[Token]) -> Option<String> {
+    let [token] = expr else { return None };
+    matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent).then(|| token.text.clone())
 }
 
 impl SchemaImporter {
@@ -116,8 +123,11 @@ impl SchemaImporter {
             .collect();
         // If the regions are unknown, hashing still colocates each region's rows.
         let has_regions = !self.regions.is_empty();
-        draft.distribution =
-            if has_regions { TableDistribution::List(name) } else { TableDistribution::Hash(name) };
+        draft.distribution = if has_regions {
+            TableDistribution::List(name)
+        } else {
+            TableDistribution::Hash(vec![name])
+        };
     }
 
     fn read_partition_by(
@@ -130,22 +140,19 @@ impl SchemaImporter {
         let Some(method) = reader.eat_any(&["hash", "key", "range", "list"]) else { return };
         reader.eat(&["columns"]);
         let key_exprs = reader.bracketed().map(split_commas).unwrap_or_default();
-        let column = match key_exprs.first() {
-            Some([token]) if matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent) => {
-                token.text.clone()
-            }
+        let mut columns: Vec<String> = key_exprs.iter().map_while(|it| column_name(it)).collect();
+        if key_exprs.is_empty() {
             // MySQL's `KEY ()` means the primary key.
-            None => match draft.unique_keys.iter().find(|it| it.primary) {
-                Some(key) if !key.columns.is_empty() => key.columns[0].clone(),
-                _ => return,
-            },
-            Some(_) => {
-                let reason = "partitioning by an expression is not supported";
-                self.warn(line, &draft.name, reason);
-                return;
-            }
+            let Some(key) = draft.unique_keys.iter().find(|it| it.primary) else { return };
+            columns.clone_from(&key.columns);
+        }
+        let Some(column) = columns.first().cloned() else {
+            self.warn(line, &draft.name, "partitioning by an expression is not supported");
+            return;
         };
-        if key_exprs.len() > 1 {
+        let max_columns = if matches!(method, "hash" | "key") { MAX_SHARD_KEY_COLUMNS } else { 1 };
+        if columns.len() < key_exprs.len() || columns.len() > max_columns {
+            columns.truncate(1);
             self.warn(line, &draft.name, "only the first column of the partition key is used");
         }
         if matches!(method, "range" | "list") {
@@ -158,7 +165,7 @@ impl SchemaImporter {
         draft.distribution = match method {
             "range" => TableDistribution::Range(column),
             "list" => TableDistribution::List(column),
-            _ => TableDistribution::Hash(column),
+            _ => TableDistribution::Hash(columns),
         };
         if reader.eat(&["partitions"]) {
             let count = reader.next().and_then(|it| it.text.parse().ok()).unwrap_or(0_usize);
@@ -227,9 +234,9 @@ impl SchemaImporter {
             }
         } else if reader.eat(&["with"]) {
             // Only PostgreSQL writes WITH (MODULUS …), so use its hash function.
-            if let TableDistribution::Hash(column) = &draft.distribution {
+            if let TableDistribution::Hash(columns) = &draft.distribution {
                 draft.distribution =
-                    TableDistribution::VendorHash(column.clone(), VendorHash::Postgres);
+                    TableDistribution::VendorHash(columns.clone(), VendorHash::Postgres);
             }
             PartitionBound::Hash
         } else {
@@ -290,7 +297,7 @@ impl SchemaImporter {
             }
             match string_arg(1) {
                 Some(column) => TableDistribution::VendorHash(
-                    column.trim_matches('"').into(),
+                    vec![column.trim_matches('"').into()],
                     VendorHash::Citus,
                 ),
                 None => TableDistribution::Unspecified,

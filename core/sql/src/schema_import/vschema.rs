@@ -127,7 +127,7 @@ impl SchemaImporter {
             if let Some((_, vendor_hash)) = VendorHash::ALL.iter().find(matches_type) {
                 self.set_distribution(
                     table_position,
-                    TableDistribution::VendorHash(column.into(), *vendor_hash),
+                    TableDistribution::VendorHash(alloc::vec![column.into()], *vendor_hash),
                 );
                 continue;
             }
@@ -140,7 +140,10 @@ impl SchemaImporter {
                 );
                 self.warn(line, &format!("{name}.{column}"), &reason);
             }
-            self.set_distribution(table_position, TableDistribution::Hash(column.into()));
+            self.set_distribution(
+                table_position,
+                TableDistribution::Hash(alloc::vec![column.into()]),
+            );
         }
     }
 

@@ -34,8 +34,8 @@ pub use relocation::Relocation;
 pub use sharding::{Sharding, ShardingRule, Subpartitioning};
 pub use store::{ShardStore, TxnState};
 pub use transfer::{TransferBatch, TransferCursor};
-pub use vendor_hash::VendorHash;
 pub(crate) use vendor_hash::partition_hash;
+pub use vendor_hash::{VendorHash, mongodb_hash};
 pub use wire::{
     Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, ProbedRow, Receipt, RowCounts,
     RowWrite, SchemaOp, ShardRequest, ShardResponse, TableWrite, WireSize,

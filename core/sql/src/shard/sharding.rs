@@ -20,8 +20,8 @@ pub struct Sharding {
 #[derive(Clone, Debug, PartialEq)]
 pub enum ShardingRule {
     Hash,
-    /// The hash function of another database, such as Citus, and the key type that it is given.
-    Vendor(VendorHash, Type),
+    /// The hash function of another database, such as Citus, and the key types that it is given.
+    Vendor(VendorHash, Rc<[Type]>),
     /// Consistent hashing: sorted tokens, each with its shard.
     Ring(Rc<[(u64, u64)]>),
     /// Sorted split points, each the inclusive start of a range. NULL sorts first. A split point
@@ -136,9 +136,7 @@ impl ShardingRule {
                 let bucket = (u128::from(hash_key(key)) * shards as u128) >> 64;
                 bucket as usize
             }
-            Self::Vendor(vendor, key_type) => {
-                vendor.shard(*key_type, value, shards as u64) as usize
-            }
+            Self::Vendor(vendor, key_types) => vendor.shard(key_types, key, shards as u64) as usize,
             Self::Ring(tokens) => {
                 let hash = hash_key(key);
                 let next = tokens.get(tokens.partition_point(|(token, _)| *token < hash));

@@ -21,7 +21,7 @@ pub use cast::{
 };
 pub use cast_context::CastContext;
 pub use data_type::{ElementType, EnumId, Type};
-pub(crate) use datetime::calendar::MICROS_PER_DAY;
+pub(crate) use datetime::calendar::{MICROS_PER_DAY, UNIX_EPOCH_DAY};
 pub use datetime::{Interval, temporal_result_type};
 pub use decimal::{Decimal, RoundingMode};
 pub use enumeration::EnumValue;

@@ -11,14 +11,14 @@ fn schema_import_keeps_hash_function_or_warns() {
         r#"create table a (k uuid); select create_distributed_table('a', 'k');
         create table b (k int) partition by hash (k);
         create table b0 partition of b for values with (modulus 1, remainder 0);
-        create table c (k numeric); select create_distributed_table('c', 'k');
+        create table c (k jsonb); select create_distributed_table('c', 'k');
         create table d (k bigint);
         { "vindexes": { "x": { "type": "xxhash" } }, "tables": { "d": { "column_vindexes": [{ "column": "k", "name": "x" }] } } }"#,
     );
     let using_clauses: Vec<&str> =
         imported.sql.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
     assert_eq!(using_clauses, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
-    // Only table `c`, on line 4 and with a `numeric` key, cannot keep its hash function.
+    // Only table `c`, on line 4 and with a `jsonb` key, cannot keep its hash function.
     assert_eq!(imported.warnings.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
 }
 
@@ -33,7 +33,9 @@ fn join_is_colocated_only_with_the_same_hash_function() {
             let join = "set join_strategy = repartition; select count(*) from a join b using (k)";
             assert_eq!(rows(&mut cluster, join), ["41"]);
             // With the same hash function, the join is co-located and takes one round trip.
-            assert_eq!(reply(&mut cluster, join).traffic.rounds == 1, left_hash == right_hash);
+            // Cassandra is the exception, because its token depends on the integer's width.
+            let is_colocated = left_hash == right_hash && left_hash != "cassandra";
+            assert_eq!(reply(&mut cluster, join).traffic.rounds == 1, is_colocated);
         }
     }
 }

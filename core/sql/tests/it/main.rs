@@ -10,3 +10,4 @@ mod resharding;
 mod routing;
 mod shard_keys;
 mod transfer;
+mod vendor_hashes;
