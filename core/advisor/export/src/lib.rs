@@ -4,10 +4,14 @@
 extern crate alloc;
 
 mod backfill;
+mod ddl;
 pub mod mongodb;
+mod mysql;
+mod plan;
 pub mod postgres;
 pub mod quote;
 pub mod report;
+mod types;
 
 pub use backfill::{Backfill, backfills, migrated_schema};
 
@@ -19,10 +23,12 @@ pub fn export(_schema: &Schema, _design: &Design, _options: &Options) -> Export 
     Export::default()
 }
 
+/// The constraints that the target would refuse or stop enforcing, with the export's repairs.
+#[must_use]
 pub fn refused_constraints(
-    _schema: &Schema,
-    _design: &Design,
-    _options: &Options,
+    schema: &Schema,
+    design: &Design,
+    options: &Options,
 ) -> Vec<RefusedConstraint> {
-    Vec::new()
+    plan::Plan::new(schema, design, options.target).refused().cloned().collect()
 }

@@ -1,9 +1,11 @@
 //! Sharded collections. A shard key hashes its first field; any others follow in ascending order.
 //! Reference tables become unsharded collections.
 
-use crate::quote::restricted;
-use alloc::{string::String, vec::Vec};
-use shardlab_advisor_model::{Design, Schema};
+use crate::plan::{Plan, PlannedTable};
+use crate::quote::{join, restricted};
+use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
+use serde_json::json;
+use shardlab_advisor_model::{Design, Index, Schema, Target};
 
 const MAX_NAME_BYTES: usize = 120;
 
@@ -23,6 +25,64 @@ pub fn name(original: &str) -> String {
 
 /// Takes the original schema, before any backfill.
 #[must_use]
-pub fn commands(_schema: &Schema, _design: &Design, _database: &str) -> Vec<Command> {
-    Vec::new()
+pub fn commands(schema: &Schema, design: &Design, database: &str) -> Vec<Command> {
+    commands_of(&Plan::new(schema, design, Target::MongoDb), database)
+}
+
+fn commands_of(plan: &Plan, database: &str) -> Vec<Command> {
+    let admin = |json| Command { database: "admin".into(), json };
+    let local = |json| Command { database: database.into(), json };
+    let mut commands = vec![admin(format!(r#"{{"enableSharding": {}}}"#, json!(database)))];
+    for table in plan.with_lookups() {
+        let collection = json!(name(&table.name));
+        commands.push(if table.is_sharded() {
+            let namespace = json!(format!("{database}.{}", name(&table.name)));
+            let key = key_pattern(table.key(), r#""hashed""#);
+            admin(format!(r#"{{"shardCollection": {namespace}, "key": {key}}}"#))
+        } else {
+            local(format!(r#"{{"create": {collection}}}"#))
+        });
+        let indexes = join(distinct_indexes(table), ", ", |it| index(table, it));
+        if !indexes.is_empty() {
+            commands.push(local(format!(
+                r#"{{"createIndexes": {collection}, "indexes": [{indexes}]}}"#
+            )));
+        }
+    }
+    commands
+}
+
+fn key_pattern(columns: &[String], first: &str) -> String {
+    let fields = join(columns.iter().enumerate(), ", ", |(position, column)| {
+        format!("{}: {}", json!(name(column)), if position == 0 { first } else { "1" })
+    });
+    format!("{{{fields}}}")
+}
+
+/// MongoDB refuses a second index on the same fields, and always has one on `_id`.
+fn distinct_indexes(table: &PlannedTable) -> impl Iterator<Item = &Index> {
+    let mut distinct = BTreeMap::new();
+    for index in table.indexes.iter().filter(|it| it.columns != ["_id"]) {
+        if index.is_unique || !distinct.contains_key(&index.columns) {
+            distinct.insert(&index.columns, index);
+        }
+    }
+    distinct.into_values()
+}
+
+/// A unique index leaves out nulls, which MongoDB, unlike SQL, treats as equal.
+fn index(table: &PlannedTable, index: &Index) -> String {
+    const NOT_NULL: &str =
+        r#"{"$type": ["number", "string", "bool", "date", "binData", "object"]}"#;
+    let mut fields =
+        format!(r#""key": {}, "name": {}"#, key_pattern(&index.columns, "1"), json!(index.name));
+    if index.is_unique {
+        fields += r#", "unique": true"#;
+        let nullable = table.columns_named(&index.columns).filter(|it| !it.not_null);
+        let filter = join(nullable, ", ", |it| format!("{}: {NOT_NULL}", json!(name(&it.name))));
+        if !filter.is_empty() {
+            fields += &format!(r#", "partialFilterExpression": {{{filter}}}"#);
+        }
+    }
+    format!("{{{fields}}}")
 }

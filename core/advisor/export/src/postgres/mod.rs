@@ -6,8 +6,16 @@
 //! table that triggers copy to every shard if it is a reference table. Triggers also maintain
 //! lookup tables. All rows must therefore be written through the coordinator.
 
-use alloc::{string::String, vec::Vec};
-use shardlab_advisor_model::{Design, Schema};
+mod triggers;
+
+use crate::ddl;
+use crate::plan::{Plan, PlannedTable};
+use crate::quote::{dollar_quoted, identifier, identifiers, literal};
+use alloc::{format, string::String, vec, vec::Vec};
+use shardlab_advisor_model::{Design, Schema, Target};
+
+/// Holds the guards on a shard, and the trigger functions on the coordinator.
+const INTERNAL_SCHEMA: &str = "sharding";
 
 /// A shard's address, as seen from the coordinator.
 #[derive(Clone, Debug, Default)]
@@ -36,6 +44,139 @@ pub struct Setup {
 
 /// Takes the original schema, before any backfill.
 #[must_use]
-pub fn setup(_schema: &Schema, _design: &Design, _endpoints: &[Endpoint]) -> Setup {
-    Setup::default()
+pub fn setup(schema: &Schema, design: &Design, endpoints: &[Endpoint]) -> Setup {
+    setup_of(&Plan::new(schema, design, Target::Postgres), endpoints)
+}
+
+fn setup_of(plan: &Plan, endpoints: &[Endpoint]) -> Setup {
+    let shards = endpoints.len();
+    // Cascades between reference tables run on the coordinator, whose triggers repeat them.
+    let foreign_keys = |shard| {
+        let tables = plan.tables.iter().filter(|it| is_stored(it, shard) && !it.is_reference());
+        tables.flat_map(ddl::foreign_keys).collect()
+    };
+    let references = plan.tables.iter().filter(|it| it.is_reference());
+    let sequences = plan.tables.iter().flat_map(ddl::advance_sequences);
+    Setup {
+        shards: (0..shards).map(|it| shard(plan, it, shards)).collect(),
+        coordinator: coordinator(plan, endpoints),
+        views: plan.views.clone(),
+        shards_after_load: (0..shards).map(foreign_keys).collect(),
+        coordinator_after_load: references.flat_map(ddl::foreign_keys).chain(sequences).collect(),
+    }
+}
+
+fn is_stored(table: &PlannedTable, shard: usize) -> bool {
+    shard == 0 || table.is_sharded() || table.is_reference()
+}
+
+fn preamble(plan: &Plan) -> Vec<String> {
+    [&[format!("CREATE SCHEMA {INTERNAL_SCHEMA}")], &plan.prerequisites[..]].concat()
+}
+
+fn bounds(shard: usize, shards: usize) -> String {
+    format!("FOR VALUES WITH (MODULUS {shards}, REMAINDER {shard})")
+}
+
+/// Only the coordinator draws from sequences.
+fn stored_columns(table: &PlannedTable) -> Vec<String> {
+    table.columns.iter().map(|it| ddl::column(it, None)).collect()
+}
+
+fn shard(plan: &Plan, shard: usize, shards: usize) -> Vec<String> {
+    let mut statements = preamble(plan);
+    for table in plan.with_lookups().filter(|it| is_stored(it, shard)) {
+        statements.extend(ddl::create_table(table, stored_columns(table), ""));
+        if table.is_sharded() {
+            statements.extend(guard(table, &bounds(shard, shards)));
+        }
+    }
+    statements
+}
+
+/// postgres_fdw updates a shard key in place, stranding the row where no query looks for it. As
+/// the only partition of a local parent, the table refuses rows that belong elsewhere.
+fn guard(table: &PlannedTable, bounds: &str) -> [String; 2] {
+    let (name, key) = (identifier(&table.name), identifiers(table.key()));
+    let parent = format!("{INTERNAL_SCHEMA}.{name}");
+    [
+        format!(
+            "CREATE TABLE {parent} (LIKE {name} INCLUDING GENERATED) PARTITION BY HASH ({key})"
+        ),
+        format!("ALTER TABLE {parent} ATTACH PARTITION {name} {bounds}"),
+    ]
+}
+
+fn coordinator(plan: &Plan, endpoints: &[Endpoint]) -> Vec<String> {
+    let mut statements = vec![String::from("CREATE EXTENSION IF NOT EXISTS postgres_fdw")];
+    statements.extend(endpoints.iter().enumerate().flat_map(|(shard, it)| server(shard, it)));
+    for setting in ["enable_partitionwise_join", "enable_partitionwise_aggregate"] {
+        let alter = format!("format('ALTER DATABASE %I SET {setting} = on', current_database())");
+        statements.push(format!("DO {}", dollar_quoted(&format!("BEGIN EXECUTE {alter}; END"))));
+        statements.push(format!("SET {setting} = on"));
+    }
+    statements.extend(preamble(plan));
+    for table in plan.with_lookups() {
+        statements.extend(ddl::create_sequences(table));
+        if table.is_sharded() {
+            statements.extend(partitioned_table(table, endpoints.len()));
+        } else if table.is_reference() {
+            statements.extend(reference_table(table, endpoints.len()));
+        } else {
+            statements.push(foreign_table(
+                &identifier(&table.name),
+                &ddl::body(&ddl::columns(table)),
+                0,
+            ));
+        }
+    }
+    statements
+}
+
+fn server(shard: usize, endpoint: &Endpoint) -> [String; 3] {
+    let Endpoint { host, port, database, user, password } = endpoint;
+    let [host, database, user] = [host, database, user].map(|it| literal(it));
+    let password =
+        password.as_ref().map(|it| format!(", password {}", literal(it))).unwrap_or_default();
+    [
+        format!(
+            "CREATE SERVER shard_{shard} FOREIGN DATA WRAPPER postgres_fdw\n    \
+             OPTIONS (host {host}, port '{port}', dbname {database}, use_remote_estimate 'true')"
+        ),
+        format!(
+            "CREATE USER MAPPING FOR CURRENT_USER SERVER shard_{shard} OPTIONS (user {user}{password})"
+        ),
+        format!("CREATE SCHEMA shard_{shard}"),
+    ]
+}
+
+fn remote_name(table: &PlannedTable, shard: usize) -> String {
+    format!("shard_{shard}.{}", identifier(&table.name))
+}
+
+fn foreign_table(name: &str, definition: &str, shard: usize) -> String {
+    format!(
+        "CREATE FOREIGN TABLE {name} {definition}\n    SERVER shard_{shard} OPTIONS (schema_name 'public')"
+    )
+}
+
+fn partitioned_table(table: &PlannedTable, shards: usize) -> Vec<String> {
+    let (name, key) = (identifier(&table.name), identifiers(table.key()));
+    let body = ddl::body(&ddl::columns(table));
+    let mut statements = vec![format!("CREATE TABLE {name} {body} PARTITION BY HASH ({key})")];
+    for shard in 0..shards {
+        let definition = format!("PARTITION OF {name} {}", bounds(shard, shards));
+        statements.push(foreign_table(&remote_name(table, shard), &definition, shard));
+    }
+    statements.extend(triggers::maintain_lookups(table));
+    statements
+}
+
+fn reference_table(table: &PlannedTable, shards: usize) -> Vec<String> {
+    let copies: Vec<_> = (0..shards).map(|shard| remote_name(table, shard)).collect();
+    let body = ddl::body(&stored_columns(table));
+    let mut statements = ddl::create_table(table, ddl::columns(table), "");
+    statements.extend(copies.iter().enumerate().map(|(shard, it)| foreign_table(it, &body, shard)));
+    statements.extend(triggers::replicate(table, &copies));
+    statements
 }

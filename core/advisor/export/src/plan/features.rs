@@ -1,0 +1,106 @@
+//! Repairs sequences, expressions and column lengths.
+
+use super::{Names, PlannedTable, is_relational, speaks_postgres};
+use crate::mysql;
+use crate::types::base_name;
+use alloc::{format, vec::Vec};
+use shardlab_advisor_model::{Column, Kind, Target};
+
+pub(super) fn repair(table: &mut PlannedTable, target: Target, names: &mut Names) {
+    let serials: Vec<_> = table.columns.iter().filter(|it| it.is_serial).cloned().collect();
+    for column in &serials {
+        repair_sequence(table, column, target, names);
+    }
+    if !speaks_postgres(target) {
+        drop_expressions(table, target);
+    }
+    if target == Target::Vitess {
+        limit_key_lengths(table);
+    }
+}
+
+fn repair_sequence(table: &mut PlannedTable, column: &Column, target: Target, names: &mut Names) {
+    const GENERATE: &str = "Generate the values in the application, for example as Snowflake IDs. \
+                            They are no longer consecutive.";
+    let constraint = format!("Sequence of {}", column.name);
+    if !is_relational(target) {
+        return table.refuse(&constraint, "The target has no sequences.", GENERATE);
+    }
+    if target == Target::Vitess && !table.sequences.is_empty() {
+        return table.refuse(&constraint, "Vitess allows one sequence per table.", GENERATE);
+    }
+    let name = names.allocate(&format!("{}_{}_seq", table.name, column.name));
+    match target {
+        _ if !table.is_sharded() => {}
+        Target::Vitess => table.refuse(
+            &constraint,
+            "AUTO_INCREMENT would generate the same values on every shard.",
+            &format!(
+                "Use the Vitess sequence {name}. Inserts then depend on the unsharded keyspace."
+            ),
+        ),
+        Target::Citus if base_name(&column.sql_type) != "bigint" => table.refuse(
+            &constraint,
+            "Citus workers can draw only from bigint sequences.",
+            "Keep it on the coordinator. Inserts cannot be sent directly to a worker.",
+        ),
+        _ => {}
+    }
+    table.sequences.insert(column.name.clone(), name);
+}
+
+fn drop_expressions(table: &mut PlannedTable, target: Target) {
+    let reason = if target == Target::Vitess {
+        "The export does not translate this expression to MySQL."
+    } else {
+        "The target does not evaluate SQL expressions."
+    };
+    for check in core::mem::take(&mut table.checks) {
+        table.refuse(
+            &format!("CHECK ({check})"),
+            reason,
+            "Drop it. The application must check it.",
+        );
+    }
+    let mut computed = Vec::new();
+    for column in &mut table.columns {
+        let is_translated = target == Target::Vitess && mysql::default(column).is_some();
+        let has_default = column.default.as_ref().is_some_and(|it| !it.starts_with("NULL"));
+        if column.generated.take().is_some() || (has_default && !is_translated) {
+            computed.push(column.name.clone());
+        }
+    }
+    if !computed.is_empty() {
+        let constraint = format!("Default or generated value of {}", computed.join(", "));
+        table.refuse(&constraint, reason, "Drop it. The application must supply the value.");
+    }
+}
+
+/// Bounds the columns of every key that a prefix index cannot serve.
+fn limit_key_lengths(table: &mut PlannedTable) {
+    let unique = table.indexes.iter().filter(|it| it.is_unique && it.predicate.is_none());
+    let mut keys: Vec<_> = unique.map(|it| it.columns.clone()).collect();
+    keys.extend(table.foreign_keys.iter().map(|it| it.columns.clone()));
+    let indexed = table.design.global_indexes.chunks(1);
+    keys.extend(indexed.map(|it| super::prefixed(it, table.primary_key())));
+    let mut shortened = alloc::collections::BTreeMap::new();
+    for key in keys {
+        let key = super::prefixed(table.key(), &key);
+        let limit = mysql::key_part_limit(table.columns_named(&key));
+        let is_long = |it: &&mut Column| key.contains(&it.name) && mysql::length(it) > Some(limit);
+        for column in table.columns.iter_mut().filter(is_long) {
+            column.sql_type = format!("varchar({limit})");
+            column.kind = if column.kind == Kind::Bytes { Kind::Bytes } else { Kind::Text };
+            shortened.insert(column.name.clone(), limit);
+        }
+    }
+    if !shortened.is_empty() {
+        let limits =
+            crate::quote::join(shortened, ", ", |(name, limit)| format!("{name} to {limit}"));
+        table.refuse(
+            "Length of key columns",
+            "InnoDB limits an index key to 3,072 bytes.",
+            &format!("Limit the length of {limits}. Longer values are refused."),
+        );
+    }
+}

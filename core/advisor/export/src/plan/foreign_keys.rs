@@ -1,0 +1,182 @@
+//! Keeps, widens or drops each foreign key.
+
+use super::{Plan, PlannedTable, is_relational};
+use crate::types::base_name;
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use shardlab_advisor_model::{Kind, Relation, Target};
+
+enum Decision {
+    Keep,
+    Widen(Relation),
+    /// Co-location does not prove that related rows share a key: a comment and its post may both
+    /// be sharded by their own authors.
+    Suggest(Relation),
+    Drop(&'static str),
+}
+
+const LACKS_KEY: &str = "A foreign key between sharded tables must match their shard keys.";
+
+pub(super) fn repair(plan: &mut Plan) {
+    let positions: BTreeMap<String, usize> =
+        plan.tables.iter().enumerate().map(|(at, it)| (it.name.clone(), at)).collect();
+    for at in 0..plan.tables.len() {
+        for relation in core::mem::take(&mut plan.tables[at].foreign_keys) {
+            let parent = positions.get(&relation.parent).map(|it| &plan.tables[*it]);
+            let decision = parent
+                .map_or(Decision::Drop("The parent is not in the schema."), |parent| {
+                    decide(&plan.tables[at], parent, &relation, plan.target)
+                });
+            let is_reference_to_local =
+                plan.tables[at].is_reference() && parent.is_some_and(|it| !it.is_reference());
+            let table = &mut plan.tables[at];
+            if let Some(mut kept) = apply(table, relation, decision) {
+                repair_actions(table, &mut kept, is_reference_to_local, plan.target);
+                table.foreign_keys.push(kept);
+            }
+        }
+    }
+}
+
+fn decide(
+    table: &PlannedTable,
+    parent: &PlannedTable,
+    relation: &Relation,
+    target: Target,
+) -> Decision {
+    if !is_relational(target) {
+        return Decision::Drop("The target has no foreign keys.");
+    }
+    if !parent.is_unique(&relation.parent_columns) {
+        return Decision::Drop("The referenced columns have no unique constraint.");
+    }
+    let types = |table: &PlannedTable, columns: &[String]| -> Vec<_> {
+        table
+            .columns_named(columns)
+            .map(|it| (it.kind, (it.kind == Kind::Integer).then(|| base_name(&it.sql_type))))
+            .collect()
+    };
+    if target == Target::Vitess
+        && types(table, &relation.columns) != types(parent, &relation.parent_columns)
+    {
+        return Decision::Drop("MySQL needs the same column types on both sides.");
+    }
+    match (target, table.is_sharded(), parent.is_sharded()) {
+        (Target::CockroachDb, ..) => Decision::Keep,
+        (_, true, true) => decide_sharded(table, parent, relation),
+        (_, false, true) => Decision::Drop("The parent is sharded and this table is not."),
+        (Target::Vitess, true, _) if parent.is_reference() => {
+            Decision::Drop("Vitess updates the copies of a reference table asynchronously.")
+        }
+        _ if parent.is_reference() => Decision::Keep,
+        _ if table.is_sharded() || (target == Target::Postgres && table.is_reference()) => {
+            Decision::Drop("The parent is on one server, and this table is on all of them.")
+        }
+        _ => Decision::Keep,
+    }
+}
+
+fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relation) -> Decision {
+    const ELSEWHERE: Decision = Decision::Drop("The referenced row may be on another shard.");
+    if table.design.group != parent.design.group || table.key().len() != parent.key().len() {
+        return ELSEWHERE;
+    }
+    let mut widened = relation.clone();
+    for (own, theirs) in table.key().iter().zip(parent.key()).rev() {
+        let position = relation.columns.iter().position(|it| it == own);
+        if position != relation.parent_columns.iter().position(|it| it == theirs) {
+            return ELSEWHERE;
+        }
+        if position.is_none() {
+            widened.columns.insert(0, own.clone());
+            widened.parent_columns.insert(0, theirs.clone());
+        }
+    }
+    let is_source = |it: &Relation| it.parent == relation.parent && it.columns == relation.columns;
+    if widened == *relation {
+        Decision::Keep
+    } else if table.design.backfill.as_ref().is_some_and(is_source) {
+        Decision::Widen(widened)
+    } else {
+        Decision::Suggest(widened)
+    }
+}
+
+fn describe(relation: &Relation) -> String {
+    let (own, theirs) = (relation.columns.join(", "), relation.parent_columns.join(", "));
+    format!("FOREIGN KEY ({own}) REFERENCES {} ({theirs})", relation.parent)
+}
+
+/// Returns the foreign key that remains.
+fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Option<Relation> {
+    let constraint = describe(&relation);
+    let actions = join_actions(&relation, &WRITING_ACTIONS);
+    let duty = if actions.is_empty() { actions } else { format!(" and perform {actions}") };
+    let dropped = format!("Drop it. The application must prevent orphans{duty}.");
+    match decision {
+        Decision::Keep => return Some(relation),
+        Decision::Widen(widened) => {
+            let repair =
+                format!("Use {}. Every insert must supply the parent's key.", describe(&widened));
+            table.refuse(&constraint, LACKS_KEY, &repair);
+            return Some(widened);
+        }
+        Decision::Suggest(widened) => {
+            let repair = format!(
+                "{dropped} If related rows always share their key (preflight.sql counts the \
+                 exceptions), add {} instead.",
+                describe(&widened)
+            );
+            table.refuse(&constraint, LACKS_KEY, &repair);
+            table.optional_foreign_keys.push(widened);
+        }
+        Decision::Drop(reason) => table.refuse(&constraint, reason, &dropped),
+    }
+    None
+}
+
+/// All but the first change the referencing columns.
+const WRITING_ACTIONS: [&str; 6] = [
+    "ON DELETE CASCADE",
+    "ON DELETE SET NULL",
+    "ON DELETE SET DEFAULT",
+    "ON UPDATE CASCADE",
+    "ON UPDATE SET NULL",
+    "ON UPDATE SET DEFAULT",
+];
+
+fn join_actions(relation: &Relation, among: &[&str]) -> String {
+    let present: Vec<_> =
+        among.iter().copied().filter(|it| relation.actions.contains(it)).collect();
+    present.join(" ")
+}
+
+fn repair_actions(
+    table: &mut PlannedTable,
+    relation: &mut Relation,
+    is_reference_to_local: bool,
+    target: Target,
+) {
+    let has_lookups = !table.design.global_indexes.is_empty();
+    let has_key = table.key().iter().any(|it| relation.columns.contains(it));
+    let (allowed, reason) = match target {
+        Target::CockroachDb => return,
+        Target::Citus if is_reference_to_local => {
+            (0, "Citus does not cascade from a local to a reference table.")
+        }
+        Target::Vitess if table.is_reference() => {
+            (0, "Cascades are not in the binary log that feeds the copies.")
+        }
+        _ if has_lookups => (0, "A cascade on a shard would bypass the table's global indexes."),
+        _ if has_key => (1, "The action could change the shard key without moving the row."),
+        _ => return,
+    };
+    let (allowed, refused) = WRITING_ACTIONS.split_at(allowed);
+    let lost = join_actions(relation, refused);
+    if !lost.is_empty() {
+        let repair = "Keep the foreign key without this action. The change to the parent fails \
+                      until the application has dealt with the referencing rows.";
+        table.refuse(&format!("{} {lost}", describe(relation)), reason, repair);
+        let kept = [allowed, &["DEFERRABLE INITIALLY DEFERRED"]].concat();
+        relation.actions = join_actions(relation, &kept);
+    }
+}

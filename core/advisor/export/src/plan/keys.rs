@@ -1,0 +1,189 @@
+//! Repairs shard keys and types that the target cannot distribute by.
+
+use super::{Plan, PlannedTable, speaks_postgres};
+use crate::quote::{join, literal};
+use crate::types::{base_name, defined_by, widest};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, string::String, vec::Vec};
+use shardlab_advisor_model::{Column, Kind, Target};
+
+pub(super) fn repair(plan: &mut Plan) {
+    for table in plan.tables.iter_mut().filter(|it| it.is_sharded()) {
+        repair_composite(table, plan.target);
+        repair_nullable(table, plan.target);
+        repair_generated(table, plan.target);
+        repair_unhashable(table, plan.target);
+    }
+    if matches!(plan.target, Target::Postgres | Target::Citus) {
+        replace_enums(plan);
+        split_groups(plan);
+    }
+    match plan.target {
+        Target::Citus => unify_types(plan),
+        Target::CockroachDb => replace_domains(plan),
+        _ => {}
+    }
+}
+
+fn refuse_key(table: &mut PlannedTable, reason: &str, repair: &str) {
+    table.refuse(&format!("Shard key ({})", table.key().join(", ")), reason, repair);
+}
+
+fn repair_composite(table: &mut PlannedTable, target: Target) {
+    let [first, _, ..] = table.key() else { return };
+    let repair =
+        format!("Hash {first} alone. Rows that share it start on one shard, so skew may rise.");
+    match target {
+        Target::Citus => {
+            refuse_key(table, "Citus distributes by one column.", &repair);
+            table.design.key.truncate(1);
+        }
+        Target::MongoDb => refuse_key(table, "MongoDB hashes one field of a key.", &repair),
+        Target::DynamoDb => refuse_key(
+            table,
+            "A table's partition key is one attribute.",
+            "Concatenate the columns. The application must compute that attribute.",
+        ),
+        _ => {}
+    }
+}
+
+fn repair_nullable(table: &mut PlannedTable, target: Target) {
+    if table.is_nullable(table.key()) && !matches!(target, Target::Postgres | Target::MongoDb) {
+        table.key_columns_mut().for_each(|column| column.not_null = true);
+        refuse_key(
+            table,
+            "The key may be NULL, but the target needs a value in every row.",
+            "Make it NOT NULL. Rows without a key need a value first; preflight.sql counts them.",
+        );
+    }
+}
+
+fn repair_generated(table: &mut PlannedTable, target: Target) {
+    if matches!(target, Target::Postgres | Target::Citus)
+        && table.key_columns_mut().filter_map(|it| it.generated.take()).count() > 0
+    {
+        refuse_key(
+            table,
+            "A generated column is computed after the row is routed.",
+            "Make it an ordinary column. The application must compute it.",
+        );
+    }
+}
+
+fn repair_unhashable(table: &mut PlannedTable, target: Target) {
+    const WITHOUT_HASH: [&str; 7] =
+        ["json", "xml", "money", "point", "tsvector", "bit", "bit varying"];
+    let is_refused = |column: &Column| {
+        if speaks_postgres(target) {
+            WITHOUT_HASH.contains(&base_name(&column.sql_type).as_str())
+        } else {
+            matches!(column.kind, Kind::Json | Kind::Array)
+        }
+    };
+    if table.columns_named(table.key()).any(is_refused) {
+        for column in table.key_columns_mut().filter(|it| is_refused(it)) {
+            (column.sql_type, column.kind) = ("text".into(), Kind::Text);
+        }
+        refuse_key(
+            table,
+            "The target cannot distribute by this type.",
+            "Store it as text. Equal values must then be spelled alike.",
+        );
+    }
+}
+
+/// A domain of the same name keeps casts, defaults and foreign keys valid.
+fn replace_enums(plan: &mut Plan) {
+    let mut domains = BTreeMap::new();
+    for table in &mut plan.tables {
+        let hashed = [table.key(), &table.design.global_indexes].concat();
+        let enums: Vec<_> =
+            table.columns_named(&hashed).filter(|it| it.kind == Kind::Enum).cloned().collect();
+        for Column { name, sql_type, enum_labels, .. } in enums {
+            let labels = join(&enum_labels, ", ", |it| literal(it));
+            let domain = format!("CREATE DOMAIN {sql_type} AS text CHECK (VALUE IN ({labels}))");
+            domains.insert(base_name(&sql_type), domain);
+            table.refuse(
+                &format!("Enum key ({name})"),
+                "An enum is hashed by its internal OID, which differs between servers.",
+                "Make the type a domain over text. Its values then sort alphabetically.",
+            );
+        }
+    }
+    for statement in &mut plan.prerequisites {
+        if let Some(domain) =
+            defined_by(statement, "create type").and_then(|it| domains.remove(&it))
+        {
+            *statement = domain;
+        }
+    }
+}
+
+/// Equal values of the types in one family have equal hashes.
+fn hash_family(table: &PlannedTable) -> String {
+    join(table.columns_named(table.key()), ", ", |column| match column.kind {
+        Kind::Integer | Kind::Text => widest(column.kind).into(),
+        _ => base_name(&column.sql_type),
+    })
+}
+
+fn split_groups(plan: &mut Plan) {
+    let mut families = BTreeMap::new();
+    for table in plan.tables.iter_mut().filter(|it| it.is_sharded()) {
+        let family = hash_family(table);
+        let (expected, first) = families
+            .entry(table.design.group.clone())
+            .or_insert_with(|| (family.clone(), table.name.clone()));
+        if family != *expected {
+            table.design.group += &format!(" ({family})");
+            refuse_key(
+                table,
+                &format!("Its type hashes differently from the key of {first}."),
+                "Distribute the table separately. Joins cross shards until the types agree.",
+            );
+        }
+    }
+}
+
+fn unify_types(plan: &mut Plan) {
+    let mut types: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for table in &plan.tables {
+        let names = table.columns_named(table.key()).map(|it| base_name(&it.sql_type));
+        types.entry(table.design.group.clone()).or_default().extend(names);
+    }
+    for table in plan.tables.iter_mut().filter(|it| types[&it.design.group].len() > 1) {
+        let Some(column) = table.key_columns_mut().next() else { continue };
+        let wide = widest(column.kind);
+        if base_name(&column.sql_type) != wide {
+            column.sql_type = wide.into();
+            refuse_key(
+                table,
+                "Citus co-locates tables only if their keys have the same type.",
+                &format!("Change it to {wide}. The narrower type's limit no longer applies."),
+            );
+        }
+    }
+}
+
+fn replace_domains(plan: &mut Plan) {
+    let domain = |statement: &String| defined_by(statement, "create domain");
+    let domains: BTreeSet<_> = plan.prerequisites.iter().filter_map(domain).collect();
+    plan.prerequisites.retain(|it| domain(it).is_none());
+    for table in &mut plan.tables {
+        let mut changed = Vec::new();
+        for column in
+            table.columns.iter_mut().filter(|it| domains.contains(&base_name(&it.sql_type)))
+        {
+            column.sql_type = widest(column.kind).into();
+            changed.push(column.name.clone());
+        }
+        if !changed.is_empty() {
+            table.refuse(
+                &format!("Domain of {}", changed.join(", ")),
+                "Most CockroachDB releases lack domains.",
+                "Use a built-in type. Restate the domain's conditions as CHECK constraints.",
+            );
+        }
+    }
+}

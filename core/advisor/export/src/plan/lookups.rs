@@ -1,0 +1,51 @@
+//! Turns global indexes into lookup tables, for targets that have no such indexes.
+
+use super::{Lookup, Names, PlannedTable, prefixed};
+use alloc::{format, string::String, vec};
+use shardlab_advisor_model::{Column, Index, Placement, Table, TableDesign, Target};
+
+pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
+    if matches!(target, Target::CockroachDb | Target::DynamoDb) || !owner.is_sharded() {
+        return;
+    }
+    for column in owner.design.global_indexes.clone() {
+        let is_unique = owner.is_unique(core::slice::from_ref(&column));
+        if target == Target::Vitess && !is_unique && owner.primary_key().is_empty() {
+            owner.refuse(
+                &format!("Global index ({column})"),
+                "A non-unique lookup vindex needs a primary key to tell the rows apart.",
+                "Omit it. Queries by this column scatter until the table has a primary key.",
+            );
+            continue;
+        }
+        let name = names.allocate(&format!("{}_by_{column}", owner.name));
+        let mut table = lookup_table(owner, name, &column);
+        let is_primary = is_unique || matches!(target, Target::Cassandra | Target::Vitess);
+        let length = if is_unique { 1 } else { table.columns.len() };
+        let columns = table.columns.iter().take(length).map(|it| it.name.clone()).collect();
+        table.indexes.push(Index {
+            columns,
+            is_primary,
+            is_unique: is_primary,
+            ..Index::default()
+        });
+        owner.lookups.push(Lookup { column, is_unique, table });
+    }
+}
+
+fn lookup_table(owner: &PlannedTable, name: String, column: &str) -> PlannedTable {
+    let key = vec![String::from(column)];
+    let columns = prefixed(&key, &prefixed(owner.key(), owner.primary_key()));
+    let columns = owner.columns_named(&columns).map(|it| Column {
+        not_null: it.not_null || it.name == column,
+        default: None,
+        generated: None,
+        is_serial: false,
+        ..it.clone()
+    });
+    PlannedTable {
+        definition: Table { name, columns: columns.collect(), ..Table::default() },
+        design: TableDesign { placement: Placement::Sharded, key, ..TableDesign::default() },
+        ..PlannedTable::default()
+    }
+}

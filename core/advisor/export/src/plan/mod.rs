@@ -1,0 +1,223 @@
+//! Adapts a schema to a design and a target. Each repair is recorded where it is applied, so the
+//! report and the exported files cannot disagree.
+
+mod features;
+mod foreign_keys;
+mod keys;
+mod lookups;
+mod unique;
+
+use crate::quote::{MAX_NAME_BYTES, is_word_character, restricted};
+use crate::{backfills, migrated_schema};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, string::String, vec::Vec};
+use core::ops::{Deref, DerefMut};
+use shardlab_advisor_model::{
+    Column, Design, Evidence, Placement, RefusedConstraint, Relation, Schema, Table, TableDesign,
+    Target,
+};
+
+pub(crate) struct Plan {
+    pub target: Target,
+    pub prerequisites: Vec<String>,
+    pub tables: Vec<PlannedTable>,
+    pub views: Vec<String>,
+}
+
+/// A table as the target stores it.
+#[derive(Default)]
+pub(crate) struct PlannedTable {
+    pub definition: Table,
+    pub design: TableDesign,
+    pub lookups: Vec<Lookup>,
+    /// Sequence names by column.
+    pub sequences: BTreeMap<String, String>,
+    /// A column added for lack of a primary key.
+    pub surrogate_key: Option<String>,
+    /// Foreign keys widened by the shard key that hold only if related rows share that key.
+    pub optional_foreign_keys: Vec<Relation>,
+    pub refused: Vec<RefusedConstraint>,
+}
+
+/// A global index: one entry for each row whose `column` is not NULL, sharded by that column.
+pub(crate) struct Lookup {
+    pub column: String,
+    pub is_unique: bool,
+    /// The indexed column, then the owner's shard key and primary key.
+    pub table: PlannedTable,
+}
+
+impl Plan {
+    pub(crate) fn new(schema: &Schema, design: &Design, target: Target) -> Self {
+        let Schema { prerequisites, tables, views, .. } = migrated_schema(schema, design);
+        let mut names = Names(tables.iter().map(|it| it.name.to_lowercase()).collect());
+        let tables = tables.into_iter().zip(design.tables.iter().cloned());
+        let tables = tables
+            .map(|(definition, design)| PlannedTable { definition, design, ..Default::default() })
+            .collect();
+        let mut plan = Self { target, prerequisites, tables, views };
+        plan.derive_not_null(design);
+        keys::repair(&mut plan);
+        foreign_keys::repair(&mut plan);
+        for table in &mut plan.tables {
+            features::repair(table, target, &mut names);
+            unique::ensure_primary_key(table, target);
+            lookups::add(table, target, &mut names);
+            unique::repair(table, target);
+            table.name_indexes(&mut names);
+        }
+        plan
+    }
+
+    /// A backfilled key is never NULL if every row is guaranteed a parent that has a key.
+    fn derive_not_null(&mut self, design: &Design) {
+        for step in backfills(design) {
+            if let Ok([table, parent]) = self.tables.get_disjoint_mut([step.table, step.parent])
+                && step.relation.evidence == Evidence::Declared
+                && !table.is_nullable(&step.relation.columns)
+                && !parent.is_nullable(parent.key())
+            {
+                table.key_columns_mut().for_each(|column| column.not_null = true);
+            }
+        }
+    }
+
+    /// Each table, followed by its lookup tables.
+    pub(crate) fn with_lookups(&self) -> impl Iterator<Item = &PlannedTable> {
+        self.tables
+            .iter()
+            .flat_map(|table| [table].into_iter().chain(table.lookups.iter().map(|it| &it.table)))
+    }
+
+    pub(crate) fn refused(&self) -> impl Iterator<Item = &RefusedConstraint> {
+        self.tables.iter().flat_map(|it| &it.refused)
+    }
+}
+
+impl PlannedTable {
+    pub(crate) fn key(&self) -> &[String] {
+        &self.design.key
+    }
+
+    pub(crate) fn is_sharded(&self) -> bool {
+        !self.key().is_empty()
+    }
+
+    pub(crate) fn is_reference(&self) -> bool {
+        self.design.placement == Placement::Reference
+    }
+
+    pub(crate) fn columns_named<'a>(
+        &'a self,
+        names: &'a [String],
+    ) -> impl Iterator<Item = &'a Column> {
+        names.iter().filter_map(|name| self.column(name))
+    }
+
+    /// The columns that an INSERT can set.
+    pub(crate) fn writable_columns(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|it| it.generated.is_none())
+    }
+
+    pub(crate) fn is_nullable(&self, columns: &[String]) -> bool {
+        self.columns_named(columns).any(|it| !it.not_null && !self.primary_key().contains(&it.name))
+    }
+
+    /// The partition key and the rest of the primary key, for targets that partition every table.
+    pub(crate) fn partition_and_sort_key(&self) -> (&[String], &[String]) {
+        let primary = self.primary_key();
+        primary.split_at(self.key().len().max(1).min(primary.len()))
+    }
+
+    fn key_columns_mut(&mut self) -> impl Iterator<Item = &mut Column> {
+        self.definition.columns.iter_mut().filter(|it| self.design.key.contains(&it.name))
+    }
+
+    fn is_unique(&self, columns: &[String]) -> bool {
+        self.indexes.iter().any(|it| {
+            it.is_unique
+                && it.predicate.is_none()
+                && contains_all(&it.columns, columns)
+                && contains_all(columns, &it.columns)
+        })
+    }
+
+    /// A name that no column has.
+    pub(crate) fn unused_name(&self, name: &str) -> String {
+        Names(self.columns.iter().map(|it| it.name.to_lowercase()).collect()).allocate(name)
+    }
+
+    fn refuse(&mut self, constraint: &str, reason: &str, repair: &str) {
+        self.refused.push(RefusedConstraint {
+            table: self.definition.name.clone(),
+            constraint: constraint.into(),
+            reason: reason.into(),
+            repair: repair.into(),
+        });
+    }
+
+    /// MySQL scopes index names by table, but PostgreSQL by schema.
+    fn name_indexes(&mut self, names: &mut Names) {
+        let Table { name, indexes, .. } = &mut self.definition;
+        for index in indexes {
+            if index.name.is_empty() {
+                let suffix = if index.is_primary { "pkey" } else { "idx" };
+                index.name = format!("{name}_{}_{suffix}", index.columns.join("_"));
+            }
+            index.name = names.allocate(&index.name);
+        }
+        self.lookups.iter_mut().for_each(|it| it.table.name_indexes(names));
+    }
+}
+
+impl Deref for PlannedTable {
+    type Target = Table;
+
+    fn deref(&self) -> &Table {
+        &self.definition
+    }
+}
+
+impl DerefMut for PlannedTable {
+    fn deref_mut(&mut self) -> &mut Table {
+        &mut self.definition
+    }
+}
+
+/// The names in use, in lower case.
+struct Names(BTreeSet<String>);
+
+impl Names {
+    /// An unused name of ASCII letters, digits and underscores.
+    fn allocate(&mut self, wanted: &str) -> String {
+        let mut name = restricted(wanted, MAX_NAME_BYTES, is_word_character);
+        let mut number = self.0.len();
+        while !self.0.insert(name.to_lowercase()) {
+            name = restricted(&format!("{wanted}_{number}"), MAX_NAME_BYTES, is_word_character);
+            number += 1;
+        }
+        name
+    }
+}
+
+pub(crate) fn speaks_postgres(target: Target) -> bool {
+    matches!(target, Target::Postgres | Target::Citus | Target::CockroachDb)
+}
+
+pub(crate) fn is_relational(target: Target) -> bool {
+    speaks_postgres(target) || target == Target::Vitess
+}
+
+/// Whether the target distributes every table by a prefix of its primary key.
+pub(crate) fn partitions_every_table(target: Target) -> bool {
+    matches!(target, Target::Cassandra | Target::DynamoDb)
+}
+
+fn contains_all(columns: &[String], wanted: &[String]) -> bool {
+    wanted.iter().all(|it| columns.contains(it))
+}
+
+/// `prefix`, then the other columns.
+fn prefixed(prefix: &[String], columns: &[String]) -> Vec<String> {
+    prefix.iter().chain(columns.iter().filter(|it| !prefix.contains(it))).cloned().collect()
+}

@@ -1,0 +1,143 @@
+//! Repairs primary keys and unique constraints.
+
+use super::{PlannedTable, contains_all, partitions_every_table, prefixed, speaks_postgres};
+use crate::quote::identifiers;
+use alloc::{format, string::String, vec};
+use shardlab_advisor_model::{Column, Index, Kind, Target};
+
+/// Promotes a unique constraint, or adds a column, where the target needs a primary key.
+pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
+    let is_needed =
+        partitions_every_table(target) || (target == Target::CockroachDb && table.is_sharded());
+    if !is_needed || !table.primary_key().is_empty() {
+        return;
+    }
+    let is_candidate = |it: &Index| it.is_unique && is_plain(it) && !table.is_nullable(&it.columns);
+    if let Some(position) = table.indexes.iter().position(is_candidate) {
+        table.indexes[position].is_primary = true;
+        return;
+    }
+    let name = table.unused_name("row_id");
+    table.refuse(
+        "No primary key",
+        "The target places and identifies rows by their primary key.",
+        &format!("Add {name}, a random UUID in every row."),
+    );
+    let columns = prefixed(table.key(), core::slice::from_ref(&name));
+    table.indexes.push(Index { columns, is_unique: true, is_primary: true, ..Index::default() });
+    table.columns.push(Column {
+        name: name.clone(),
+        sql_type: "uuid".into(),
+        kind: Kind::Uuid,
+        not_null: true,
+        default: Some("gen_random_uuid()".into()),
+        ..Column::default()
+    });
+    table.surrogate_key = Some(name);
+}
+
+fn is_plain(index: &Index) -> bool {
+    index.expression.is_none() && index.predicate.is_none()
+}
+
+fn describe(index: &Index) -> String {
+    let kind = if index.is_primary { "PRIMARY KEY" } else { "UNIQUE" };
+    let key = index.expression.clone().unwrap_or_else(|| index.columns.join(", "));
+    let predicate = index.predicate.as_ref().map(|it| format!(" WHERE {it}"));
+    format!("{kind} ({key}){}", predicate.unwrap_or_default())
+}
+
+pub(super) fn repair(table: &mut PlannedTable, target: Target) {
+    let primary = table.primary_key().to_vec();
+    table.columns.iter_mut().for_each(|it| it.not_null |= primary.contains(&it.name));
+    for index in core::mem::take(&mut table.indexes) {
+        if !index.is_unique {
+            table.indexes.push(index);
+        } else if partitions_every_table(target) && !index.is_primary {
+            table.refuse(
+                &describe(&index),
+                "The target has no unique constraints.",
+                "Drop it. To prevent duplicates, the application must claim each value in a table \
+                 keyed by it, with a conditional write.",
+            );
+        } else if !speaks_postgres(target) && !is_plain(&index) {
+            table.refuse(
+                &describe(&index),
+                "The target does not accept PostgreSQL's index expressions and predicates.",
+                "Drop it. Duplicates are accepted until you restate it on a computed column.",
+            );
+        } else if is_accepted(table.key(), &index, target) {
+            table.indexes.push(index);
+        } else {
+            lead_with_key(table, index, target);
+        }
+    }
+    if !speaks_postgres(target) {
+        table.indexes.retain(|it| it.expression.is_none());
+    }
+    // Routing finds the shard; an index must find the rows within it.
+    let indexed = table.design.global_indexes.iter().map(|it| vec![it.clone()]);
+    let backfilled = table.design.backfill.is_some().then(|| table.design.key.clone());
+    for columns in indexed.chain(backfilled) {
+        if !table.indexes.iter().any(|it| is_plain(it) && it.columns.starts_with(&columns)) {
+            table.definition.indexes.push(Index { columns, ..Index::default() });
+        }
+    }
+}
+
+fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
+    match target {
+        Target::Postgres | Target::Citus | Target::Vitess => contains_all(&index.columns, key),
+        Target::CockroachDb if !index.is_primary => true,
+        _ => index.columns.starts_with(key),
+    }
+}
+
+/// The original index stays for the queries that lack the key.
+fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
+    let is_nullable = table.is_nullable(table.key());
+    let mut widened = Index { is_primary: index.is_primary && !is_nullable, ..index.clone() };
+    match &mut widened.expression {
+        Some(expression) => *expression = format!("{}, {expression}", identifiers(table.key())),
+        None => widened.columns = prefixed(table.key(), &index.columns),
+    }
+    let reason = match target {
+        Target::Postgres | Target::Vitess => {
+            "Each shard checks only its own rows, so duplicates would go unnoticed."
+        }
+        Target::Citus => "Citus refuses a unique constraint without the distribution column.",
+        Target::MongoDb => "A unique index must start with the shard key.",
+        _ => "The target places rows by the first columns of the primary key.",
+    };
+    let repair = format!("Use {}. {}", describe(&widened), consequence(table, &index, target));
+    table.refuse(&describe(&index), reason, &repair);
+    // Rows with a NULL key escape the widened constraint, but share a shard.
+    let is_unique = target == Target::CockroachDb || (target == Target::Postgres && is_nullable);
+    table.indexes.push(widened);
+    table.indexes.push(Index { name: String::new(), is_primary: false, is_unique, ..index });
+}
+
+fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
+    let key = table.key().join(", ");
+    let lookup = table.lookups.iter().find(|it| it.is_unique && index.columns.contains(&it.column));
+    let parent =
+        table.design.backfill.as_ref().filter(|it| contains_all(&index.columns, &it.columns));
+    if target == Target::CockroachDb {
+        "A unique index keeps the old guarantee, at the cost of a second write.".into()
+    } else if contains_all(&index.columns, table.key()) {
+        "Only the order of the columns changes.".into()
+    } else if let (Some(lookup), Target::Postgres | Target::Vitess) = (lookup, target) {
+        format!(
+            "{} keeps the values unique, at the cost of a write to a second shard.",
+            lookup.table.name
+        )
+    } else if let Some(relation) = parent {
+        format!("Nothing is lost while each row has the {key} of its row in {}.", relation.parent)
+    } else if index.columns.iter().any(|it| table.sequences.contains_key(it)) {
+        format!(
+            "The sequence still generates distinct values; explicit ones are checked only within one {key}."
+        )
+    } else {
+        format!("Rows with different {key} may then have the same value.")
+    }
+}

@@ -1,0 +1,94 @@
+//! The coordinator's triggers, which repeat writes in reference copies and lookup tables.
+
+use super::INTERNAL_SCHEMA;
+use crate::plan::PlannedTable;
+use crate::quote::{dollar_quoted, identifier, join};
+use alloc::{format, string::String, vec, vec::Vec};
+use shardlab_advisor_model::Column;
+
+/// Each column's name after `qualifier`.
+fn fields(table: &PlannedTable, qualifier: &str) -> String {
+    join(table.writable_columns(), ", ", |it| format!("{qualifier}{}", identifier(&it.name)))
+}
+
+fn insert(table: &PlannedTable, destination: &str) -> String {
+    format!("INSERT INTO {destination} ({}) VALUES ({});", fields(table, ""), fields(table, "NEW."))
+}
+
+fn equals_old<'a>(columns: impl Iterator<Item = &'a Column>) -> String {
+    join(columns, " AND ", |column| {
+        let operator = if column.not_null { "=" } else { "IS NOT DISTINCT FROM" };
+        format!("t.{0} {operator} OLD.{0}", identifier(&column.name))
+    })
+}
+
+/// A condition for exactly one copy of the old row, even if the table has duplicates.
+fn old_row(table: &PlannedTable, destination: &str) -> String {
+    if !table.primary_key().is_empty() {
+        return equals_old(table.columns_named(table.primary_key()));
+    }
+    let equal = if table.is_reference() {
+        // Some types, such as json, have no equality operator.
+        format!("ROW({})::text = ROW({})::text", fields(table, "t."), fields(table, "OLD."))
+    } else {
+        equals_old(table.columns.iter())
+    };
+    format!("{equal} AND t.ctid = (SELECT t.ctid FROM {destination} t WHERE {equal} LIMIT 1)")
+}
+
+fn when(condition: &str, statements: impl IntoIterator<Item = String>) -> String {
+    let statements = join(statements, "", |it| format!("        {it}\n"));
+    format!("    IF {condition} THEN\n{statements}    END IF;\n")
+}
+
+/// Row locks on the coordinator's copy order concurrent writers alike on every shard.
+pub(super) fn replicate(table: &PlannedTable, copies: &[String]) -> Vec<String> {
+    let assignments =
+        join(table.writable_columns(), ", ", |it| format!("{0} = NEW.{0}", identifier(&it.name)));
+    let on = |operation: &str, statement: &dyn Fn(&String) -> String| {
+        when(&format!("TG_OP = '{operation}'"), copies.iter().map(statement))
+    };
+    let branches = [
+        on("INSERT", &|copy| insert(table, copy)),
+        on("UPDATE", &|copy| {
+            format!("UPDATE {copy} t SET {assignments} WHERE {};", old_row(table, copy))
+        }),
+        on("DELETE", &|copy| format!("DELETE FROM {copy} t WHERE {};", old_row(table, copy))),
+        on("TRUNCATE", &|copy| format!("DELETE FROM {copy};")),
+    ];
+    create_triggers(table, &branches.concat())
+}
+
+/// OLD is NULL in an INSERT, and NEW in a DELETE.
+pub(super) fn maintain_lookups(owner: &PlannedTable) -> Vec<String> {
+    if owner.lookups.is_empty() {
+        return Vec::new();
+    }
+    let branches = join(&owner.lookups, "", |lookup| {
+        let table = &lookup.table;
+        let (name, column) = (identifier(&table.name), identifier(&lookup.column));
+        let changed =
+            format!("({}) IS DISTINCT FROM ({})", fields(table, "OLD."), fields(table, "NEW."));
+        let delete = format!("DELETE FROM {name} t WHERE {};", old_row(table, &name));
+        when(&format!("OLD.{column} IS NOT NULL AND {changed}"), [delete])
+            + &when(&format!("NEW.{column} IS NOT NULL AND {changed}"), [insert(table, &name)])
+            + &when("TG_OP = 'TRUNCATE'", [format!("TRUNCATE {name};")])
+    });
+    create_triggers(owner, &branches)
+}
+
+fn create_triggers(table: &PlannedTable, branches: &str) -> Vec<String> {
+    let name = identifier(&table.name);
+    let function = format!("FUNCTION {INTERNAL_SCHEMA}.{name}()");
+    let body = dollar_quoted(&format!("BEGIN\n{branches}    RETURN NULL;\nEND"));
+    vec![
+        format!(
+            "CREATE {function} RETURNS trigger LANGUAGE plpgsql SET search_path = public AS {body}"
+        ),
+        format!(
+            "CREATE TRIGGER propagate_row AFTER INSERT OR UPDATE OR DELETE ON {name}\n    \
+             FOR EACH ROW EXECUTE {function}"
+        ),
+        format!("CREATE TRIGGER propagate_truncate AFTER TRUNCATE ON {name} EXECUTE {function}"),
+    ]
+}
