@@ -1,10 +1,11 @@
 //! Definitions in PostgreSQL's dialect.
 
-use crate::plan::PlannedTable;
+use crate::migration::sql_file;
+use crate::plan::{Plan, PlannedTable};
 use crate::quote::{identifier, identifiers, join, literal};
 use crate::types::{base_name, is_scalar};
 use alloc::{format, string::String, vec::Vec};
-use shardlab_advisor_model::{Column, Index, Kind, Relation};
+use shardlab_advisor_model::{Column, ExportFile, Index, Kind, Relation};
 
 /// Statements as the text of a file.
 pub(crate) fn script(statements: &[String]) -> String {
@@ -60,6 +61,10 @@ fn index_method(table: &PlannedTable, index: &Index) -> Option<&'static str> {
     }
 }
 
+pub(crate) fn omitted_indexes(table: &PlannedTable) -> impl Iterator<Item = &Index> {
+    table.indexes.iter().filter(|it| index_method(table, it).is_none())
+}
+
 fn create_index(table: &PlannedTable, index: &Index) -> Option<String> {
     Some(format!(
         "CREATE {}INDEX {} ON {}{} ({}){}",
@@ -104,4 +109,10 @@ pub(crate) fn advance_sequences(table: &PlannedTable) -> impl Iterator<Item = St
             format!("SELECT max({})::bigint FROM {}", identifier(column), identifier(&table.name));
         format!("SELECT setval({sequence}, greatest(nextval({sequence}), ({largest})))")
     })
+}
+
+pub(crate) fn after_load(plan: &Plan) -> ExportFile {
+    let statements: Vec<_> =
+        plan.tables.iter().flat_map(|it| foreign_keys(it).chain(advance_sequences(it))).collect();
+    sql_file("after-load.sql", "Adds the foreign keys and advances the sequences.", &statements)
 }

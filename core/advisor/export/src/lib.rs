@@ -4,7 +4,12 @@
 extern crate alloc;
 
 mod backfill;
+mod cassandra;
+mod citus;
+mod cockroachdb;
 mod ddl;
+mod dynamodb;
+mod migration;
 pub mod mongodb;
 mod mysql;
 mod plan;
@@ -12,15 +17,27 @@ pub mod postgres;
 pub mod quote;
 pub mod report;
 mod types;
+mod vitess;
 
 pub use backfill::{Backfill, backfills, migrated_schema};
 
 use alloc::vec::Vec;
-use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema};
+use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema, Target};
 
 /// The target's definitions and the migration runbook.
-pub fn export(_schema: &Schema, _design: &Design, _options: &Options) -> Export {
-    Export::default()
+#[must_use]
+pub fn export(schema: &Schema, design: &Design, options: &Options) -> Export {
+    let plan = plan::Plan::new(schema, design, options.target);
+    let deployment = match options.target {
+        Target::Postgres => postgres::deployment(&plan, options.shards),
+        Target::Citus => citus::deployment(&plan, options.shards),
+        Target::Vitess => vitess::deployment(&plan, options.shards),
+        Target::CockroachDb => cockroachdb::deployment(&plan, options.shards),
+        Target::MongoDb => mongodb::deployment(&plan),
+        Target::Cassandra => cassandra::deployment(&plan),
+        Target::DynamoDb => dynamodb::deployment(&plan),
+    };
+    migration::assemble(schema, design, options, &plan, deployment)
 }
 
 /// The constraints that the target would refuse or stop enforcing, with the export's repairs.

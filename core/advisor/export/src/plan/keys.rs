@@ -31,13 +31,19 @@ fn refuse_key(table: &mut PlannedTable, reason: &str, repair: &str) {
 
 fn repair_composite(table: &mut PlannedTable, target: Target) {
     let [first, _, ..] = table.key() else { return };
-    let repair =
-        format!("Hash {first} alone. Rows that share it start on one shard, so skew may rise.");
+    let repair = format!(
+        "Place rows by {first} alone. Rows that share it start on one shard, so skew may rise."
+    );
     match target {
         Target::Citus => {
             refuse_key(table, "Citus distributes by one column.", &repair);
             table.design.key.truncate(1);
         }
+        Target::Vitess => refuse_key(
+            table,
+            "The first column of a multicol vindex decides among up to 256 shards.",
+            &repair,
+        ),
         Target::MongoDb => refuse_key(table, "MongoDB hashes one field of a key.", &repair),
         Target::DynamoDb => refuse_key(
             table,

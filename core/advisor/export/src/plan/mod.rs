@@ -22,6 +22,7 @@ pub(crate) struct Plan {
     pub prerequisites: Vec<String>,
     pub tables: Vec<PlannedTable>,
     pub views: Vec<String>,
+    refused_everywhere: Option<RefusedConstraint>,
 }
 
 /// A table as the target stores it.
@@ -55,7 +56,7 @@ impl Plan {
         let tables = tables
             .map(|(definition, design)| PlannedTable { definition, design, ..Default::default() })
             .collect();
-        let mut plan = Self { target, prerequisites, tables, views };
+        let mut plan = Self { target, prerequisites, tables, views, refused_everywhere: None };
         plan.derive_not_null(design);
         keys::repair(&mut plan);
         foreign_keys::repair(&mut plan);
@@ -66,6 +67,7 @@ impl Plan {
             unique::repair(table, target);
             table.name_indexes(&mut names);
         }
+        unique::report_upserts(&mut plan);
         plan
     }
 
@@ -90,7 +92,7 @@ impl Plan {
     }
 
     pub(crate) fn refused(&self) -> impl Iterator<Item = &RefusedConstraint> {
-        self.tables.iter().flat_map(|it| &it.refused)
+        self.refused_everywhere.iter().chain(self.tables.iter().flat_map(|it| &it.refused))
     }
 }
 

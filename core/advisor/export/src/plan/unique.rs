@@ -1,9 +1,9 @@
 //! Repairs primary keys and unique constraints.
 
-use super::{PlannedTable, contains_all, partitions_every_table, prefixed, speaks_postgres};
+use super::{Plan, PlannedTable, contains_all, partitions_every_table, prefixed, speaks_postgres};
 use crate::quote::identifiers;
 use alloc::{format, string::String, vec};
-use shardlab_advisor_model::{Column, Index, Kind, Target};
+use shardlab_advisor_model::{Column, Index, Kind, RefusedConstraint, Target};
 
 /// Promotes a unique constraint, or adds a column, where the target needs a primary key.
 pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
@@ -140,4 +140,29 @@ fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
     } else {
         format!("Rows with different {key} may then have the same value.")
     }
+}
+
+/// Reports once a change that affects the keys of all tables alike.
+pub(super) fn report_upserts(plan: &mut Plan) {
+    let has_remote_key =
+        |table: &PlannedTable| !table.is_reference() && table.indexes.iter().any(|it| it.is_unique);
+    let (table, constraint, reason, repair) = match plan.target {
+        Target::Postgres if plan.tables.iter().any(has_remote_key) => (
+            "All but reference tables",
+            "PRIMARY KEY, UNIQUE",
+            "The coordinator refuses them on foreign tables and on their parents.",
+            "Declare them on the shards. ON CONFLICT DO UPDATE no longer works, and GROUP BY must \
+             list every selected column.",
+        ),
+        Target::Cassandra | Target::DynamoDb => (
+            "All tables",
+            "PRIMARY KEY, NOT NULL",
+            "An insert overwrites a row with the same key, and only keys are mandatory.",
+            "Make the insert conditional wherever a duplicate must fail. The application must \
+             check for missing values.",
+        ),
+        _ => return,
+    };
+    let [table, constraint, reason, repair] = [table, constraint, reason, repair].map(String::from);
+    plan.refused_everywhere = Some(RefusedConstraint { table, constraint, reason, repair });
 }

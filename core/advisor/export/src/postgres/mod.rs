@@ -6,7 +6,10 @@
 //! table that triggers copy to every shard if it is a reference table. Triggers also maintain
 //! lookup tables. All rows must therefore be written through the coordinator.
 
+mod files;
 mod triggers;
+
+pub(crate) use files::deployment;
 
 use crate::ddl;
 use crate::plan::{Plan, PlannedTable};

@@ -1,6 +1,10 @@
 //! Sharded collections. A shard key hashes its first field; any others follow in ascending order.
 //! Reference tables become unsharded collections.
 
+mod files;
+
+pub(crate) use files::deployment;
+
 use crate::plan::{Plan, PlannedTable};
 use crate::quote::{join, restricted};
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};

@@ -1,0 +1,90 @@
+//! CQL tables, partitioned by the shard key and clustered by the rest of the primary key.
+
+use crate::ddl;
+use crate::migration::{Deployment, sql_file, transfer};
+use crate::plan::{Plan, PlannedTable};
+use crate::quote::{identifier, identifiers, is_word_character, restricted};
+use alloc::{format, string::String, vec, vec::Vec};
+use shardlab_advisor_model::{Column, Kind};
+
+const MAX_TABLE_NAME_BYTES: usize = 48;
+
+const KEYSPACE: &str = "CREATE KEYSPACE app\n    \
+    WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 3}";
+
+const VALIDATION: &str = "Syntax only: the test suite reads exports of other schemas with cqlsh's \
+    parser. Never run on Cassandra.";
+
+const REQUIREMENTS: &str = "Set `TARGET` to the address of a node (Cassandra 4 or later), and \
+    review the replication factor in `schema.cql`. The copy inserts one row at a time; use DSBulk \
+    for large tables.";
+
+const DIFFERENCES: &[&str] = &[
+    "Every table is partitioned; there are no reference tables and no joins. A query must give \
+     the whole partition key. Secondary indexes are not exported.",
+    "All rows of one key form one partition. If that can exceed about 100 MB, add a bucket, such \
+     as the month, to the partition key.",
+    "Conditional batches are limited to one partition of one table.",
+    "Timestamps keep milliseconds. Arrays and JSON become JSON text.",
+];
+
+pub(crate) fn deployment(plan: &Plan) -> Deployment {
+    let mut statements = vec![String::from(KEYSPACE)];
+    statements.extend(plan.with_lookups().map(create_table));
+    let pipelines = transfer::all_rows(plan).into_iter().map(|rows| {
+        (rows.as_inserts(&name(rows.table), identifier, value), "cqlsh \"$TARGET\"".into())
+    });
+    Deployment {
+        files: vec![
+            sql_file("schema.cql", "Creates the tables.", &statements),
+            transfer::script(pipelines),
+        ],
+        validation: VALIDATION,
+        requirements: REQUIREMENTS,
+        create: "cqlsh \"$TARGET\" -f schema.cql".into(),
+        finish: String::new(),
+        differences: DIFFERENCES,
+    }
+}
+
+/// A table name becomes a directory name, so quotes do not lift its restrictions.
+fn name(table: &PlannedTable) -> String {
+    format!("app.{}", identifier(&restricted(&table.name, MAX_TABLE_NAME_BYTES, is_word_character)))
+}
+
+fn create_table(table: &PlannedTable) -> String {
+    let column = |it: &Column| format!("{} {}", identifier(&it.name), column_type(it.kind));
+    let mut parts: Vec<_> = table.columns.iter().map(column).collect();
+    parts.push(match table.partition_and_sort_key() {
+        ([_], _) => format!("PRIMARY KEY ({})", identifiers(table.primary_key())),
+        (partition, []) => format!("PRIMARY KEY (({}))", identifiers(partition)),
+        (partition, rest) => {
+            format!("PRIMARY KEY (({}), {})", identifiers(partition), identifiers(rest))
+        }
+    });
+    format!("CREATE TABLE {} {}", name(table), ddl::body(&parts))
+}
+
+/// All integers have one width, so that equal keys of different tables have equal tokens.
+fn column_type(kind: Kind) -> &'static str {
+    match kind {
+        Kind::Integer => "bigint",
+        Kind::Numeric => "decimal",
+        Kind::Float => "double",
+        Kind::Boolean => "boolean",
+        Kind::Uuid => "uuid",
+        Kind::Bytes => "blob",
+        Kind::Date => "date",
+        Kind::Timestamp => "timestamp",
+        Kind::Text | Kind::Enum | Kind::Json | Kind::Array | Kind::Other => "text",
+    }
+}
+
+fn value(column: &Column) -> String {
+    match column_type(column.kind) {
+        "blob" => format!("'0x' || encode({}, 'hex')", identifier(&column.name)),
+        "timestamp" => transfer::as_milliseconds(column),
+        "text" | "date" => transfer::as_literal(&transfer::as_text(column)),
+        _ => transfer::as_text(column),
+    }
+}

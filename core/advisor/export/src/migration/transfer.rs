@@ -1,0 +1,130 @@
+//! Shell commands that read rows from a PostgreSQL source in a target's format.
+
+use super::shell_file;
+use crate::plan::{Plan, PlannedTable};
+use crate::quote::{identifier, identifiers, join, literal, shell};
+use alloc::{format, string::String, vec::Vec};
+use shardlab_advisor_model::{Column, ExportFile, Kind, Target};
+
+pub(crate) const PSQL: &str = "psql -Xq -v ON_ERROR_STOP=1";
+
+/// A table of the target, with the FROM clause of its rows in the source.
+pub(crate) struct Rows<'a> {
+    pub table: &'a PlannedTable,
+    from: String,
+}
+
+/// Includes the lookup tables, unless the target fills them on insert.
+pub(crate) fn all_rows(plan: &Plan) -> Vec<Rows<'_>> {
+    let fills_lookups = matches!(plan.target, Target::Postgres | Target::Vitess);
+    let mut all = Vec::new();
+    for table in &plan.tables {
+        let mut from = identifier(&table.name);
+        if let Some(key) = &table.surrogate_key {
+            // Not random, so that a table and its lookup tables agree.
+            let value = "md5(tableoid::text || ctid::text)::uuid";
+            from = format!("(SELECT *, {value} AS {} FROM {from}) t", identifier(key));
+        }
+        for lookup in table.lookups.iter().filter(|_| !fills_lookups) {
+            let from = format!("{from} WHERE {} IS NOT NULL", identifier(&lookup.column));
+            all.push(Rows { table: &lookup.table, from });
+        }
+        all.push(Rows { table, from });
+    }
+    all
+}
+
+impl Rows<'_> {
+    /// Prints one value for each row.
+    fn select(&self, expression: &str) -> String {
+        read_source(&format!("SELECT {expression} FROM {}", self.from))
+    }
+
+    /// Prints each row as a JSON object of the given names and JSON expressions, except the NULLs.
+    pub(crate) fn as_json(&self, fields: impl Iterator<Item = (String, String)>) -> String {
+        let fields = join(fields, ", ", |(name, value)| {
+            format!("{} || ({value})::text", literal(&format!("{}:", serde_json::json!(name))))
+        });
+        self.select(&format!("'{{' || array_to_string(ARRAY[{fields}]::text[], ',') || '}}'"))
+    }
+
+    /// Prints each row as an INSERT. `value` gives an expression for a column's literal.
+    pub(crate) fn as_inserts(
+        &self,
+        into: &str,
+        quote: fn(&str) -> String,
+        value: fn(&Column) -> String,
+    ) -> String {
+        let columns = join(&self.table.columns, ", ", |it| quote(&it.name));
+        let head = literal(&format!("INSERT INTO {into} ({columns}) VALUES ("));
+        let values = join(&self.table.columns, ", ", value);
+        self.select(&format!(
+            "{head} || array_to_string(ARRAY[{values}]::text[], ', ', 'NULL') || ');'"
+        ))
+    }
+}
+
+fn read_source(query: &str) -> String {
+    format!("read_source {}", shell(query))
+}
+
+/// An expression for a column as text: JSON for arrays, ISO 8601 for times, Base64 for bytes.
+pub(crate) fn as_text(column: &Column) -> String {
+    let name = identifier(&column.name);
+    match column.kind {
+        Kind::Array => format!("to_json({name})::text"),
+        Kind::Timestamp => format!(r#"to_char({name}, 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')"#),
+        Kind::Bytes => format!("replace(encode({name}, 'base64'), chr(10), '')"),
+        Kind::Numeric => format!("{name}::numeric::text"),
+        _ => format!("{name}::text"),
+    }
+}
+
+/// An expression for a time as milliseconds since 1970, in text.
+pub(crate) fn as_milliseconds(column: &Column) -> String {
+    format!("floor(extract(epoch FROM {}) * 1000)::bigint::text", identifier(&column.name))
+}
+
+/// An expression that turns text into a string literal.
+pub(crate) fn as_literal(text: &str) -> String {
+    format!("chr(39) || replace({text}, chr(39), repeat(chr(39), 2)) || chr(39)")
+}
+
+/// An expression for the JSON text `{"tag": value}`, which is NULL if the value is.
+pub(crate) fn tagged(tag: &str, value: &str) -> String {
+    format!(r#"'{{"{tag}":' || to_json({value})::text || '}}'"#)
+}
+
+/// `pipelines` are pairs of a reading and a writing command.
+pub(crate) fn script(pipelines: impl Iterator<Item = (String, String)>) -> ExportFile {
+    let commands = format!(
+        "export PGTZ=UTC PGDATESTYLE=ISO PGCLIENTENCODING=UTF8\n\
+         read_source() {{ {PSQL} -At -v FETCH_COUNT=10000 -d \"$SOURCE\" -f - <<< \"$1\"; }}\n\n{}",
+        join(pipelines, "\n\n", |(read, write)| format!("{read} |\n    {write}"))
+    );
+    shell_file(
+        "copy-data.sh",
+        "Copies the rows of $SOURCE into empty tables. Stop writes first.",
+        &commands,
+    )
+}
+
+/// Copies rows and sequence positions to a target that speaks PostgreSQL's protocol.
+pub(crate) fn to_postgres(plan: &Plan) -> ExportFile {
+    const SEQUENCES: &str = "SELECT format('SELECT setval(to_regclass(%L), %s);', \
+        quote_ident(sequencename), last_value) FROM pg_sequences WHERE last_value IS NOT NULL";
+    let target = format!("{PSQL} -d \"$TARGET\"");
+    let tables = all_rows(plan).into_iter().filter(|it| !it.table.columns.is_empty());
+    let tables = tables.map(|Rows { table, from }| {
+        let columns = identifiers(table.writable_columns().map(|it| &it.name));
+        let write = format!("COPY {} ({columns}) FROM STDIN", identifier(&table.name));
+        let read = format!("COPY (SELECT {columns} FROM {from}) TO STDOUT");
+        (read_source(&read), format!("{target} -c {}", shell(&write)))
+    });
+    script(tables.chain([(read_source(SEQUENCES), target.clone())]))
+}
+
+/// A command that runs a file on the target.
+pub(crate) fn apply(file: &str) -> String {
+    format!("{PSQL} -d \"$TARGET\" -f {file}")
+}

@@ -1,0 +1,124 @@
+//! The VSchema and the tables of the two keyspaces.
+
+use crate::mysql;
+use crate::plan::{Lookup, Plan, PlannedTable};
+use crate::quote::{MAX_NAME_BYTES, is_word_character, join, mysql_identifier, restricted};
+use alloc::{format, string::String, vec, vec::Vec};
+use serde_json::{Map, Value, json};
+use shardlab_advisor_model::{Column, Index, Kind};
+
+pub(super) const SHARDED: &str = "app";
+pub(super) const UNSHARDED: &str = "app_global";
+
+#[derive(Default)]
+pub(super) struct Keyspace {
+    vindexes: Map<String, Value>,
+    tables: Map<String, Value>,
+    pub statements: Vec<String>,
+}
+
+/// The sharded and the unsharded keyspace, with their names.
+pub(super) fn keyspaces(plan: &Plan) -> [(&'static str, Keyspace); 2] {
+    let (mut sharded, mut unsharded) = (Keyspace::default(), Keyspace::default());
+    for table in &plan.tables {
+        let mut entry = json!({});
+        for (column, sequence) in &table.sequences {
+            unsharded.add_sequence(sequence);
+            entry["auto_increment"] =
+                json!({"column": column, "sequence": qualified(UNSHARDED, sequence)});
+        }
+        if table.is_reference() {
+            entry["type"] = json!("reference");
+            sharded.add(
+                table,
+                json!({"type": "reference", "source": qualified(UNSHARDED, &table.name)}),
+            );
+        }
+        if table.is_sharded() {
+            sharded.add_sharded(table, entry);
+        } else {
+            unsharded.add(table, entry);
+        }
+    }
+    [(SHARDED, sharded), (UNSHARDED, unsharded)]
+}
+
+pub(super) fn qualified(keyspace: &str, table: &str) -> String {
+    format!("{keyspace}.{}", mysql_identifier(table))
+}
+
+impl Keyspace {
+    pub(super) fn vschema(&self, name: &str) -> Value {
+        json!({"sharded": name == SHARDED, "vindexes": self.vindexes, "tables": self.tables})
+    }
+
+    fn add(&mut self, table: &PlannedTable, entry: Value) {
+        self.tables.insert(table.name.clone(), entry);
+        self.statements.push(mysql::create_table(table));
+    }
+
+    fn add_sharded(&mut self, table: &PlannedTable, mut entry: Value) {
+        let mut vindexes = vec![self.primary_vindex(table.key())];
+        vindexes.extend(table.lookups.iter().map(|it| self.lookup_vindex(table, it)));
+        entry["column_vindexes"] = vindexes.into();
+        self.add(table, entry);
+    }
+
+    fn add_sequence(&mut self, name: &str) {
+        self.tables.insert(name.into(), json!({"type": "sequence"}));
+        self.statements.push(format!(
+            "CREATE TABLE {} (id bigint PRIMARY KEY, next_id bigint, cache bigint) \
+             COMMENT 'vitess_sequence'",
+            mysql_identifier(name)
+        ));
+    }
+
+    fn primary_vindex(&mut self, key: &[String]) -> Value {
+        if let [column] = key {
+            self.vindexes.insert("xxhash".into(), json!({"type": "xxhash"}));
+            return json!({"name": "xxhash", "column": column});
+        }
+        let (count, hashes) = (format!("{}", key.len()), join(key, ",", |_| "xxhash".into()));
+        let name = format!("multicol_{count}");
+        let params = json!({"column_count": count, "column_vindex": hashes});
+        self.vindexes.insert(name.clone(), json!({"type": "multicol", "params": params}));
+        json!({"name": name, "columns": key})
+    }
+
+    fn lookup_vindex(&mut self, owner: &PlannedTable, lookup: &Lookup) -> Value {
+        let table = lookup_table(&lookup.table);
+        let name = format!("{}_vindex", table.name);
+        let params = json!({
+            "table": format!("{SHARDED}.{}", table.name),
+            "from": table.primary_key().join(","),
+            "to": "keyspace_id",
+            "ignore_nulls": "true",
+        });
+        let kind = if lookup.is_unique { "consistent_lookup_unique" } else { "consistent_lookup" };
+        self.vindexes
+            .insert(name.clone(), json!({"type": kind, "params": params, "owner": owner.name}));
+        self.add_sharded(&table, json!({}));
+        json!({"name": name, "columns": lookup.table.primary_key()})
+    }
+}
+
+/// Vitess maps to a keyspace ID rather than a key. It pastes the column names into SQL, so they
+/// must need no quotes.
+fn lookup_table(generic: &PlannedTable) -> PlannedTable {
+    let mut table = PlannedTable::default();
+    table.name.clone_from(&generic.name);
+    for column in generic.columns_named(generic.primary_key()) {
+        let name = restricted(&format!("from_{}", column.name), MAX_NAME_BYTES, is_word_character);
+        table.columns.push(Column { name, ..column.clone() });
+    }
+    let columns: Vec<_> = table.columns.iter().map(|it| it.name.clone()).collect();
+    table.design.key.extend(columns.first().cloned());
+    table.indexes.push(Index { columns, is_primary: true, ..Index::default() });
+    table.columns.push(Column {
+        name: "keyspace_id".into(),
+        sql_type: "varbinary(128)".into(),
+        kind: Kind::Bytes,
+        ..Column::default()
+    });
+    table
+}

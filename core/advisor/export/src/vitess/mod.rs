@@ -1,0 +1,127 @@
+//! A sharded keyspace, and an unsharded one for sequences and the sources of reference tables.
+
+mod keyspace;
+
+use crate::migration::transfer::{self, as_literal, as_text};
+use crate::migration::{Deployment, file, shell_file, sql_file};
+use crate::mysql;
+use crate::plan::{Plan, PlannedTable};
+use crate::quote::{identifier, join, mysql_identifier, shell};
+use alloc::{format, string::String, vec::Vec};
+use keyspace::{SHARDED, UNSHARDED, keyspaces, qualified};
+use serde_json::{Value, json};
+use shardlab_advisor_model::{Column, ExportFile, Kind};
+
+const VTCTLD: &str = "vtctldclient --server \"$VTCTLD\"";
+const MYSQL: &str =
+    "mysql --defaults-file=\"$TARGET\" --binary-mode --default-character-set=utf8mb4";
+
+const VALIDATION: &str = "Not validated on Vitess. The test suite only applies the tables of other \
+    schemas to MySQL, and checks that the names in each VSchema resolve.";
+
+const REQUIREMENTS: &str = "Start the unsharded keyspace `app_global` and the sharded keyspace \
+    `app` (Vitess 19 or later, MySQL 8). Set `VTCTLD` to the address of vtctld, and `TARGET` to a \
+    MySQL option file with the address and credentials of VTGate.";
+
+const DIFFERENCES: &[&str] = &[
+    "The primary vindex column cannot be updated. Delete and insert instead.",
+    "Cross-shard transactions are not atomic unless `transaction_mode` is `twopc`.",
+    "Writes to reference tables go to `app_global` and reach the shards asynchronously.",
+    "Types are translated from PostgreSQL's: text is case-sensitive, times are in UTC, and arrays \
+     become JSON. If the source is MySQL, compare them with your own; a case-insensitive key needs \
+     the vindex `unicode_loose_xxhash`.",
+];
+
+pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
+    let mut files = Vec::new();
+    let mut create = format!("{VTCTLD} GenerateShardRanges {shards}  # the shards of {SHARDED}\n");
+    for (name, keyspace) in keyspaces(plan).iter().rev() {
+        let (vschema, tables) = (format!("vschema-{name}.json"), format!("schema-{name}.sql"));
+        if !keyspace.statements.is_empty() {
+            files.insert(0, sql_file(&tables, "Creates the tables.", &keyspace.statements));
+            create += &format!("{VTCTLD} ApplySchema --sql-file {tables} {name}\n");
+        }
+        files.insert(0, file(&vschema, format!("{:#}\n", keyspace.vschema(name))));
+        create += &format!("{VTCTLD} ApplyVSchema --vschema-file {vschema} {name}\n");
+    }
+    let mut finish = format!("{MYSQL} < after-load.sql\n");
+    if plan.tables.iter().any(PlannedTable::is_reference) {
+        files.push(materialize(plan));
+        finish += "bash materialize.sh";
+    }
+    files.extend([after_load(plan), copy_from_postgres(plan), copy_from_mysql(plan)]);
+    Deployment {
+        files,
+        validation: VALIDATION,
+        requirements: REQUIREMENTS,
+        create,
+        finish,
+        differences: DIFFERENCES,
+    }
+}
+
+/// The keyspace that takes a table's writes.
+fn keyspace_of(table: &PlannedTable) -> &'static str {
+    if table.is_sharded() { SHARDED } else { UNSHARDED }
+}
+
+fn after_load(plan: &Plan) -> ExportFile {
+    let mut statements = Vec::new();
+    for keyspace in [UNSHARDED, SHARDED] {
+        statements.push(format!("USE {keyspace}"));
+        for table in plan.tables.iter().filter(|it| keyspace_of(it) == keyspace) {
+            statements.extend(table.foreign_keys.iter().map(mysql::add_foreign_key));
+            statements.extend(table.sequences.iter().map(|(column, sequence)| {
+                format!(
+                    "INSERT INTO {} (id, next_id, cache)\nSELECT 0, coalesce(max({}), 0) + 1, 1000 FROM {}",
+                    qualified(UNSHARDED, sequence),
+                    mysql_identifier(column),
+                    mysql_identifier(&table.name)
+                )
+            }));
+        }
+    }
+    sql_file("after-load.sql", "Adds the foreign keys and starts the sequences.", &statements)
+}
+
+fn materialize(plan: &Plan) -> ExportFile {
+    let setting = |table: &PlannedTable| {
+        let query = format!("select * from {}", mysql_identifier(&table.name));
+        json!({"target_table": table.name, "source_expression": query})
+    };
+    let settings: Value = plan.tables.iter().filter(|it| it.is_reference()).map(setting).collect();
+    let command = format!(
+        "{VTCTLD} Materialize --workflow reference_tables --target-keyspace {SHARDED} \\\n    \
+         create --source-keyspace {UNSHARDED} --table-settings {}",
+        shell(&format!("{settings:#}"))
+    );
+    shell_file("materialize.sh", "Keeps a copy of each reference table on every shard.", &command)
+}
+
+fn copy_from_postgres(plan: &Plan) -> ExportFile {
+    transfer::script(transfer::all_rows(plan).iter().map(|rows| {
+        let read = rows.as_inserts(&mysql_identifier(&rows.table.name), mysql_identifier, value);
+        (read, format!("{MYSQL} {}", keyspace_of(rows.table)))
+    }))
+}
+
+fn value(column: &Column) -> String {
+    let name = identifier(&column.name);
+    match column.kind {
+        Kind::Integer | Kind::Numeric | Kind::Float | Kind::Boolean => as_text(column),
+        Kind::Bytes => format!("'X' || quote_literal(encode({name}, 'hex'))"),
+        Kind::Timestamp => format!("quote_literal({name}::timestamp)"),
+        _ => as_literal(&format!(r"replace({}, '\', '\\')", as_text(column))),
+    }
+}
+
+fn copy_from_mysql(plan: &Plan) -> ExportFile {
+    const DUMP: &str = "dump() {\n    mysqldump --defaults-file=\"$SOURCE\" --compact --no-create-info \
+        --complete-insert --hex-blob \\\n        --skip-triggers --set-gtid-purged=OFF -- \"$DATABASE\" \"$1\"\n}";
+    let pipelines = join(&plan.tables, "\n", |it| {
+        format!("dump {} | {MYSQL} {}", shell(&it.name), keyspace_of(it))
+    });
+    let purpose =
+        "Copies $DATABASE from the MySQL server in the option file $SOURCE. Stop writes first.";
+    shell_file("copy-data-mysql.sh", purpose, &format!("{DUMP}\n\n{pipelines}"))
+}
