@@ -35,7 +35,7 @@ fn stem(word: &str) -> String {
 }
 
 /// Equal for `order_items`, `OrderItem` and `orderitem`.
-pub(super) fn entity(words: &[String]) -> String {
+pub(crate) fn entity(words: &[String]) -> String {
     stem(&words.concat())
 }
 

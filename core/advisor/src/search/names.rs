@@ -1,0 +1,50 @@
+//! Hints from English naming conventions, for use where the input has no better evidence.
+
+use crate::access::names::{entity, words};
+use alloc::string::String;
+
+const IDENTIFIERS: &str = "id uid uuid guid key hash code no number";
+/// Things that classify or describe rows and do not own them.
+const LOOKUPS: &str = "address brand carrier category city color continent country county \
+    currency genre kind label language level locale migration nation permission plan priority \
+    province reason region role state status tag tier timezone type unit zone";
+const ACTORS: &str = "admin agent author employee member person staff user";
+
+fn stem(word: &str) -> String {
+    entity(&[word.into()])
+}
+
+fn is_among(word: &str, vocabulary: &str) -> bool {
+    let stemmed = stem(word);
+    vocabulary.split(' ').any(|it| it.get(..2) == word.get(..2) && stem(it) == stemmed)
+}
+
+/// The last word that is not a suffix such as `id`.
+fn noun(name: &str) -> Option<String> {
+    words(name).into_iter().rfind(|it| !is_among(it, IDENTIFIERS))
+}
+
+/// Equal for `tenant_id` and `tenantId`; `None` for a name such as `id`.
+pub(super) fn normalize(name: &str) -> Option<String> {
+    let joined = words(name).concat();
+    let is_generic =
+        is_among(&joined, "id uuid guid key hash code name number version pk parentid");
+    (!is_generic).then_some(joined)
+}
+
+pub(super) fn is_identifier(name: &str) -> bool {
+    words(name).last().is_some_and(|it| it.ends_with("id") || is_among(it, IDENTIFIERS))
+}
+
+pub(super) fn is_lookup(name: &str) -> bool {
+    noun(name).is_some_and(|it| is_among(&it, LOOKUPS))
+}
+
+pub(super) fn is_actor(name: &str) -> bool {
+    noun(name).is_some_and(|it| is_among(&it, ACTORS))
+}
+
+/// True for `company_id` and `companies`, false for a role such as `approved_by`.
+pub(super) fn is_named_after(column: &str, table: &str) -> bool {
+    noun(column).zip(noun(table)).is_some_and(|(column, table)| stem(&table) == stem(&column))
+}

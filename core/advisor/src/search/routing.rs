@@ -1,0 +1,166 @@
+//! Prices a statement under a design.
+
+use super::cost::CostModel;
+use super::ranking::{Plan, Route};
+use super::statements::{Fanout, Implied, Statement, gives_column, writes_index};
+use super::weights::{DISTRIBUTED_JOIN, INDEX_LOOKUP, INDEX_WRITE, REPLICATED_WRITE};
+use crate::access::Operation;
+use crate::model::Placement;
+use alloc::vec::Vec;
+
+/// The location of the rows of one table reference.
+#[derive(Clone, Copy, PartialEq)]
+enum Site {
+    FirstShard,
+    /// Separate parameters for the keys of one group are assumed to be equal.
+    Keyed {
+        group: usize,
+        fanout: Fanout,
+    },
+    Indexed {
+        access: usize,
+    },
+    Joined {
+        group: usize,
+        class: usize,
+    },
+    Scattered {
+        access: usize,
+    },
+}
+
+impl Site {
+    fn is_scatter(self) -> bool {
+        matches!(self, Self::Joined { .. } | Self::Scattered { .. })
+    }
+}
+
+impl CostModel<'_> {
+    fn site(&self, statement: &Statement<'_>, at: usize, state: &[usize]) -> Option<Site> {
+        let access = &statement.shape.accesses[at];
+        let choice = self.choice(state, access.table);
+        let Some(key) = choice.key else {
+            return (choice.placement == Placement::Unsharded).then_some(Site::FirstShard);
+        };
+        let (group, routing) =
+            (self.space.keys[access.table][key].group, statement.routings[at][key]);
+        Some(match (routing.fanout, routing.class) {
+            (Some(fanout), _) => Site::Keyed { group, fanout },
+            _ if choice.indexes.iter().any(|&it| gives_column(statement.shape, access, it)) => {
+                Site::Indexed { access: at }
+            }
+            (None, Some(class)) => Site::Joined { group, class },
+            (None, None) => Site::Scattered { access: at },
+        })
+    }
+
+    fn sites(&self, statement: &Statement<'_>, state: &[usize]) -> Vec<Site> {
+        distinct((0..statement.routings.len()).filter_map(|it| self.site(statement, it, state)))
+    }
+
+    /// The sites once implied keys are added, and the discount for the repair.
+    fn repaired_sites(&self, statement: &Statement<'_>, state: &[usize]) -> (Vec<Site>, f64) {
+        let implied = |at: usize| {
+            let table = statement.shape.accesses[at].table;
+            let key = self.choice(state, table).key?;
+            Some((self.space.keys[table][key].group, statement.routings[at][key].implied))
+        };
+        let accesses = 0..statement.routings.len();
+        let known = distinct(accesses.clone().filter_map(implied));
+        let fanout = Fanout::of(1, self.space.profile.shards());
+        let mut discount: f64 = 1.0;
+        let sites = distinct(accesses.filter_map(|at| {
+            let site = self.site(statement, at, state)?;
+            let repair = implied(at).filter(|it| site.is_scatter() && it.1 != Implied::No);
+            let Some((group, _)) = repair else { return Some(site) };
+            discount = discount.min(self.repair_discounts[group]);
+            let is_known = known.contains(&(group, Implied::ByValue));
+            Some(if is_known {
+                Site::Keyed { group, fanout }
+            } else {
+                Site::Joined { group, class: 0 }
+            })
+        }));
+        (sites, discount)
+    }
+
+    fn fanout(&self, sites: &[Site]) -> Fanout {
+        let shards = self.space.profile.shards();
+        let each = sites.iter().map(|site| match site {
+            Site::FirstShard => Fanout::of(1, shards),
+            Site::Keyed { fanout, .. } => *fanout,
+            Site::Indexed { .. } => Fanout::of(2, shards),
+            Site::Joined { .. } | Site::Scattered { .. } => Fanout::ALL,
+        });
+        each.fold(Fanout::EMPTY, Fanout::and)
+    }
+
+    fn access_cost(&self, sites: &[Site]) -> f64 {
+        let profile = &self.space.profile;
+        let extra = sites.iter().map(|site| match site {
+            Site::FirstShard => 0.0,
+            Site::Keyed { fanout, .. } => fanout.expected_shards(profile.shards()) - 1.0,
+            Site::Indexed { .. } => INDEX_LOOKUP,
+            Site::Joined { .. } | Site::Scattered { .. } => profile.scatter_cost(),
+        });
+        1.0 + extra.fold(0.0, f64::max) + DISTRIBUTED_JOIN * sites.len().saturating_sub(1) as f64
+    }
+
+    /// The numbers of reference tables and of global indexes that a statement writes.
+    fn replicated_writes(&self, statement: &Statement<'_>, state: &[usize]) -> (usize, usize) {
+        let writes = statement.shape.accesses.iter().filter(|it| it.operation != Operation::Read);
+        writes.fold((0, 0), |(references, indexes), access| {
+            let choice = self.choice(state, access.table);
+            let written = choice.indexes.iter().filter(|&&it| writes_index(access, it)).count();
+            (references + usize::from(choice.placement == Placement::Reference), indexes + written)
+        })
+    }
+
+    /// The cost of one call.
+    pub(super) fn call_cost(&self, statement: &Statement<'_>, state: &[usize]) -> f64 {
+        let sites = self.sites(statement, state);
+        let mut cost = self.access_cost(&sites);
+        if sites.iter().any(|it| it.is_scatter()) {
+            let (repaired, discount) = self.repaired_sites(statement, state);
+            cost -= discount * (cost - self.access_cost(&repaired)).max(0.0);
+        }
+        let (references, indexes) = self.replicated_writes(statement, state);
+        let copies = references as f64 * self.space.profile.scatter_cost();
+        cost + REPLICATED_WRITE * copies + INDEX_WRITE * indexes as f64
+    }
+
+    pub(super) fn plan(&self, statement: &Statement<'_>, state: &[usize]) -> (Plan, Fanout) {
+        let shards = self.space.profile.shards();
+        let sites = self.sites(statement, state);
+        let (references, indexes) = self.replicated_writes(statement, state);
+        let writes = if references > 0 { Fanout::ALL } else { Fanout::of(indexes, shards) };
+        let fanout = self.fanout(&sites).and(writes);
+        let accesses = statement.shape.accesses.iter().zip(0..);
+        let unrouted =
+            accesses.filter(|it| self.site(statement, it.1, state).is_some_and(Site::is_scatter));
+        let unrouted_tables = distinct(unrouted.map(|it| it.0.table));
+        let route = if !unrouted_tables.is_empty() {
+            Route::Scatter
+        } else if references > 0 {
+            Route::ReferenceWrite
+        } else if sites.iter().any(|it| matches!(it, Site::Indexed { .. })) {
+            Route::GlobalIndex
+        } else if fanout.single_shard_probability(shards) < 0.999 {
+            Route::MultiShard
+        } else {
+            Route::SingleShard
+        };
+        let cost = self.call_cost(statement, state);
+        (Plan { route, cost, unrouted_tables, has_distributed_join: sites.len() > 1 }, fanout)
+    }
+}
+
+fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut found = Vec::new();
+    for item in items {
+        if !found.contains(&item) {
+            found.push(item);
+        }
+    }
+    found
+}
