@@ -5,10 +5,12 @@
 
 extern crate alloc;
 
+mod commands;
 mod design;
 mod input;
 mod report;
 
+pub use commands::COMMANDS;
 pub use design::*;
 pub use input::*;
 pub use report::*;

@@ -1,30 +1,90 @@
-use crate::model::*;
+//! Reads the user's files. Each is streamed through `file` and one of the `formats` into bounded
+//! `Contents`, which `assemble` combines.
+
+mod assemble;
+mod column;
+mod file;
+mod formats;
+mod gzip;
+mod merge;
+mod pseudonym;
+mod recorder;
+mod redact;
+mod rows;
+mod sampler;
+mod scanner;
+mod schema;
+mod statement;
+mod statistics;
+mod template;
+
+use crate::model::Input;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::mem::take;
+use file::OpenFile;
+use formats::Contents;
+pub use redact::redact;
+pub use template::instantiate;
+
+type Result<T> = core::result::Result<T, String>;
+
 /// Reads files in any order, each in chunks. Errors name the file.
 #[derive(Default)]
-pub struct Reader {}
+pub struct Reader {
+    name: String,
+    open: OpenFile,
+    files: Vec<Contents>,
+}
+
 impl Reader {
-    pub fn begin_file(&mut self, _name: &str) {}
-    pub fn push(&mut self, _chunk: &[u8]) -> Result<(), String> {
-        todo!()
+    pub fn begin_file(&mut self, name: &str) {
+        (self.name, self.open) = (name.into(), OpenFile::default());
     }
-    pub fn end_file(&mut self) -> Result<(), String> {
-        todo!()
+
+    pub fn push(&mut self, chunk: &[u8]) -> Result<()> {
+        in_file(&self.name, self.open.push(chunk))
     }
-    pub fn finish(self) -> Result<Input, String> {
-        todo!()
+
+    pub fn end_file(&mut self) -> Result<()> {
+        let mut contents = in_file(&self.name, take(&mut self.open).finish())?;
+        if let Some(original) =
+            self.files.iter().find(|it| it.digest == contents.digest && it.rows.is_empty())
+        {
+            contents = Contents::default();
+            contents.source.format.clone_from(&original.source.format);
+            contents.summarize(&format!("ignored: a copy of {}", original.source.name));
+        }
+        contents.source.name = take(&mut self.name);
+        self.files.push(contents);
+        Ok(())
+    }
+
+    pub fn finish(self) -> Result<Input> {
+        assemble::assemble(self.files)
     }
 }
+
 /// Reads pairs of name and contents.
-pub fn read_all(_files: &[(&str, &[u8])]) -> Result<Input, String> {
-    todo!()
+pub fn read_all(files: &[(&str, &[u8])]) -> Result<Input> {
+    let mut reader = Reader::default();
+    for (name, bytes) in files {
+        reader.begin_file(name);
+        reader.push(bytes)?;
+        reader.end_file()?;
+    }
+    reader.finish()
 }
-/// Replaces each `$n` of a template.
-pub fn instantiate(_sql: &str, _arguments: &[String]) -> String {
-    todo!()
+
+fn in_file<T>(name: &str, result: Result<T>) -> Result<T> {
+    result.map_err(|error| format!("{name}: {error}"))
 }
-/// Drops rows and replaces every literal, for share links.
-pub fn redact(_input: &Input) -> Input {
-    todo!()
+
+fn truncated<T>(evidence: &str) -> Result<T> {
+    Err(format!("the file is truncated: {evidence}"))
+}
+
+fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -1,0 +1,153 @@
+//! Converts the columns of an imported schema.
+
+use super::scanner::{Class, Syntax, scan};
+use crate::model::{Column, Kind};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql::schema_import::Definitions;
+use shardlab_sql::schema_import::draft::ColumnDraft;
+
+/// PostgreSQL's built-in types that the simulated database approximates.
+const APPROXIMATED_TYPES: [&str; 22] = [
+    "box",
+    "cidr",
+    "circle",
+    "daterange",
+    "inet",
+    "int4range",
+    "int8range",
+    "line",
+    "lseg",
+    "macaddr",
+    "macaddr8",
+    "money",
+    "numrange",
+    "path",
+    "point",
+    "polygon",
+    "timetz",
+    "tsquery",
+    "tsrange",
+    "tstzrange",
+    "tsvector",
+    "xml",
+];
+
+/// The kind and labels of each enum and domain.
+#[derive(Default)]
+pub(super) struct UserTypes(BTreeMap<String, (Kind, Vec<String>)>);
+
+impl UserTypes {
+    /// Reads CREATE TYPE, CREATE DOMAIN or ALTER TYPE … ADD VALUE.
+    pub(super) fn define(&mut self, sql: &str) -> Option<()> {
+        let mut tokens = scan(sql);
+        let (is_domain, name) = (tokens.nth(1)?.is("domain"), tokens.next()?.name()?);
+        let mut labels =
+            scan(sql).filter(|it| it.class == Class::Text).map(|it| it.value(Syntax::Postgres));
+        if tokens.eat("as") {
+            let definition = match tokens.eat("enum") {
+                true => (Kind::Enum, labels.collect()),
+                false if is_domain => self.resolve(tokens.rest()),
+                false => (Kind::Other, Vec::new()),
+            };
+            self.0.insert(name, definition);
+        } else if tokens.eat("add") && tokens.eat("value") {
+            self.0.get_mut(&name)?.1.extend(labels.next());
+        }
+        Some(())
+    }
+
+    fn resolve(&self, sql_type: &str) -> (Kind, Vec<String>) {
+        let name = scan(sql_type).next().and_then(|it| it.name()).unwrap_or_default();
+        let kind = match name.as_str() {
+            _ if sql_type.ends_with("[]") => Kind::Array,
+            "smallint" | "integer" | "bigint" => Kind::Integer,
+            "numeric" => Kind::Numeric,
+            "real" | "double" | "float" | "float4" => Kind::Float,
+            "text" | "varchar" | "char" | "bpchar" | "name" => Kind::Text,
+            "boolean" => Kind::Boolean,
+            "uuid" => Kind::Uuid,
+            "bytea" => Kind::Bytes,
+            "date" => Kind::Date,
+            "timestamp" | "timestamptz" => Kind::Timestamp,
+            "json" | "jsonb" => Kind::Json,
+            _ => return self.0.get(&name).cloned().unwrap_or((Kind::Other, Vec::new())),
+        };
+        (kind, Vec::new())
+    }
+}
+
+pub(super) fn keeps_source_type(draft: &ColumnDraft) -> bool {
+    APPROXIMATED_TYPES.contains(&draft.data_type.source.as_str())
+}
+
+fn serial_base(sql_type: &str) -> Option<&'static str> {
+    match sql_type {
+        "smallserial" | "serial2" => Some("smallint"),
+        "serial" | "serial4" => Some("integer"),
+        "bigserial" | "serial8" => Some("bigint"),
+        _ => None,
+    }
+}
+
+fn sql_type(draft: &ColumnDraft) -> String {
+    let name = &draft.data_type.name;
+    if keeps_source_type(draft) {
+        return format!(
+            "{}{}",
+            draft.data_type.source,
+            if name.ends_with("[]") { "[]" } else { "" }
+        );
+    }
+    serial_base(name).unwrap_or(name).into()
+}
+
+/// Replaces MySQL's defaults that PostgreSQL refuses.
+fn portable_default(sql: String, kind: Kind) -> Option<String> {
+    Some(match (kind, sql.as_str()) {
+        (_, "null" | "" | "()") => return None,
+        (Kind::Date | Kind::Timestamp, _) if sql.starts_with("'0000-") => return None,
+        (_, "(current_timestamp())") => "current_timestamp".into(),
+        (Kind::Boolean, "0" | "(b '0')") => "false".into(),
+        (Kind::Boolean, "1" | "(b '1')") => "true".into(),
+        _ => sql,
+    })
+}
+
+pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &UserTypes) -> Column {
+    let sql_type = sql_type(draft);
+    let (kind, enum_labels) = match &draft.data_type.enum_values[..] {
+        [] => types.resolve(&sql_type),
+        labels => (Kind::Enum, labels.into()),
+    };
+    let default = draft
+        .default
+        .as_ref()
+        .and_then(|it| portable_default(definitions.translate_default(it), kind));
+    let generated = draft
+        .generated_sql
+        .as_ref()
+        .and_then(|it| it.strip_prefix("generated always as (")?.strip_suffix(") stored"));
+    let is_identity = draft.generated_sql.is_some() && generated.is_none();
+    let calls_sequence = default
+        .as_ref()
+        .is_some_and(|it| it.starts_with("(nextval(") || it.starts_with("(unique_rowid("));
+    let is_serial = kind == Kind::Integer
+        && (draft.auto_increments
+            || is_identity
+            || calls_sequence
+            || serial_base(&draft.data_type.name).is_some());
+    Column {
+        name: draft.name.clone(),
+        sql_type,
+        kind,
+        enum_labels,
+        not_null: draft.not_null || is_serial,
+        default: default.filter(|_| !is_serial),
+        generated: generated.map(String::from),
+        is_serial,
+        ..Column::default()
+    }
+}

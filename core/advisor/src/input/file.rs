@@ -1,0 +1,116 @@
+//! Turns chunks of bytes into batches of whole lines.
+
+use super::Result;
+use super::formats::{self, Contents, Format, MAX_RECORD_BYTES};
+use super::gzip::{self, Gzip};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::mem::take;
+use shardlab_base::hash::xxh3;
+
+/// Batches do not depend on the caller's chunks. The first one decides the format.
+const BATCH_BYTES: usize = 1 << 18;
+
+#[derive(Default)]
+pub(super) struct OpenFile {
+    pending: Vec<u8>,
+    is_started: bool,
+    gzip: Option<Gzip>,
+    text: TextFile,
+}
+
+impl OpenFile {
+    pub(super) fn push(&mut self, chunk: &[u8]) -> Result<()> {
+        chunk.chunks(BATCH_BYTES).try_for_each(|it| self.decompress(it))
+    }
+
+    fn decompress(&mut self, chunk: &[u8]) -> Result<()> {
+        self.pending.extend_from_slice(chunk);
+        if !self.is_started {
+            let Some(magic) = self.pending.first_chunk() else { return Ok(()) };
+            (self.is_started, self.gzip) = (true, (gzip::MAGIC == *magic).then(Gzip::default));
+        }
+        let mut rest = &self.pending[..];
+        match &mut self.gzip {
+            Some(gzip) => gzip.push(&mut rest, &mut |it| self.text.push(it))?,
+            None => self.text.push(take(&mut rest))?,
+        }
+        self.pending = rest.into();
+        Ok(())
+    }
+
+    pub(super) fn finish(mut self) -> Result<Contents> {
+        match &self.gzip {
+            Some(gzip) => gzip.finish(&self.pending)?,
+            None => self.text.push(&self.pending)?,
+        }
+        self.text.finish()
+    }
+}
+
+#[derive(Default)]
+struct TextFile {
+    pending: Vec<u8>,
+    format: Option<Box<dyn Format>>,
+    contents: Contents,
+}
+
+impl TextFile {
+    fn push(&mut self, bytes: &[u8]) -> Result<()> {
+        let mut start = self.pending.len().max(BATCH_BYTES);
+        self.pending.extend_from_slice(bytes);
+        while let Some(offset) = self.pending.iter().skip(start).position(|it| *it == b'\n') {
+            self.read_batch(start + offset + 1)?;
+            start = BATCH_BYTES;
+        }
+        if self.pending.len() > MAX_RECORD_BYTES {
+            return formats::too_long("a line");
+        }
+        Ok(())
+    }
+
+    fn read_batch(&mut self, length: usize) -> Result<()> {
+        let bytes = &self.pending[..length];
+        self.contents.digest = xxh3(bytes, self.contents.digest);
+        let text = formats::decode(bytes);
+        let text = text.trim_start_matches('\u{feff}');
+        let format = match &mut self.format {
+            Some(format) => format,
+            None => {
+                refuse_binary(bytes)?;
+                let (name, format) = formats::detect(text)?;
+                self.contents.source.format = name.into();
+                self.format.insert(format)
+            }
+        };
+        format.push(text, &mut self.contents)?;
+        self.pending.drain(..length);
+        Ok(())
+    }
+
+    fn finish(mut self) -> Result<Contents> {
+        if self.pending.last().is_some_and(|it| *it != b'\n') {
+            self.contents.ends_mid_line = true;
+            self.pending.push(b'\n');
+        }
+        self.read_batch(self.pending.len())?;
+        if let Some(format) = &mut self.format {
+            format.finish(&mut self.contents)?;
+        }
+        self.contents.finish()
+    }
+}
+
+fn refuse_binary(head: &[u8]) -> Result<()> {
+    let reason = match head {
+        _ if head.starts_with(b"PGDMP") => {
+            "this is a pg_dump archive; convert it with `pg_restore --schema-only -f schema.sql`"
+        }
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "the file is in UTF-16; save it as UTF-8",
+        _ if head.iter().take(512).any(|it| *it < b'\t') => {
+            "this is a binary file; only text and gzipped text can be read"
+        }
+        _ => return Ok(()),
+    };
+    Err(reason.into())
+}

@@ -1,0 +1,109 @@
+//! Streaming gzip decompression (RFC 1952), including concatenated members.
+
+use super::{Result, truncated};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec;
+use crc::{CRC_32_ISO_HDLC, Crc, Digest, Table};
+use miniz_oxide::inflate::stream::{InflateState, inflate};
+use miniz_oxide::{DataFormat, MZError, MZFlush, MZStatus};
+
+pub(super) const MAGIC: [u8; 2] = [0x1f, 0x8b];
+const OUTPUT_BYTES: usize = 1 << 16;
+const MAX_HEADER_BYTES: usize = 1 << 17;
+const DAMAGED: &str = "the gzip data is damaged";
+static CRC: Crc<u32, Table<16>> = Crc::<u32, Table<16>>::new(&CRC_32_ISO_HDLC);
+
+type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<()>;
+
+#[derive(Default)]
+pub(super) enum Gzip {
+    #[default]
+    Header,
+    Body(Member),
+    /// The expected checksum and length.
+    Trailer([[u8; 4]; 2]),
+}
+
+pub(super) struct Member {
+    state: Box<InflateState>,
+    checksum: Digest<'static, u32, Table<16>>,
+    length: u32,
+}
+
+/// Returns the bytes after the header, or `None` if it is incomplete.
+fn skip_header(input: &[u8]) -> Option<&[u8]> {
+    let mut rest = input.get(10..)?;
+    let [has_checksum, has_extra, has_name, has_comment] =
+        [2, 4, 8, 16].map(|flag| input[3] & flag != 0);
+    if has_extra {
+        rest = rest.get(2 + usize::from(u16::from_le_bytes(*rest.first_chunk()?))..)?;
+    }
+    for _ in 0..u8::from(has_name) + u8::from(has_comment) {
+        rest = &rest[rest.iter().position(|it| *it == 0)? + 1..];
+    }
+    rest.get(2 * usize::from(has_checksum)..)
+}
+
+impl Member {
+    fn new() -> Self {
+        Self { state: InflateState::new_boxed(DataFormat::Raw), checksum: CRC.digest(), length: 0 }
+    }
+
+    /// Returns whether the member has ended.
+    fn inflate(&mut self, input: &mut &[u8], sink: Sink<'_>) -> Result<bool> {
+        let mut buffer = vec![0; OUTPUT_BYTES];
+        loop {
+            let step = inflate(&mut self.state, input, &mut buffer, MZFlush::None);
+            let output = &buffer[..step.bytes_written];
+            *input = &input[step.bytes_consumed..];
+            self.checksum.update(output);
+            self.length = self.length.wrapping_add(output.len() as u32);
+            sink(output)?;
+            match step.status {
+                Ok(MZStatus::StreamEnd) => return Ok(true),
+                Err(error) if error != MZError::Buf => return Err(DAMAGED.into()),
+                _ if step.bytes_consumed == 0 && output.is_empty() => return Ok(false),
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Gzip {
+    /// Consumes all of `input` except an incomplete header or trailer.
+    pub(super) fn push(&mut self, input: &mut &[u8], sink: Sink<'_>) -> Result<()> {
+        loop {
+            *self = match self {
+                Self::Header => match skip_header(input) {
+                    Some(rest) if input.starts_with(&MAGIC) => {
+                        *input = rest;
+                        Self::Body(Member::new())
+                    }
+                    None if input.len() < MAX_HEADER_BYTES => return Ok(()),
+                    _ => return Err(DAMAGED.into()),
+                },
+                Self::Body(member) => {
+                    if !member.inflate(input, sink)? {
+                        return Ok(());
+                    }
+                    Self::Trailer(
+                        [member.checksum.clone().finalize(), member.length].map(u32::to_le_bytes),
+                    )
+                }
+                Self::Trailer(expected) => match input.split_off(..8) {
+                    None => return Ok(()),
+                    Some(trailer) if trailer == expected.as_flattened() => Self::Header,
+                    Some(_) => return Err(format!("{DAMAGED}: its checksum does not match")),
+                },
+            };
+        }
+    }
+
+    pub(super) fn finish(&self, rest: &[u8]) -> Result<()> {
+        match self {
+            Self::Header if rest.is_empty() => Ok(()),
+            _ => truncated("the gzip data ends early"),
+        }
+    }
+}

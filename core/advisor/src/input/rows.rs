@@ -1,0 +1,178 @@
+//! Counts and samples the user's rows, and assigns them to tables.
+
+use super::Result;
+use super::sampler::Sampler;
+use super::statistics::{column_stats, infer_type};
+use crate::model::{Cell, Column, Kind, Table};
+use alloc::collections::BTreeMap;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+const MAX_SAMPLED_ROWS: usize = 10_000;
+const MAX_TABLE_BYTES: usize = 4 << 20;
+const MAX_FILE_BYTES: usize = 128 << 20;
+
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RowSource {
+    pub(super) schema: Option<String>,
+    /// `None` for a CSV file.
+    pub(super) table: Option<String>,
+    /// Empty if the rows have all columns in order.
+    pub(super) columns: Vec<String>,
+}
+
+pub(super) struct RowSet {
+    pub(super) count: u64,
+    sample: Sampler<Vec<Cell>>,
+}
+
+impl Default for RowSet {
+    fn default() -> Self {
+        Self { count: 0, sample: Sampler::new(MAX_SAMPLED_ROWS, MAX_TABLE_BYTES) }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct RowSets(pub(super) BTreeMap<RowSource, RowSet>);
+
+impl RowSets {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn add(&mut self, source: &RowSource, row: impl FnOnce() -> Vec<Cell>) {
+        let Some(set) = self.0.get_mut(source) else {
+            self.open(source);
+            return self.add(source, row);
+        };
+        set.count += 1;
+        if let Some(priority) = set.sample.draw() {
+            let row = row();
+            let bytes = row.iter().map(|it| 24 + it.as_ref().map_or(0, String::len)).sum();
+            set.sample.insert(priority, bytes, row);
+        }
+    }
+
+    /// Halves the memory of each table whenever their number doubles.
+    fn open(&mut self, source: &RowSource) {
+        let budget = MAX_TABLE_BYTES.min(MAX_FILE_BYTES / (self.0.len() + 1).next_power_of_two());
+        if self.0.len().is_power_of_two() {
+            self.0.values_mut().for_each(|it| it.sample.shrink_to(budget));
+        }
+        self.0.entry(source.clone()).or_default().sample.shrink_to(budget);
+    }
+}
+
+/// Folds a file name or header as an unquoted identifier.
+fn identifier(text: &str) -> String {
+    text.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "_")
+}
+
+fn position(table: &Table, name: &str) -> Option<usize> {
+    table.position(name).or_else(|| {
+        let name = identifier(name);
+        table.columns.iter().position(|it| it.name.eq_ignore_ascii_case(&name))
+    })
+}
+
+/// The table that has all columns of a CSV header. The file's name decides among several.
+pub(super) fn match_header(tables: &[Table], file: &str, header: &[String]) -> Result<usize> {
+    let file = format!("_{}_", identifier(file));
+    let score = |table: &Table| {
+        let is_named = file.contains(&format!("_{}_", identifier(&table.name)));
+        (is_named.then_some(table.name.len()), table.columns.len() == header.len())
+    };
+    let mut matches: Vec<usize> = (0..tables.len())
+        .filter(|it| header.iter().all(|name| position(&tables[*it], name).is_some()))
+        .collect();
+    matches.sort_by_cached_key(|it| Reverse(score(&tables[*it])));
+    match matches[..] {
+        [] => Err(format!(
+            "read as CSV rows, but no table has the columns {:.200}",
+            header.join(", ")
+        )),
+        [first, second, ..] if score(&tables[first]) == score(&tables[second]) => Err(format!(
+            "the rows fit both {} and {}; name the file after its table",
+            tables[first].name, tables[second].name
+        )),
+        [best, ..] => Ok(best),
+    }
+}
+
+/// Defines a table for a CSV file that comes without a schema.
+pub(super) fn infer_table(file: &str, header: &[String], rows: &RowSet) -> Table {
+    let column = |(position, name): (usize, &String)| {
+        let values: Vec<&str> =
+            rows.sample.items().filter_map(|it| it[position].as_deref()).collect();
+        let (sql_type, kind) = infer_type(&values);
+        let not_null = values.len() == rows.sample.items().count();
+        Column {
+            name: identifier(name),
+            sql_type: sql_type.into(),
+            kind,
+            not_null,
+            ..Column::default()
+        }
+    };
+    let stem = file.split('.').find(|it| it.contains(char::is_alphabetic)).unwrap_or("data");
+    Table {
+        name: identifier(stem),
+        columns: header.iter().enumerate().map(column).collect(),
+        ..Table::default()
+    }
+}
+
+/// The rows of one table from all files, in the order of its columns.
+#[derive(Default)]
+pub(super) struct TableRows {
+    rows: RowSet,
+    given_columns: BTreeSet<usize>,
+}
+
+impl TableRows {
+    pub(super) fn append(&mut self, table: &Table, names: &[String], rows: RowSet) {
+        let positions: Vec<Option<usize>> = match names {
+            [] => (0..table.columns.len()).map(Some).collect(),
+            _ => names.iter().map(|it| position(table, it)).collect(),
+        };
+        self.given_columns.extend(positions.iter().flatten());
+        self.rows.count += rows.count;
+        self.rows.sample.append(rows.sample, |cells| {
+            let mut row = vec![None; table.columns.len()];
+            for (cell, position) in cells.into_iter().zip(&positions) {
+                let Some(position) = *position else { continue };
+                let column = &table.columns[position];
+                // An empty CSV field is either NULL or an empty string.
+                row[position] = cell
+                    .or_else(|| (column.not_null && column.kind == Kind::Text).then(String::new));
+            }
+            row
+        });
+    }
+
+    pub(super) fn store(self, table: &mut Table) {
+        let rows = table.rows.unwrap_or(0).max(self.rows.count);
+        let sample = self.rows.sample.into_items();
+        for position in self.given_columns {
+            let values: Vec<_> = sample.iter().map(|it| it[position].as_deref()).collect();
+            let column = &mut table.columns[position];
+            if !column.not_null || !values.contains(&None) {
+                column.stats = column_stats(&values, column.kind, rows);
+            }
+        }
+        // Rows that lack a required value cannot be loaded, and contribute only statistics.
+        let is_complete = |row: &Vec<Cell>| {
+            row.iter()
+                .zip(&table.columns)
+                .all(|(cell, it)| cell.is_some() || !it.not_null || it.generated.is_some())
+        };
+        if sample.iter().all(is_complete) {
+            table.sample = sample;
+        }
+        table.rows = Some(rows);
+    }
+}

@@ -1,0 +1,69 @@
+//! A uniform sample of a stream, bounded in items and in bytes. Each item draws a random priority
+//! and stays while that is below a threshold, which falls whenever the sample is full.
+
+use alloc::vec::Vec;
+use shardlab_base::hash::mix;
+
+pub(super) struct Sampler<T> {
+    entries: Vec<Entry<T>>,
+    threshold: u64,
+    draws: u64,
+    bytes: usize,
+    max_items: usize,
+    max_bytes: usize,
+}
+
+struct Entry<T> {
+    priority: u64,
+    bytes: usize,
+    item: T,
+}
+
+impl<T> Sampler<T> {
+    pub(super) fn new(max_items: usize, max_bytes: usize) -> Self {
+        Self { entries: Vec::new(), threshold: u64::MAX, draws: 0, bytes: 0, max_items, max_bytes }
+    }
+
+    /// The priority of the next item, or `None` if it need not be built.
+    pub(super) fn draw(&mut self) -> Option<u64> {
+        self.draws += 1;
+        Some(mix(mix(self.draws))).filter(|it| *it < self.threshold)
+    }
+
+    pub(super) fn insert(&mut self, priority: u64, bytes: usize, item: T) {
+        if priority < self.threshold && bytes <= self.max_bytes {
+            self.entries.push(Entry { priority, bytes, item });
+            self.bytes += bytes;
+            self.shrink_to(self.max_bytes);
+        }
+    }
+
+    pub(super) fn shrink_to(&mut self, max_bytes: usize) {
+        self.max_bytes = max_bytes;
+        while self.entries.len() > self.max_items || self.bytes > max_bytes {
+            self.lower_threshold(self.threshold / 8 * 7);
+        }
+    }
+
+    fn lower_threshold(&mut self, threshold: u64) {
+        self.threshold = self.threshold.min(threshold);
+        self.entries.retain(|it| it.priority < threshold);
+        self.bytes = self.entries.iter().map(|it| it.bytes).sum();
+    }
+
+    /// Leaves a uniform sample of both streams.
+    pub(super) fn append(&mut self, other: Self, mut convert: impl FnMut(T) -> T) {
+        self.lower_threshold(other.threshold);
+        for Entry { priority, bytes, item } in other.entries {
+            self.insert(priority, bytes, convert(item));
+        }
+    }
+
+    pub(super) fn items(&self) -> impl Iterator<Item = &T> {
+        self.entries.iter().map(|it| &it.item)
+    }
+
+    pub(super) fn into_items(self) -> Vec<T> {
+        self.entries.into_iter().map(|it| it.item).collect()
+    }
+}
