@@ -1,29 +1,93 @@
+//! Runs designs on the simulated database.
+//!
+//! Invariant: a `Sample` does not depend on the design, so all finalists get the same rows and
+//! calls. A `Dataset` adds only the keys that its design needs.
+
+mod arguments;
+mod checks;
+mod database;
+mod dataset;
+mod definitions;
+mod insert;
+mod latency;
+mod population;
+mod replay;
+mod rows;
+mod sample;
+mod scenario;
+mod scope;
+mod skew;
+mod trace;
+mod values;
+
+pub use dataset::Dataset;
+pub use scenario::scenario;
+
 use crate::Advisor;
-use crate::model::*;
-use alloc::string::String;
-use alloc::vec::Vec;
-/// Rows and statements for a design, with backfilled keys added as last columns.
-pub struct Dataset {
-    /// By table.
-    pub rows: Vec<Vec<Vec<Cell>>>,
-    /// Each statement with its template.
-    pub transactions: Vec<Vec<(usize, String)>>,
+use crate::model::{Design, Measurement, Metrics, Target};
+use alloc::{format, string::String, vec::Vec};
+use database::Database;
+use replay::Replay;
+use sample::{Limits, Sample};
+use scope::Scope;
+use shardlab_sql::Cluster;
+
+const LIMITS: Limits = Limits { tables: 200, rows: 8_000, calls: 4_000, has_transactions: true };
+
+#[must_use]
+pub fn dataset(advisor: &Advisor, design: &Design) -> Dataset {
+    Dataset::new(&mut Sample::new(advisor, LIMITS), design)
 }
-pub fn dataset(_advisor: &Advisor, _design: &Design) -> Dataset {
-    todo!()
+
+/// Creates the design's tables with the target's hash, and loads the rows. Of a very large schema,
+/// only the tables that `dataset` fills are created.
+pub fn load(advisor: &Advisor, design: &Design, dataset: &Dataset) -> Result<Cluster, String> {
+    let scope = Scope::new(advisor, LIMITS.tables, usize::MAX);
+    let mut database = Database::load(&scope, design, dataset)?;
+    database.add_foreign_keys(&scope, design);
+    Ok(database.cluster)
 }
-/// Creates the design's tables with the target's hash, and loads the rows.
-pub fn load(
-    _advisor: &Advisor,
-    _design: &Design,
-    _dataset: &Dataset,
-) -> Result<shardlab_sql::Cluster, String> {
-    todo!()
+
+#[must_use]
+pub fn measure(advisor: &Advisor, design: &Design) -> Measurement {
+    try_measure(advisor, design).unwrap_or_else(|error| Measurement {
+        notes: [format!("The design could not be simulated: {error}.")].into(),
+        ..Measurement::default()
+    })
 }
-pub fn measure(_advisor: &Advisor, _design: &Design) -> Measurement {
-    Measurement::default()
+
+fn try_measure(advisor: &Advisor, design: &Design) -> Result<Measurement, String> {
+    let mut sample = Sample::new(advisor, LIMITS);
+    let dataset = Dataset::new(&mut sample, design);
+    let mut database = Database::load(&sample.scope, design, &dataset)?;
+    // The other targets keep only foreign keys that one shard can check.
+    if advisor.options.target == Target::CockroachDb {
+        database.add_foreign_keys(&sample.scope, design);
+    }
+    let skew = skew::measure(&sample, design, &dataset, &database);
+    let replay = Replay::run(&mut database.cluster, &dataset);
+    let mut notes = sample.notes();
+    notes.extend(database.notes(advisor.options.target, design));
+    notes.extend(replay.failure_note());
+    let latency = replay.is_conclusive().then(|| latency::measure(advisor, design));
+    notes.extend(latency.iter().map(|result| match result {
+        Ok(latency) => latency.conditions.clone(),
+        Err(reason) => format!("p99 was not measured: {reason}."),
+    }));
+    Ok(Measurement {
+        metrics: Metrics {
+            data_skew: skew.data,
+            largest_tenant_share: skew.largest_tenant,
+            ..replay.metrics(advisor.input.workload.is_traced)
+        },
+        p99_ms: latency.and_then(Result::ok).map(|it| it.p99_ms),
+        rows: dataset.rows.iter().map(|it| it.len() as u64).sum(),
+        calls: replay.succeeded + replay.failed,
+        failed_calls: replay.failed,
+        notes,
+    })
 }
-/// A playground scenario of the design under its traffic, without the user's rows or literals.
-pub fn scenario(_advisor: &Advisor, _design: &Design) -> Result<String, String> {
-    Err("".into())
+
+fn comma_separated(items: impl IntoIterator<Item = String>) -> String {
+    Vec::from_iter(items).join(", ")
 }

@@ -1,0 +1,215 @@
+//! An in-process cluster with a design's tables.
+//!
+//! NOT NULL and CHECK constraints are left out, because they never change the shards of a call.
+
+use super::definitions::{Indexes, UsedNames, identifiers, vendor_hash};
+use super::scope::Scope;
+use super::{Dataset, comma_separated};
+use crate::export::{migrated_schema, quote};
+use crate::model::{Cell, Column, Design, Placement, Schema, Table, TableDesign, Target};
+use alloc::string::{String, ToString};
+use alloc::{format, vec::Vec};
+use shardlab_base::number::pluralize;
+use shardlab_lab_sql::parts::shape::identifier;
+use shardlab_sql::{Cluster, Settings};
+
+/// Rows per statement and node. Stops joins that explode on generated values.
+const WORK_LIMIT: u64 = 1_000_000;
+const ROWS_PER_INSERT: usize = 500;
+
+pub(super) struct Database {
+    pub(super) cluster: Cluster,
+    /// With the backfilled keys.
+    pub(super) schema: Schema,
+    /// The statements that have succeeded.
+    pub(super) script: Vec<String>,
+    tables_with_own_hash: usize,
+    refused_definitions: usize,
+}
+
+/// The design that shards nothing.
+pub(super) fn unsharded(schema: &Schema) -> Design {
+    let table = |it: &Table| TableDesign { table: it.name.clone(), ..TableDesign::default() };
+    Design { tables: schema.tables.iter().map(table).collect() }
+}
+
+impl Database {
+    /// `last_id` gives the value after which the sequence of a table's column starts.
+    pub(super) fn create(
+        scope: &Scope<'_>,
+        design: &Design,
+        shards: usize,
+        last_id: &dyn Fn(usize, usize) -> i64,
+    ) -> Self {
+        let schema = migrated_schema(&scope.advisor.input.schema, design);
+        let mut database = Self {
+            cluster: Cluster::new(Settings {
+                shards,
+                work_limit: WORK_LIMIT,
+                ..Settings::default()
+            }),
+            schema: Schema::default(),
+            script: Vec::new(),
+            tables_with_own_hash: 0,
+            refused_definitions: 0,
+        };
+        let (mut used, target) = (UsedNames::new(scope), scope.advisor.options.target);
+        let views = used.filter(&schema.views);
+        used.filter(&schema.prerequisites).into_iter().for_each(|sql| database.define(sql));
+        for &position in &scope.tables {
+            let (table, design) = (&schema.tables[position], &design.tables[position]);
+            let indexes = Indexes::new(table, design, target, &used);
+            let is_created = [true, false].into_iter().any(|has_defaults| {
+                let columns = table.columns.iter().enumerate().map(|(at, column)| {
+                    database.column_definition(column, has_defaults, || last_id(position, at))
+                });
+                let body = comma_separated(columns.chain(indexes.constraints.clone()));
+                database.create_table(&body, design, target)
+            });
+            database.refused_definitions += usize::from(!is_created);
+            indexes.statements.iter().for_each(|sql| database.define(sql));
+        }
+        views.into_iter().for_each(|sql| database.define(sql));
+        Self { schema, ..database }
+    }
+
+    pub(super) fn load(
+        scope: &Scope<'_>,
+        design: &Design,
+        dataset: &Dataset,
+    ) -> Result<Self, String> {
+        let last_id = |table: usize, column: usize| {
+            let ids =
+                dataset.rows[table].iter().filter_map(|row| row[column].as_ref()?.parse().ok());
+            ids.fold(0, i64::max)
+        };
+        let mut database = Self::create(scope, design, scope.advisor.options.shards, &last_id);
+        for &table in &scope.tables {
+            for rows in dataset.rows[table].chunks(ROWS_PER_INSERT) {
+                let sql = insert_rows(&database.schema.tables[table], rows);
+                database
+                    .run(&sql)
+                    .map_err(|it| format!("loading {}: {it}", scope.table(table).name))?;
+            }
+        }
+        Ok(database)
+    }
+
+    pub(super) fn run(&mut self, sql: &str) -> Result<(), String> {
+        self.cluster.run(sql).map_err(|it| it.to_string())?;
+        self.script.push(sql.into());
+        Ok(())
+    }
+
+    fn define(&mut self, sql: &str) {
+        self.refused_definitions += usize::from(self.run(sql).is_err());
+    }
+
+    fn supports(&mut self, expression: &str) -> bool {
+        self.cluster.describe(0, &format!("select {expression}"), &[]).is_ok()
+    }
+
+    /// Text stands in for a type that the engine lacks.
+    fn column_definition(
+        &mut self,
+        column: &Column,
+        has_default: bool,
+        last_id: impl Fn() -> i64,
+    ) -> String {
+        let is_supported = self.supports(&format!("null::{}", column.sql_type));
+        let sql_type = if is_supported { &column.sql_type } else { "text" };
+        let default = match (&column.generated, &column.default) {
+            _ if !has_default => String::new(),
+            _ if column.is_serial => {
+                format!(" generated by default as identity (start {})", last_id().saturating_add(1))
+            }
+            (Some(expression), _) => format!(" generated always as ({expression}) stored"),
+            (_, Some(default)) if self.supports(default) => format!(" default ({default})"),
+            _ => String::new(),
+        };
+        format!("{} {sql_type}{default}", identifier(&column.name))
+    }
+
+    fn create_table(&mut self, body: &str, design: &TableDesign, target: Target) -> bool {
+        let rule = match design.placement {
+            Placement::Unsharded => "none".into(),
+            Placement::Reference => "reference".into(),
+            _ => format!("hash ({})", identifiers(&design.key)),
+        };
+        let sql = format!("create table {} ({body}) shard by {rule}", identifier(&design.table));
+        let vendor = vendor_hash(target).filter(|_| design.placement.has_key());
+        if vendor.is_some_and(|vendor| self.run(&format!("{sql} using {vendor}")).is_ok()) {
+            return true;
+        }
+        let is_created = self.run(&sql).is_ok();
+        self.tables_with_own_hash += usize::from(is_created && vendor.is_some());
+        is_created
+    }
+
+    /// Adds the foreign keys that the target keeps unchanged. Those to reference tables are left
+    /// out: the target checks its local copy, whereas the engine would lock a row on another shard.
+    pub(super) fn add_foreign_keys(&mut self, scope: &Scope<'_>, design: &Design) {
+        for key in scope.tables.iter().flat_map(|it| &scope.table(*it).foreign_keys) {
+            let Some((table, link)) = scope.resolve(key) else { continue };
+            let (child, parent) = (&design.tables[table], &design.tables[link.parent]);
+            let is_paired = |pair| key.columns.iter().zip(&key.parent_columns).any(|it| it == pair);
+            let is_local = (child.placement, child.key.len())
+                == (parent.placement, parent.key.len())
+                && child.key.iter().zip(&parent.key).all(is_paired);
+            let is_kept = match scope.advisor.options.target {
+                Target::CockroachDb => true,
+                Target::Postgres | Target::Citus | Target::Vitess => is_local,
+                Target::MongoDb | Target::Cassandra | Target::DynamoDb => false,
+            };
+            if is_kept && parent.placement != Placement::Reference {
+                self.define(&format!(
+                    "alter table {} add foreign key ({}) references {} ({}) {}",
+                    identifier(&key.table),
+                    identifiers(&key.columns),
+                    identifier(&key.parent),
+                    identifiers(&key.parent_columns),
+                    key.actions
+                ));
+            }
+        }
+    }
+
+    pub(super) fn notes(&self, target: Target, design: &Design) -> Vec<String> {
+        let name = target.name();
+        let mut notes = Vec::from([match (vendor_hash(target), self.tables_with_own_hash) {
+            (None, _) => format!("Shardlab's own hash placed the rows; it lacks that of {name}."),
+            (_, 0) => format!("The hash of {name} placed the rows."),
+            (_, count) => format!(
+                "Shardlab lacks the hash of {name} for the keys of {}, and used its own there.",
+                pluralize(count, "table")
+            ),
+        }]);
+        if design.tables.iter().any(|it| !it.global_indexes.is_empty()) {
+            notes.push("Global indexes are synchronous and use Shardlab's own hash.".into());
+        }
+        if self.refused_definitions > 0 {
+            let count = pluralize(self.refused_definitions, "definition");
+            notes.push(format!("The run left out {count} that the simulator does not support."));
+        }
+        notes
+    }
+}
+
+/// The start of an INSERT, and the positions of the columns that it lists.
+pub(super) fn insert_head(table: &Table) -> (String, Vec<usize>) {
+    let columns = &table.columns;
+    let stored: Vec<_> = (0..columns.len()).filter(|it| columns[*it].generated.is_none()).collect();
+    let mut head = format!("insert into {}", identifier(&table.name));
+    if stored.len() < columns.len() {
+        head += &format!(" ({})", identifiers(stored.iter().map(|it| &columns[*it].name)));
+    }
+    (head, stored)
+}
+
+pub(super) fn insert_rows(table: &Table, rows: &[Vec<Cell>]) -> String {
+    let (head, columns) = insert_head(table);
+    let literal = |cell: &Cell| cell.as_deref().map_or_else(|| "null".into(), quote::literal);
+    let tuple =
+        |row: &Vec<Cell>| Vec::from_iter(columns.iter().map(|it| literal(&row[*it]))).join(",");
+    format!("{head} values ({})", Vec::from_iter(rows.iter().map(tuple)).join("),("))
+}

@@ -1,0 +1,129 @@
+//! DDL for the simulated database.
+
+use super::comma_separated;
+use super::scope::Scope;
+use crate::model::{Index, Table, TableDesign, Target};
+use alloc::collections::BTreeSet;
+use alloc::{format, string::String, vec::Vec};
+use shardlab_lab_sql::parts::shape::identifier;
+use shardlab_sql::{Dialect, parse::lexemes};
+
+pub(super) fn identifiers<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
+    comma_separated(names.into_iter().map(|it| identifier(it)))
+}
+
+/// The engine's keyword for the target's hash function.
+pub(super) fn vendor_hash(target: Target) -> Option<&'static str> {
+    match target {
+        Target::Postgres => Some("postgres"),
+        Target::Citus => Some("citus"),
+        Target::Vitess => Some("vitess_xxhash"),
+        Target::MongoDb => Some("mongodb"),
+        Target::Cassandra => Some("cassandra"),
+        Target::CockroachDb | Target::DynamoDb => None,
+    }
+}
+
+/// The columns that the target requires in each unique index.
+pub(super) fn required_in_unique(design: &TableDesign, target: Target) -> &[String] {
+    if target == Target::CockroachDb { &[] } else { &design.key }
+}
+
+#[derive(Default)]
+pub(super) struct Indexes {
+    /// Parts of CREATE TABLE.
+    pub(super) constraints: Vec<String>,
+    pub(super) statements: Vec<String>,
+}
+
+impl Indexes {
+    pub(super) fn new(
+        table: &Table,
+        design: &TableDesign,
+        target: Target,
+        used: &UsedNames,
+    ) -> Self {
+        let mut indexes = Self::default();
+        for index in &table.indexes {
+            indexes.add(index, design, target, used);
+        }
+        for column in &design.global_indexes {
+            let (table, column) = (identifier(&table.name), identifier(column));
+            indexes.statements.push(format!("create index on {table} ({column}) global"));
+        }
+        indexes
+    }
+
+    fn add(&mut self, index: &Index, design: &TableDesign, target: Target, used: &UsedNames) {
+        let is_unique = index.is_unique || index.is_primary;
+        let is_missing = |column: &&String| is_unique && !index.columns.contains(column);
+        let added: Vec<_> = required_in_unique(design, target).iter().filter(is_missing).collect();
+        let is_global = added.is_empty() && design.key.iter().any(|it| is_missing(&it));
+        let columns = match &index.expression {
+            // The engine would check such an index on every shard.
+            Some(_) if !is_unique || !design.key.is_empty() => return,
+            Some(expression) => expression.clone(),
+            None => identifiers(index.columns.iter().chain(added.iter().copied())),
+        };
+        if is_unique && !is_global && index.predicate.is_none() && index.expression.is_none() {
+            // An added column may be NULL.
+            let kind = if index.is_primary && added.is_empty() { "primary key" } else { "unique" };
+            let is_named = used.contains("constraint") && used.contains(&index.name);
+            let name = is_named.then(|| format!("constraint {} ", identifier(&index.name)));
+            return self
+                .constraints
+                .push(format!("{}{kind} ({columns})", name.unwrap_or_default()));
+        }
+        self.statements.push(format!(
+            "create {}index on {} ({columns}){}{}",
+            if is_unique { "unique " } else { "" },
+            identifier(&design.table),
+            if is_global { " global" } else { "" },
+            index.predicate.as_ref().map(|it| format!(" where {it}")).unwrap_or_default(),
+        ));
+    }
+}
+
+/// The words of a scope's types, defaults and templates, which include every name they refer to.
+pub(super) struct UsedNames(BTreeSet<String>);
+
+pub(super) fn words(text: &str) -> impl Iterator<Item = String> {
+    let words = text.split(|it: char| !it.is_alphanumeric() && it != '_');
+    words.filter(|it| !it.is_empty()).map(str::to_lowercase)
+}
+
+impl UsedNames {
+    pub(super) fn new(scope: &Scope<'_>) -> Self {
+        let columns = scope.tables.iter().flat_map(|it| &scope.table(*it).columns);
+        let texts = columns.flat_map(|it| it.default.iter().chain([&it.sql_type]));
+        let templates = scope.templates.keys().map(|it| scope.sql(*it));
+        Self(texts.map(String::as_str).chain(templates).flat_map(words).collect())
+    }
+
+    fn contains(&self, name: &str) -> bool {
+        !name.is_empty() && words(name).all(|it| self.0.contains(&it))
+    }
+
+    /// The CREATE statements whose objects are used, directly or by a later statement.
+    pub(super) fn filter<'s>(&mut self, statements: &'s [String]) -> Vec<&'s str> {
+        let mut kept = Vec::new();
+        for sql in statements.iter().rev() {
+            if created_name(sql).is_some_and(|name| self.contains(name)) {
+                self.0.extend(words(sql));
+                kept.push(sql.as_str());
+            }
+        }
+        kept.reverse();
+        kept
+    }
+}
+
+fn created_name(sql: &str) -> Option<&str> {
+    let tokens = lexemes(sql, Dialect::Postgres).ok()?;
+    let is_kind =
+        |it: &&str| matches!(&*it.to_lowercase(), "type" | "domain" | "sequence" | "view");
+    match tokens[tokens.iter().position(is_kind)? + 1..] {
+        ["if" | "IF", _, _, name, ..] | [_, ".", name, ..] | [name, ..] => Some(name),
+        [] => None,
+    }
+}

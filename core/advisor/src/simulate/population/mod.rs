@@ -1,0 +1,195 @@
+//! Rows that satisfy the schema's types, unique keys, checks and foreign keys.
+
+mod generate;
+
+use super::checks::Checks;
+use super::database::{Database, unsharded};
+use super::rows::{PartialRow, Rows, State, project};
+use super::scope::{Scope, unique_keys};
+use super::values::Values;
+use crate::model::{Cell, Table};
+use alloc::collections::BTreeMap;
+use alloc::{rc::Rc, vec::Vec};
+use shardlab_base::Rng;
+use shardlab_sql::types::DeclaredType;
+use shardlab_sql::{Dialect, Value, catalog};
+
+const MAX_ROWS_OF_UNKNOWN_TABLE: usize = 300;
+/// Bounds the rows that are attempted, including those for calls and parents.
+const MAX_ATTEMPTS: usize = 150_000;
+
+#[derive(Default)]
+pub(super) struct TableState {
+    pub(super) rows: Rows,
+    pub(super) unique_keys: Vec<Vec<usize>>,
+    /// Empty if the table is not simulated.
+    types: Vec<DeclaredType>,
+    /// The user's rows, from which `rows` are taken where possible.
+    supplied: Rows,
+    checks: Checks,
+    target_rows: usize,
+    has_failed: bool,
+    /// The number of the last distinct value, by column.
+    counters: BTreeMap<usize, u64>,
+}
+
+pub(super) struct Population<'a> {
+    scope: Rc<Scope<'a>>,
+    pub(super) tables: Vec<TableState>,
+    pub(super) values: Values,
+    pub(super) rng: Rng,
+    /// By table, the row that the current transaction last used. New rows prefer it as a parent.
+    pub(super) recent: BTreeMap<usize, usize>,
+    pub(super) user_rows: usize,
+    /// The tables whose rows wait for a parent to be generated.
+    ancestry: Vec<usize>,
+    /// Parents that close a cycle of foreign keys.
+    deferred: Vec<(usize, PartialRow)>,
+    remaining_attempts: usize,
+}
+
+/// The size of the real table, if known.
+pub(super) fn real_rows(table: &Table) -> Option<u64> {
+    table.rows.max((!table.sample.is_empty()).then_some(table.sample.len() as u64))
+}
+
+impl<'a> Population<'a> {
+    /// Half of `budget` is divided equally among the tables, and half by their sizes.
+    pub(super) fn new(scope: &Rc<Scope<'a>>, budget: usize) -> Self {
+        let design = unsharded(&scope.advisor.input.schema);
+        let mut values = Values::new(Database::create(scope, &design, 1, &|_, _| 0).cluster);
+        let catalog = Rc::clone(values.cluster.gateway().catalog());
+        let mut tables: Vec<_> = design.tables.iter().map(|_| TableState::default()).collect();
+        let sizes = scope.tables.iter().filter_map(|it| real_rows(scope.table(*it)));
+        let scale = (budget / 2) as f64 / sizes.fold(1.0, |sum, it| sum + it as f64);
+        let floor = (budget / 2 / scope.tables.len().max(1)).max(1);
+        for &position in &scope.tables {
+            let (table, state) = (scope.table(position), &mut tables[position]);
+            let Some(created) = catalog.tables.get(&table.name) else { continue };
+            state.types = created.columns.iter().map(catalog::Column::declared_type).collect();
+            state.checks = Checks::new(table, &state.types, &mut values);
+            state.unique_keys = unique_keys(table);
+            state.target_rows = match real_rows(table) {
+                Some(rows) => rows.min(floor as u64 + (rows as f64 * scale) as u64) as usize,
+                None => floor.min(MAX_ROWS_OF_UNKNOWN_TABLE),
+            };
+        }
+        let mut population = Self {
+            scope: Rc::clone(scope),
+            tables,
+            values,
+            rng: Rng::derive(0, 0),
+            recent: BTreeMap::new(),
+            user_rows: 0,
+            ancestry: Vec::new(),
+            deferred: Vec::new(),
+            remaining_attempts: MAX_ATTEMPTS,
+        };
+        for &table in &scope.tables {
+            population.tables[table].supplied = population.parse_sample(table);
+        }
+        population
+    }
+
+    pub(super) fn cast(&self, table: usize, column: usize, value: &Value) -> Option<Value> {
+        self.tables[table].types.get(column)?.cast(value, Dialect::Postgres).ok()
+    }
+
+    fn parse(&self, table: usize, column: usize, text: &str) -> Option<Value> {
+        self.cast(table, column, &Value::Text(text.into()))
+    }
+
+    /// Converts the user's rows. Those that do not fit their types are skipped.
+    fn parse_sample(&self, table: usize) -> Rows {
+        let (mut rows, width) = (Rows::default(), self.tables[table].types.len());
+        let value = |(column, cell): (usize, &Cell)| {
+            cell.as_ref().map_or(Some(Value::Null), |text| self.parse(table, column, text))
+        };
+        for cells in self.scope.table(table).sample.iter().filter(|it| it.len() == width) {
+            if let Some(row) = cells.iter().enumerate().map(value).collect() {
+                rows.push(row, State::Loaded);
+            }
+        }
+        rows
+    }
+
+    /// Adds rows until each table has its share: the user's if there are any.
+    pub(super) fn fill(&mut self) {
+        for &table in &Rc::clone(&self.scope).tables {
+            let state = &self.tables[table];
+            let (supplied, target) = (state.supplied.values.len(), state.target_rows);
+            let missing =
+                if supplied > 0 { 0 } else { target.saturating_sub(state.rows.loaded_count) };
+            for position in 0..supplied {
+                if self.rng.below(supplied as u64) < target as u64 {
+                    self.add_supplied(table, position);
+                }
+            }
+            for _ in 0..missing {
+                self.recent.clear();
+                self.add(table, &PartialRow::new(), State::Loaded);
+            }
+        }
+        self.settle();
+    }
+
+    fn add_supplied(&mut self, table: usize, position: usize) -> Option<usize> {
+        let state = &mut self.tables[table];
+        let row = state.supplied.values[position].iter().cloned().enumerate().collect();
+        self.conflict(table, &row)
+            .or_else(|| self.add(table, &row, State::Loaded).inspect(|_| self.user_rows += 1))
+    }
+
+    pub(super) fn conflict(&mut self, table: usize, row: &PartialRow) -> Option<usize> {
+        let state = &mut self.tables[table];
+        state.rows.conflict(&state.unique_keys, row)
+    }
+
+    /// Whether the table has as many rows as the real one.
+    pub(super) fn is_full(&self, table: usize) -> bool {
+        let loaded = self.tables[table].rows.loaded_count as u64;
+        real_rows(self.scope.table(table)).is_some_and(|rows| loaded >= rows)
+    }
+
+    /// A row with the `known` values or the same unique key, from the sample or the user's rows.
+    pub(super) fn find(&mut self, table: usize, known: &PartialRow) -> Option<usize> {
+        let found = self.tables[table].rows.find(known).first().copied();
+        let row = found.or_else(|| self.conflict(table, known)).or_else(|| {
+            let position = *self.tables[table].supplied.find(known).first()?;
+            self.add_supplied(table, position)
+        })?;
+        self.recent.insert(table, row);
+        Some(row)
+    }
+
+    pub(super) fn find_or_add(&mut self, table: usize, known: &PartialRow) -> Option<usize> {
+        self.find(table, known).or_else(|| self.add(table, known, State::Loaded))
+    }
+
+    /// Adds the deferred parents, then drops the rows that still lack a declared parent.
+    pub(super) fn settle(&mut self) {
+        while let Some((table, known)) = self.deferred.pop() {
+            self.find_or_add(table, &known);
+        }
+        let scope = Rc::clone(&self.scope);
+        while scope.tables.iter().filter(|it| self.drop_orphans(**it)).count() > 0 {}
+    }
+
+    fn drop_orphans(&mut self, table: usize) -> bool {
+        let mut has_dropped = false;
+        for link in self.scope.links[table].iter().filter(|it| it.is_declared) {
+            for row in 0..self.tables[table].rows.values.len() {
+                let rows = &self.tables[table].rows;
+                let key = project(&rows.values[row], &link.columns, &link.parent_columns);
+                if rows.states[row] == State::Loaded
+                    && !key.values().any(Value::is_null)
+                    && self.tables[link.parent].rows.choose(&key, 0).is_none()
+                {
+                    self.tables[table].rows.states[row] = State::Dropped;
+                    has_dropped = true;
+                }
+            }
+        }
+        has_dropped
+    }
+}

@@ -1,0 +1,104 @@
+//! Counts the shards that each call touches, by the definitions in `search`.
+
+use super::Dataset;
+use super::skew::peak_to_mean;
+use crate::model::Metrics;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::{String, ToString};
+use alloc::{format, vec, vec::Vec};
+use shardlab_sql::Cluster;
+
+/// With fewer transactions per shard, load skew is mostly sampling noise.
+const MIN_TRANSACTIONS_PER_SHARD: u64 = 20;
+const MAX_ROWS_PROCESSED: u64 = 50_000_000;
+
+#[derive(Default)]
+pub(super) struct Replay {
+    pub(super) succeeded: u64,
+    pub(super) failed: u64,
+    single_shard: u64,
+    scatters: u64,
+    /// Calls by shard.
+    load: Vec<f64>,
+    /// Excludes those that a failure leaves undecided.
+    transactions: u64,
+    cross_shard: u64,
+    /// By template, the number of failures and the first error.
+    errors: BTreeMap<usize, (u64, String)>,
+}
+
+impl Replay {
+    /// Each call commits on its own, so that a failure does not abort the calls after it.
+    pub(super) fn run(cluster: &mut Cluster, dataset: &Dataset) -> Self {
+        let mut replay = Self { load: vec![0.0; cluster.shards().len()], ..Self::default() };
+        for transaction in &dataset.transactions {
+            let failed = replay.failed;
+            let shards: BTreeSet<_> = transaction
+                .iter()
+                .flat_map(|(template, sql)| replay.call(cluster, *template, sql))
+                .collect();
+            replay.transactions += u64::from(shards.len() > 1 || replay.failed == failed);
+            replay.cross_shard += u64::from(shards.len() > 1);
+        }
+        replay
+    }
+
+    fn call(&mut self, cluster: &mut Cluster, template: usize, sql: &str) -> Vec<usize> {
+        let result = match cluster.rows_processed < MAX_ROWS_PROCESSED {
+            true => cluster.run(sql).map_err(|it| it.to_string()),
+            false => Err("the run reached its limit of processed rows".into()),
+        };
+        match result {
+            Ok(replies) => {
+                let shards = cluster.footprint(0).statement.clone();
+                self.record(&shards, replies.iter().any(|it| it.traffic.scatters));
+                shards
+            }
+            Err(error) => {
+                self.failed += 1;
+                self.errors.entry(template).or_insert((0, error)).0 += 1;
+                Vec::new()
+            }
+        }
+    }
+
+    fn record(&mut self, shards: &[usize], scatters: bool) {
+        self.succeeded += 1;
+        self.single_shard += u64::from(shards.len() <= 1);
+        self.scatters += u64::from(scatters && shards.len() > 1);
+        shards.iter().for_each(|it| self.load[*it] += 1.0);
+        if shards.is_empty() {
+            // Any shard can serve a read of reference tables.
+            let share = 1.0 / self.load.len() as f64;
+            self.load.iter_mut().for_each(|it| *it += share);
+        }
+    }
+
+    pub(super) fn is_conclusive(&self) -> bool {
+        self.succeeded > self.failed
+    }
+
+    pub(super) fn metrics(&self, is_traced: bool) -> Metrics {
+        let per_call = |count: f64| self.is_conclusive().then(|| count / self.succeeded as f64);
+        let has_transactions =
+            |count| is_traced && self.is_conclusive() && self.transactions >= count;
+        Metrics {
+            single_shard_share: per_call(self.single_shard as f64),
+            scatter_share: per_call(self.scatters as f64),
+            shards_per_call: per_call(self.load.iter().sum()),
+            cross_shard_share: has_transactions(1)
+                .then(|| self.cross_shard as f64 / self.transactions as f64),
+            load_skew: peak_to_mean(&self.load)
+                .filter(|_| has_transactions(MIN_TRANSACTIONS_PER_SHARD * self.load.len() as u64)),
+            ..Metrics::default()
+        }
+    }
+
+    pub(super) fn failure_note(&self) -> Option<String> {
+        let (_, error) = self.errors.values().max()?;
+        let (failed, all) = (self.failed, self.failed + self.succeeded);
+        Some(format!(
+            "{failed} of {all} calls failed and are left out of the shares. For example: {error}."
+        ))
+    }
+}

@@ -1,0 +1,78 @@
+//! The rows and calls that all designs are tested with.
+
+use super::population::Population;
+use super::scope::Scope;
+use super::{arguments, trace};
+use crate::Advisor;
+use crate::model::Call;
+use alloc::{format, rc::Rc, string::String, vec::Vec};
+use shardlab_base::number::pluralize;
+
+#[derive(Clone, Copy)]
+pub(super) struct Limits {
+    pub(super) tables: usize,
+    /// Excludes the rows that calls and foreign keys ask for.
+    pub(super) rows: usize,
+    pub(super) calls: usize,
+    /// Whether to sample whole transactions of a log, as opposed to single calls.
+    pub(super) has_transactions: bool,
+}
+
+#[derive(Default)]
+pub(super) struct SampledCall {
+    pub(super) call: Call,
+    /// The table and position of each row that the call inserts.
+    pub(super) inserted: Vec<(usize, usize)>,
+    /// Whether such a row may exist already, as when the sample lacks the DELETE before it.
+    pub(super) may_conflict: bool,
+}
+
+pub(super) struct Sample<'a> {
+    pub(super) scope: Rc<Scope<'a>>,
+    pub(super) population: Population<'a>,
+    pub(super) transactions: Vec<Vec<SampledCall>>,
+}
+
+impl<'a> Sample<'a> {
+    pub(super) fn new(advisor: &'a Advisor, limits: Limits) -> Self {
+        let scope = Rc::new(Scope::new(advisor, limits.tables, usize::MAX));
+        let mut population = Population::new(&scope, limits.rows);
+        let mut transactions;
+        if advisor.input.workload.is_traced {
+            transactions = trace::draw(&scope, limits);
+            trace::add_rows(&scope, &mut population, &mut transactions);
+            population.fill();
+        } else {
+            population.fill();
+            transactions = arguments::draw(&scope, &mut population, limits.calls);
+            population.settle();
+        }
+        Self { scope, population, transactions }
+    }
+
+    pub(super) fn notes(&self) -> Vec<String> {
+        let mut columns = self.scope.tables.iter().flat_map(|it| &self.scope.table(*it).columns);
+        let rows = match self.population.user_rows {
+            0 if columns.any(|it| it.stats.is_some()) => {
+                "The rows were generated from the statistics and relations.".into()
+            }
+            0 => "The rows were generated from the schema, so they cannot show data skew.".into(),
+            count => format!(
+                "The run used {} from your files and generated any others.",
+                pluralize(count, "row")
+            ),
+        };
+        let calls = match self.transactions.len() {
+            0 => "There were no statements to replay.".into(),
+            count if self.scope.advisor.input.workload.is_traced => format!(
+                "The run replayed {} from the log. Where the log does not name a row's parent, \
+                 the rows of one transaction are assumed to share it.",
+                pluralize(count, "transaction")
+            ),
+            _ => "Statements were drawn by their call counts and given generated values, so they \
+                  cannot show load skew or cross-shard transactions."
+                .into(),
+        };
+        [rows, calls].into_iter().chain(self.scope.note()).collect()
+    }
+}

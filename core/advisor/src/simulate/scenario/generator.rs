@@ -1,0 +1,206 @@
+//! The rows and queries of a scenario. Each is tried on an in-process cluster first.
+
+use crate::access::{Binding, Operation, Shape};
+use crate::input::instantiate;
+use crate::model::{Design, Kind};
+use crate::simulate::arguments::{ARRAY_LENGTH, Parameter, parameters};
+use crate::simulate::comma_separated;
+use crate::simulate::database::{Database, insert_head};
+use crate::simulate::insert::InsertRewrite;
+use crate::simulate::scope::{Scope, positions, unique_keys};
+use crate::simulate::skew::distinct_keys;
+use crate::simulate::values::Values;
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString};
+use alloc::{format, vec::Vec};
+use shardlab_lab_sql::parts::shape::identifier;
+
+pub(super) const ROWS: u64 = 300;
+/// Workload parameters: the number of an existing row, and that of a new one.
+pub(super) const ROW: &str = ":row_no";
+pub(super) const NEW_ROW: &str = ":new_no";
+const MAX_TENANTS: u64 = 100;
+/// Separates the rows of one INSERT. Exceeds the number of requests in a scenario.
+const NEW_ROW_STRIDE: usize = 2_000;
+const MAX_QUERY_BYTES: usize = 6_000;
+const MIN_HOT_SHARE: f64 = 0.1;
+
+pub(super) struct Query {
+    pub(super) name: String,
+    pub(super) sql: String,
+    pub(super) weight: f64,
+}
+
+pub(super) struct Generator<'g> {
+    scope: &'g Scope<'g>,
+    design: &'g Design,
+    pub(super) database: Database,
+    values: Values,
+    /// The number of values of each table's columns that hold a tenant. Others differ in each row.
+    tenants: BTreeMap<(usize, usize), u64>,
+}
+
+impl<'g> Generator<'g> {
+    pub(super) fn new(scope: &'g Scope<'g>, design: &'g Design) -> Self {
+        let database =
+            Database::create(scope, design, scope.advisor.options.shards, &|_, _| ROWS as i64);
+        let values = Values::new(database.cluster.clone());
+        let mut generator = Self { scope, design, database, values, tenants: BTreeMap::new() };
+        generator.find_tenants();
+        scope.tables.iter().for_each(|table| generator.fill(*table));
+        generator.values.cluster = generator.database.cluster.clone();
+        generator
+    }
+
+    fn key(&self, table: usize) -> Vec<usize> {
+        positions(&self.database.schema.tables[table], &self.design.tables[table].key)
+    }
+
+    /// A group has tenants if one of its tables can repeat a key.
+    fn find_tenants(&mut self) {
+        let distinct = distinct_keys(self.scope, self.design);
+        let mut groups = BTreeMap::new();
+        for &table in &self.scope.tables {
+            if !unique_keys(self.scope.table(table)).contains(&self.key(table)) {
+                let count = groups.entry(&self.design.tables[table].group).or_insert(None);
+                *count = distinct[table].map(|it| (it as u64).clamp(1, MAX_TENANTS)).max(*count);
+            }
+        }
+        for &table in &self.scope.tables {
+            for link in &self.scope.links[table] {
+                for (column, target) in link.columns.iter().zip(&link.parent_columns) {
+                    let count = self.tenants.get(&(link.parent, *target)).copied();
+                    self.tenants.extend(count.map(|it| ((table, *column), it)));
+                }
+            }
+            if let Some(count) = groups.get(&self.design.tables[table].group) {
+                let key = self.key(table).into_iter();
+                self.tenants.extend(key.map(|it| ((table, it), count.unwrap_or(MAX_TENANTS))));
+            }
+        }
+    }
+
+    /// The estimated share of the largest tenant, if uniform traffic would fall well short of it.
+    pub(super) fn hot_share(&self) -> Option<f64> {
+        let mut candidates = self.scope.advisor.ranking.candidates.iter();
+        let share =
+            candidates.find(|it| it.design == *self.design)?.estimated.largest_tenant_share?;
+        let uniform = 1.0 / *self.tenants.values().min().unwrap_or(&ROWS) as f64;
+        (share > MIN_HOT_SHARE.max(2.0 * uniform)).then(|| (share - uniform) / (1.0 - uniform))
+    }
+
+    fn value(&mut self, table: usize, column: usize, row: &str) -> String {
+        let tenant =
+            self.tenants.get(&(table, column)).map(|count| format!("({row} % {count} + 1)"));
+        let sql_type = &self.database.schema.tables[table].columns[column].sql_type;
+        self.values.expression(sql_type, tenant.as_deref().unwrap_or(row))
+    }
+
+    /// The value for the row at `offset` in an INSERT. One column of each unique key is new.
+    fn inserted_value(&mut self, table: usize, column: usize, offset: usize) -> String {
+        let is_reference =
+            |at: &usize| self.scope.links[table].iter().any(|it| it.columns.contains(at));
+        let freedom = |at: &&usize| (!self.tenants.contains_key(&(table, **at)), !is_reference(at));
+        let definition = self.scope.table(table);
+        if !unique_keys(definition).iter().any(|it| it.iter().max_by_key(freedom) == Some(&column))
+        {
+            return self.value(table, column, ROW);
+        }
+        self.values.expression(
+            &definition.columns[column].sql_type,
+            &plus(NEW_ROW, offset * NEW_ROW_STRIDE),
+        )
+    }
+
+    /// A table whose rows are refused stays empty.
+    fn fill(&mut self, table: usize) {
+        let (head, columns) = insert_head(&self.database.schema.tables[table]);
+        let values = comma_separated(columns.into_iter().map(|it| self.value(table, it, "i")));
+        let sql = format!("{head} select {values} from generate_series(1, {ROWS}) i");
+        let _ = self
+            .database
+            .run(&sql)
+            .or_else(|_| self.database.run(&(sql + " on conflict do nothing")));
+    }
+
+    /// Most frequent first, weighted by their shares of all calls.
+    pub(super) fn logged_queries(&mut self) -> Vec<Query> {
+        let templates = self.scope.templates.iter();
+        let mut queries: Vec<_> = templates.map(|(at, shape)| self.query(*at, shape)).collect();
+        queries.retain(|it| self.runs(&it.sql));
+        queries.sort_by(|a, b| b.weight.total_cmp(&a.weight));
+        queries
+    }
+
+    fn query(&mut self, template: usize, shape: &Shape) -> Query {
+        let (scope, design) = (self.scope, self.design);
+        let parameters = parameters(scope.sql(template), &mut self.values);
+        let arguments =
+            parameters.into_iter().enumerate().map(|(at, it)| self.argument(shape, at, it));
+        let sql = instantiate(scope.sql(template), &Vec::from_iter(arguments));
+        let key = &mut |table: usize, offset: usize, name: &str| {
+            let column = self.database.schema.tables[table].position(name).unwrap_or(0);
+            self.inserted_value(table, column, offset)
+        };
+        Query {
+            name: scope.table(shape.accesses[0].table).name.clone(),
+            sql: InsertRewrite { scope, design, ignores_conflicts: true, key }.apply(template, sql),
+            weight: scope.share([template].into_iter()),
+        }
+    }
+
+    fn argument(&mut self, shape: &Shape, at: usize, parameter: Parameter) -> String {
+        let Some(&Some((table, column))) = shape.parameters.get(at) else {
+            return parameter.fallback;
+        };
+        let is_insert =
+            shape.accesses.iter().any(|it| it.table == table && it.operation == Operation::Insert);
+        let is_list =
+            parameter.is_array && self.scope.table(table).columns[column].kind != Kind::Array;
+        let mut value = |offset| match is_insert {
+            true => self.inserted_value(table, column, offset),
+            false => self.value(table, column, &plus(ROW, offset)),
+        };
+        if is_list {
+            return format!("(array[{}])", comma_separated((0..ARRAY_LENGTH).map(value)));
+        }
+        let offset = shape.classes.iter().find_map(|class| match class {
+            Binding::List(list) => list.iter().position(|it| *it == at),
+            _ => None,
+        });
+        value(offset.unwrap_or(0))
+    }
+
+    pub(super) fn key_lookups(&mut self) -> Vec<Query> {
+        let mut queries = Vec::new();
+        for &table in &self.scope.tables {
+            let definition = self.database.schema.tables[table].clone();
+            let keys = [self.key(table), positions(&definition, definition.primary_key())];
+            let Some(key) = keys.into_iter().find(|it| !it.is_empty()) else { continue };
+            let term = |at: usize| {
+                format!(
+                    "{} = {}",
+                    identifier(&definition.columns[at].name),
+                    self.value(table, at, ROW)
+                )
+            };
+            let filter = Vec::from_iter(key.into_iter().map(term)).join(" and ");
+            let sql = format!("select * from {} where {filter}", identifier(&definition.name));
+            queries.push(Query { name: definition.name, sql, weight: 1.0 });
+        }
+        queries.retain(|it| self.runs(&it.sql));
+        queries
+    }
+
+    fn runs(&mut self, sql: &str) -> bool {
+        sql.len() <= MAX_QUERY_BYTES
+            && [1, ROWS / 2, ROWS].into_iter().zip(ROWS + 1..).all(|(row, new_row)| {
+                let sql = sql.replace(ROW, &row.to_string()).replace(NEW_ROW, &new_row.to_string());
+                self.values.cluster.clone().run(&sql).is_ok()
+            })
+    }
+}
+
+fn plus(operand: &str, offset: usize) -> String {
+    if offset == 0 { operand.into() } else { format!("({operand} + {offset})") }
+}

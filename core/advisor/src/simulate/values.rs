@@ -1,0 +1,111 @@
+//! Numbers the values of each type, so that equal numbers give equal keys in all tables.
+
+use crate::model::Cell;
+use alloc::collections::BTreeMap;
+use alloc::{format, string::String, vec::Vec};
+use shardlab_sql::value::Type;
+use shardlab_sql::{Cluster, Dialect, Value};
+
+const BLOCK_SIZE: u64 = 128;
+/// Stands for the number in a pattern. No SQL text contains it.
+const PLACEHOLDER: &str = "\0";
+
+/// Valid text for types that PostgreSQL has and the engine lacks, by a part of their names.
+const FOREIGN_TYPES: [(&str, &str); 8] = [
+    ("inet", "'10.0.' || # / 256 % 256 || '.' || # % 256"),
+    ("cidr", "'10.0.' || # / 256 % 256 || '.' || # % 256"),
+    ("macaddr", "(100000000000 + #)::text"),
+    ("multirange", "'{}'"),
+    ("range", "'empty'"),
+    ("point", "# || ',0'"),
+    ("hstore", "''"),
+    ("time", "'12:00'"),
+];
+
+pub(super) fn to_cell(value: &Value) -> Cell {
+    (!value.is_null()).then(|| value.to_text(Dialect::Postgres))
+}
+
+pub(super) struct Values {
+    /// Has the schema's types and tables.
+    pub(super) cluster: Cluster,
+    patterns: BTreeMap<String, String>,
+    blocks: BTreeMap<(String, u64), Vec<Value>>,
+}
+
+impl Values {
+    pub(super) fn new(cluster: Cluster) -> Self {
+        Self { cluster, patterns: BTreeMap::new(), blocks: BTreeMap::new() }
+    }
+
+    /// An expression for the value whose number is the SQL operand `number`.
+    pub(super) fn expression(&mut self, sql_type: &str, number: &str) -> String {
+        if !self.patterns.contains_key(sql_type) {
+            let pattern = self.find_pattern(sql_type);
+            self.patterns.insert(sql_type.into(), pattern);
+        }
+        self.patterns[sql_type].replace(PLACEHOLDER, number)
+    }
+
+    /// NULL if no value of the type is known.
+    pub(super) fn nth(&mut self, sql_type: &str, number: u64) -> Value {
+        let first = number - number % BLOCK_SIZE;
+        let key = (String::from(sql_type), first);
+        if !self.blocks.contains_key(&key) {
+            let (value, last) = (self.expression(sql_type, "i"), first + BLOCK_SIZE - 1);
+            let block = self.select(&format!("{value} from generate_series({first}, {last}) i"));
+            self.blocks.insert(key.clone(), block.unwrap_or_default());
+        }
+        self.blocks[&key].get((number - first) as usize).cloned().unwrap_or(Value::Null)
+    }
+
+    /// The value of a literal from the log.
+    pub(super) fn parse(&mut self, literal: &str) -> Option<Value> {
+        match literal.strip_prefix('\'').and_then(|it| it.strip_suffix('\'')) {
+            Some(text) => Some(Value::Text(text.replace("''", "'").as_str().into())),
+            None => {
+                literal.parse().ok().map(Value::Integer).or_else(|| self.select(literal)?.pop())
+            }
+        }
+    }
+
+    fn select(&mut self, rest: &str) -> Option<Vec<Value>> {
+        let reply = self.cluster.run(&format!("select {rest}")).ok()?.pop()?;
+        reply.rows.iter().map(|row| row.first().cloned()).collect()
+    }
+
+    /// The first candidate that fits the type's precision and domain constraints.
+    fn find_pattern(&mut self, sql_type: &str) -> String {
+        let described = self.cluster.describe(0, &format!("select null::{sql_type}"), &[]);
+        let Some((_, data_type)) = described.ok().and_then(|mut it| it.columns.pop()) else {
+            let known = FOREIGN_TYPES.iter().find(|it| sql_type.contains(it.0));
+            let scalar = known.map_or("#::text", |it| it.1);
+            return if sql_type.ends_with(']') { "'{}'" } else { scalar }.replace('#', PLACEHOLDER);
+        };
+        for candidate in candidates(data_type) {
+            let bare = candidate.replace('#', PLACEHOLDER).replace("TYPE", sql_type);
+            let bare = if bare == PLACEHOLDER { bare } else { format!("({bare})") };
+            let cast = format!("{bare}::{sql_type}");
+            let samples = ["0", "1999999999"].map(|it| cast.replace(PLACEHOLDER, it));
+            if self.select(&samples.join(", ")).is_some() {
+                return if data_type.is_integer() { bare } else { cast };
+            }
+        }
+        "null".into()
+    }
+}
+
+fn candidates(data_type: Type) -> &'static [&'static str] {
+    match data_type {
+        Type::Boolean => &["# % 2 = 1"],
+        Type::Uuid => &["md5(#::text)"],
+        Type::Bytes => &["#::text"],
+        Type::Date | Type::Timestamp | Type::TimestampTz => &["date '2025-01-01' + # % 30000"],
+        Type::Time => &["time '00:00' + # % 86400 * interval '1 second'"],
+        Type::Interval => &["# * interval '1 second'"],
+        Type::Json | Type::Jsonb | Type::Array(_) => &["'{}'"],
+        Type::Enum(_) => &["(enum_range(null::TYPE))[1 + # % cardinality(enum_range(null::TYPE))]"],
+        _ if data_type.is_string() => &["#", "'user' || # || '@example.com'"],
+        _ => &["#", "# + 1", "# % 30000", "# % 100", "1 + # % 5", "2000 + # % 25", "0"],
+    }
+}
