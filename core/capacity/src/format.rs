@@ -27,7 +27,8 @@ pub(crate) fn dollars(amount: f64) -> String {
     format!("${}", count(amount))
 }
 
-pub(crate) fn bytes(bytes: f64) -> String {
+#[must_use]
+pub fn bytes(bytes: f64) -> String {
     let units = [(1e15, "PB"), (1e12, "TB"), (1e9, "GB"), (1e6, "MB")];
     let (size, unit) = units.into_iter().find(|(size, _)| bytes >= *size).unwrap_or((1e3, "kB"));
     format!("{} {unit}", decimal(bytes / size))

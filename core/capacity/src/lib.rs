@@ -19,8 +19,9 @@ mod model;
 mod plan;
 mod report;
 
+pub use format::bytes as format_bytes;
 pub use inputs::{FIELDS, Field, InputError, Inputs, Section};
 pub use load_test::{LoadTest, Measurement};
-pub use model::{Demand, Design, Resource, Sizing};
+pub use model::{Demand, Design, Resource, SECONDS_PER_MONTH, Sizing};
 pub use plan::{Plan, Remedy};
 pub use report::Table;

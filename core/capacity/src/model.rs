@@ -3,7 +3,7 @@
 use crate::Inputs;
 use serde::Serialize;
 
-const SECONDS_PER_MONTH: f64 = 30.0 * 86_400.0;
+pub const SECONDS_PER_MONTH: f64 = 30.0 * 86_400.0;
 
 /// Rounds up, saturating. `f64::ceil` requires `std`.
 pub(crate) fn ceil(value: f64) -> u64 {

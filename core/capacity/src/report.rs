@@ -15,7 +15,8 @@ pub struct Table {
 }
 
 impl Resource {
-    fn name(self) -> &'static str {
+    #[must_use]
+    pub fn name(self) -> &'static str {
         match self {
             Self::Reads => "read load",
             Self::Writes => "write load",

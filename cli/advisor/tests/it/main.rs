@@ -1,1 +1,3 @@
 //! Tests of the advisor and its commands, linked as one binary.
+mod access;
+mod answer;

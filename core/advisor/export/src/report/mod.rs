@@ -8,6 +8,7 @@ mod sections;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+pub use sections::percent;
 use shardlab_advisor_model::Report;
 
 const STYLE: &str = concat!(

@@ -26,7 +26,8 @@ const METRICS: [Metric; 7] = [
 const HEADLINE_METRICS: usize = 4;
 
 /// Only none and all are shown as 0 % and 100 %.
-fn percent(share: f64) -> String {
+#[must_use]
+pub fn percent(share: f64) -> String {
     match share {
         1e-9..0.0005 => "< 0.1 %".into(),
         0.9995..0.999_999_999 => "> 99.9 %".into(),

@@ -1,0 +1,77 @@
+//! The recommended design in one paragraph.
+
+use super::{list, percent};
+use crate::Advisor;
+use crate::model::{Candidate, Design, Placement, TableDesign};
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use core::cmp::Reverse;
+use shardlab_base::number::pluralize;
+
+const MAX_DESCRIBED_GROUPS: usize = 3;
+
+pub(super) fn summary(advisor: &Advisor, best: &Candidate) -> String {
+    let tables = &best.design.tables;
+    let placed =
+        |placement| list(tables.iter().filter(|it| it.placement == placement).map(|it| &it.table));
+    let indexes = tables
+        .iter()
+        .flat_map(|table| table.global_indexes.iter().map(|it| format!("{}.{it}", table.table)));
+    let steps = [
+        ("First add the key to", placed(Placement::Backfill), ", and fill it from the parent rows"),
+        ("Copy", placed(Placement::Reference), " to every shard"),
+        ("Leave", placed(Placement::Unsharded), " unsharded"),
+        ("Keep a global index on", list(indexes), ""),
+    ];
+    let mut sentences = groups(&best.design);
+    sentences.extend(
+        steps
+            .iter()
+            .filter(|it| !it.1.is_empty())
+            .map(|(verb, names, rest)| format!("{verb} {names}{rest}.")),
+    );
+    sentences.push(outcome(advisor, best));
+    sentences.join(" ")
+}
+
+fn groups(design: &Design) -> Vec<String> {
+    let mut groups: BTreeMap<&str, Vec<&TableDesign>> = BTreeMap::new();
+    for table in design.tables.iter().filter(|it| it.placement.has_key()) {
+        groups.entry(&table.group).or_default().push(table);
+    }
+    let mut groups: Vec<_> = groups.into_values().collect();
+    groups.sort_by_key(|it| Reverse(it.len()));
+    let others = groups.split_off(groups.len().min(MAX_DESCRIBED_GROUPS)).concat().len();
+    let others =
+        (others > 0).then(|| format!("Other keys shard {}.", pluralize(others, "more table")));
+    groups.iter().map(|it| group(it)).chain(others).collect()
+}
+
+fn group(tables: &[&TableDesign]) -> String {
+    let (first, names) = (tables[0], list(tables.iter().map(|it| &it.table)));
+    let key = match tables.iter().all(|it| it.key == first.key) {
+        true => list(&first.key),
+        false => format!(
+            "{} ({}.{} and its counterparts)",
+            first.group,
+            first.table,
+            first.key.join(", ")
+        ),
+    };
+    let together = if tables.len() > 1 { " together" } else { "" };
+    format!("Shard {names}{together} by {key}.")
+}
+
+fn outcome(advisor: &Advisor, best: &Candidate) -> String {
+    let Some(share) = best.estimated.single_shard_share else {
+        return "Without queries, this is a first answer from keys and relations alone.".into();
+    };
+    let baseline = advisor.ranking.candidates.iter().find(|it| it.is_baseline && !best.is_baseline);
+    let comparison = baseline
+        .and_then(|it| it.estimated.single_shard_share)
+        .map(|it| format!(", against {} with the first column of each primary key", percent(it)));
+    format!(
+        "By the cost model, {} of the understood calls need one shard{}.",
+        percent(share),
+        comparison.unwrap_or_default()
+    )
+}
