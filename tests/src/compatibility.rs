@@ -27,7 +27,7 @@ pub fn update(options: &Options) -> Result<()> {
     let path = paths::root().join("docs/compatibility.md");
     let page = paths::read(&path)?;
     let (introduction, _) = page.split_once(MARKER).ok_or("the page has no marker")?;
-    let server = Server::start("compatibility")?;
+    let server = Server::start()?;
     let sections = [
         application_table(&server.connection_string(), &options.applications)?,
         regression_table(&server.connection_string(), &options.regress)?,

@@ -21,11 +21,6 @@ pub fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from)
 }
 
-#[must_use]
-pub fn is_superuser() -> bool {
-    std::process::Command::new("id").arg("-u").output().is_ok_and(|it| it.stdout == b"0\n")
-}
-
 pub fn create_dir(dir: &Path) -> Result<(), String> {
     std::fs::create_dir_all(dir).map_err(|error| format!("{}: {error}", dir.display()))
 }

@@ -1,94 +1,39 @@
 //! A local PostgreSQL server for differential tests.
 
 use std::io::{BufRead, BufReader, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use crate::paths;
+use shardlab_advisor_cli::servers::{Package, Postgres};
+
+const SETTINGS: [&str; 3] =
+    ["max_connections=20", "deadlock_timeout=20ms", "max_prepared_transactions=8"];
 
 /// A server in a temporary directory, stopped on drop.
 #[derive(Debug)]
-pub struct Server {
-    dir: PathBuf,
-    process: Child,
-}
-
-/// Locates a PostgreSQL binary. Under root, it runs as `postgres`.
-fn command(name: &str) -> Command {
-    let folders =
-        ["/usr/lib/postgresql/15/bin", "/usr/lib/postgresql/16/bin", "/usr/lib/postgresql/17/bin"];
-    let found = folders.iter().map(|dir| Path::new(dir).join(name)).find(|it| it.is_file());
-    let program = found.unwrap_or_else(|| PathBuf::from(name));
-    if !paths::is_superuser() {
-        return Command::new(program);
-    }
-    let mut command = Command::new("setpriv");
-    command.args(["--reuid=postgres", "--regid=postgres", "--clear-groups", "--"]).arg(program);
-    command
-}
+pub struct Server(Postgres);
 
 impl Server {
-    /// Starts an empty server. `name` must be unique within the process.
-    pub fn start(name: &str) -> Result<Self, String> {
-        let dir = std::env::temp_dir().join(format!("shardlab-{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&dir);
-        std::fs::create_dir_all(&dir).map_err(|error| error.to_string())?;
-        // PostgreSQL refuses to run as root, so hand the directory to `postgres` if possible.
-        let _ = Command::new("chown").arg("postgres").arg(&dir).stderr(Stdio::null()).status();
-        let data = dir.join("data");
-        let mut initdb = command("initdb");
-        initdb.args(["-A", "trust", "-U", "postgres", "--no-sync", "-D"]).arg(&data);
-        initdb.stdout(Stdio::null()).stderr(Stdio::null());
-        match initdb.status() {
-            Ok(status) if status.success() => {}
-            other => return Err(format!("initdb: {other:?}")),
-        }
-        let mut server = command("postgres");
-        // Listen only on a Unix socket in `dir`, not on TCP.
-        server.arg("-D").arg(&data).args(["-h", "", "-k"]).arg(&dir);
-        for setting in [
-            "fsync=off",
-            "max_connections=20",
-            "deadlock_timeout=20ms",
-            "autovacuum=off",
-            "timezone=UTC",
-            "max_prepared_transactions=8",
-        ] {
-            server.args(["-c", setting]);
-        }
-        let process = server.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let server = Self { dir, process: process.map_err(|error| error.to_string())? };
-        for _ in 0..200 {
-            std::thread::sleep(Duration::from_millis(50));
-            let mut ready = Command::new("pg_isready");
-            ready.args(["-q", "-h"]).arg(&server.dir);
-            if ready.status().is_ok_and(|status| status.success()) {
-                return Ok(server);
-            }
-        }
-        Err("PostgreSQL did not start within ten seconds".to_owned())
+    /// Starts an empty server.
+    pub fn start() -> Result<Self, String> {
+        // The fixtures were recorded on version 15, so it is preferred.
+        let preferred = Package::POSTGRES.find(Some(Path::new("/usr/lib/postgresql/15/bin")));
+        let bin_dir = preferred.or_else(|_| Package::POSTGRES.find(None));
+        let server = bin_dir.and_then(|it| Postgres::start(&it, 1, &SETTINGS));
+        server.map(Self).map_err(|error| error.to_string())
     }
 
     #[must_use]
     pub fn connection_string(&self) -> String {
-        format!("host='{}' user=postgres", self.dir.display())
+        format!("host='{}' user=postgres", self.dir().display())
     }
 
     /// The socket directory, for `PGHOST`.
     #[must_use]
     pub fn dir(&self) -> &Path {
-        &self.dir
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // SIGQUIT is an immediate shutdown that includes the backends.
-        let _ = Command::new("kill").args(["-QUIT", &self.process.id().to_string()]).status();
-        let _ = self.process.wait();
-        let _ = std::fs::remove_dir_all(&self.dir);
+        self.0.socket_dir()
     }
 }
 

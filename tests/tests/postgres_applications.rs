@@ -14,7 +14,7 @@ fn no_statement_differs_silently() {
     if directories.is_empty() {
         return report_skipped("../shared/outside/schemas is missing");
     }
-    let server = match Server::start("applications") {
+    let server = match Server::start() {
         Ok(server) => server,
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };

@@ -54,7 +54,7 @@ fn query_postgres(server: &Server, statements: &[String]) -> Vec<Vec<String>> {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn fixtures_match_postgres() {
-    let server = match Server::start("sql") {
+    let server = match Server::start() {
         Ok(server) => server,
         Err(error) => {
             report_skipped(format!("PostgreSQL is not available ({error})"));

@@ -363,7 +363,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn interleavings_match_postgres() {
-    let server = match Server::start("postgres") {
+    let server = match Server::start() {
         Ok(server) => server,
         Err(error) => {
             report_skipped(format!("PostgreSQL is not available ({error})"));

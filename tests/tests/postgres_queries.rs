@@ -68,8 +68,7 @@ fn reshard(cluster: &mut Cluster, generator: &mut StatementGenerator) -> String 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn random_statements_match_postgres() {
-    let server_name = "typed";
-    let server = match Server::start(server_name) {
+    let server = match Server::start() {
         Ok(server) => server,
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };

@@ -186,17 +186,17 @@ fn run_trial(
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn sessions_match_postgres() {
-    run_trials("sessions", /* with_foreign_keys */ false);
+    run_trials(/* with_foreign_keys */ false);
 }
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn sessions_with_foreign_keys_match_postgres() {
-    run_trials("foreign-keys", /* with_foreign_keys */ true);
+    run_trials(/* with_foreign_keys */ true);
 }
 
-fn run_trials(name: &str, with_foreign_keys: bool) {
-    let server = match Server::start(name) {
+fn run_trials(with_foreign_keys: bool) {
+    let server = match Server::start() {
         Ok(server) => server,
         Err(error) => {
             report_skipped(format!("PostgreSQL is not available ({error})"));

@@ -60,7 +60,7 @@ fn published_keys_land_on_their_shards() {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn hashing_matches_postgres() {
-    let server = match Server::start("placement") {
+    let server = match Server::start() {
         Ok(server) => server,
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };

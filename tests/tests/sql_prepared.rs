@@ -90,7 +90,7 @@ fn scripts_give_expected_results() {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn scripts_match_postgres() {
-    let server = match Server::start("prepared") {
+    let server = match Server::start() {
         Ok(server) => server,
         Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };

@@ -24,7 +24,7 @@ fn workload_config(name: WorkloadKind, scale: u64, transactions: u64) -> Workloa
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn workloads_match_postgres() {
-    match Server::start("workloads") {
+    match Server::start() {
         Ok(server) => run_all(Some(Client::open(&server))),
         Err(error) => report_skipped(format!("PostgreSQL is not available ({error})")),
     }

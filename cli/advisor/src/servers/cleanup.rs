@@ -37,6 +37,12 @@ impl Cleanup {
         actions.push(Some(Box::new(|| release(handle))));
         Ok((resource, Self(actions.len() - 1)))
     }
+
+    /// Makes a signal's cleanup wait for `work`, which must be short and use no `Cleanup`.
+    pub fn postpone<T>(work: impl FnOnce() -> T) -> T {
+        let _actions = lock_or_exit();
+        work()
+    }
 }
 
 impl Drop for Cleanup {

@@ -1,8 +1,183 @@
+//! `shardlab verify`: runs a design on real servers and compares them with the simulated cluster.
+
+mod mongodb;
+mod outcome;
+mod postgres;
+mod scans;
+mod text;
+
+pub use outcome::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Verification};
+
+use crate::Result;
+use crate::inputs::InputArgs;
+use crate::servers::Package;
+use shardlab_advisor::Advisor;
+use shardlab_advisor::model::{Design, Target};
+use shardlab_advisor::simulate::{self, Dataset};
+use shardlab_sql::Cluster;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::value::Row;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, IsTerminal, Write};
+use std::path::PathBuf;
+use std::rc::Rc;
+
+/// Each local shard is a server with its own memory and disk space.
+const MAX_LOCAL_SHARDS: usize = 16;
+
+pub type Shards = BTreeSet<usize>;
+
 #[derive(Debug, Clone, clap::Args)]
 pub struct VerifyArgs {
     #[command(flatten)]
-    inputs: crate::inputs::InputArgs,
+    inputs: InputArgs,
+    #[command(flatten)]
+    servers: Servers,
+    /// Print the comparison as JSON.
+    #[arg(long)]
+    json: bool,
 }
-pub fn verify(_args: &VerifyArgs) -> crate::Result<bool> {
-    todo!()
+
+/// The servers to verify on. By default, temporary ones are started.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub struct Servers {
+    /// The directory of `initdb` and `postgres`, or of `mongod` and `mongos`. By default, PATH,
+    /// Debian's directories and CONDA_PREFIX are searched.
+    #[arg(long, value_name = "DIR")]
+    pub bin_dir: Option<PathBuf>,
+    /// Use your own cluster, inside new databases that are dropped afterwards. For MongoDB, give
+    /// the URL of mongos. For PostgreSQL, repeat the option for the coordinator and then each shard,
+    /// or give one server for all of them; PGPASSWORD is read, and TLS is not supported.
+    #[arg(long, value_name = "URL", conflicts_with = "bin_dir")]
+    pub connect: Vec<String>,
+}
+
+impl Servers {
+    /// The programs to start, or `None` for the user's cluster.
+    fn programs(&self, advisor: &Advisor) -> Result<Option<PathBuf>> {
+        let package = match advisor.options.target {
+            Target::Postgres => Package::POSTGRES,
+            Target::MongoDb => Package::MONGODB,
+            other => {
+                return Err(format!(
+                    "verify cannot run {}; use --target postgres or mongodb",
+                    other.name()
+                )
+                .into());
+            }
+        };
+        if !self.connect.is_empty() {
+            return Ok(None);
+        }
+        if advisor.options.shards > MAX_LOCAL_SHARDS {
+            return Err(format!(
+                "verify starts at most {MAX_LOCAL_SHARDS} shards; lower --shards or use --connect"
+            )
+            .into());
+        }
+        package.find(self.bin_dir.as_deref()).map(Some)
+    }
+}
+
+/// Returns whether the real cluster behaved as predicted.
+pub fn verify(args: &VerifyArgs) -> Result<bool> {
+    let mut advisor = args.inputs.advisor()?;
+    args.servers.programs(&advisor)?;
+    if !args.inputs.has_saved_design() {
+        // The measurements can change the recommendation, which must be that of `advise`.
+        progress("Simulating the finalists");
+        while advisor.simulate_next() {}
+    }
+    let verification = Experiment::new(&advisor)?.run(&args.servers)?;
+    let output = if args.json {
+        serde_json::to_string_pretty(&verification)?
+    } else {
+        verification.to_string()
+    };
+    writeln!(io::stdout(), "{output}")?;
+    Ok(verification.passed)
+}
+
+/// A design with its rows and statements, and the simulated cluster that makes the predictions.
+pub struct Experiment<'a> {
+    advisor: &'a Advisor,
+    design: &'a Design,
+    pub dataset: Dataset,
+    pub cluster: Cluster,
+}
+
+impl<'a> Experiment<'a> {
+    /// Prepares the advisor's first design.
+    pub fn new(advisor: &'a Advisor) -> Result<Self> {
+        let design = &advisor.ranking.candidates.first().ok_or("there is no design")?.design;
+        let dataset = simulate::dataset(advisor, design);
+        let cluster = simulate::load(advisor, design, &dataset)?;
+        Ok(Self { advisor, design, dataset, cluster })
+    }
+
+    /// Applies the export to real servers, loads the rows and replays the statements.
+    pub fn run(self, servers: &Servers) -> Result<Verification> {
+        let programs = servers.programs(self.advisor)?;
+        progress("Preparing the servers");
+        let run = if self.advisor.options.target == Target::MongoDb {
+            mongodb::run
+        } else {
+            postgres::run
+        };
+        let mut verification = run(&self, programs.as_deref(), &servers.connect)?;
+        verification.conclude();
+        Ok(verification)
+    }
+
+    fn table(&self, name: &str) -> Result<&Rc<Table>> {
+        let table = self.cluster.gateway().catalog().tables.get(name);
+        Ok(table.ok_or_else(|| format!("the simulator could not create table {name}"))?)
+    }
+
+    /// The simulated rows by shard.
+    fn rows(&self, table: &str) -> Vec<Vec<&Row>> {
+        let partitions = self.cluster.shards().iter().map(|it| it.partition(table));
+        partitions.map(|it| it.map_or_else(Vec::new, |it| it.rows().collect())).collect()
+    }
+
+    fn row_counts(&self, table: &str) -> Vec<u64> {
+        self.rows(table).iter().map(|it| it.len() as u64).collect()
+    }
+
+    /// Two rows from different shards, without NULL in their keys.
+    fn distant_rows(&self, table: &Table) -> Option<[&Row; 2]> {
+        let has_key = |row: &&Row| table.sharding.columns.iter().all(|it| !row[*it].is_null());
+        let mut rows =
+            self.rows(&table.name).into_iter().filter_map(|it| it.into_iter().find(has_key));
+        Some([rows.next()?, rows.next()?])
+    }
+
+    /// Passes each statement and its template to `call`, and groups the outcomes by template.
+    fn replay(
+        &self,
+        mut call: impl FnMut(usize, &str) -> Result<outcome::Call>,
+    ) -> Result<Vec<StatementCheck>> {
+        progress("Replaying the workload");
+        let check = |sql: &str| StatementCheck { sql: sql.into(), ..Default::default() };
+        let templates = self.advisor.input.workload.templates.iter();
+        let mut checks: BTreeMap<_, _> = templates.map(|it| check(&it.sql)).enumerate().collect();
+        for (template, sql) in self.dataset.transactions.iter().flatten() {
+            checks
+                .entry(*template)
+                .or_insert_with(|| check(sql))
+                .record(sql, call(*template, sql)?);
+        }
+        Ok(checks.into_values().collect())
+    }
+}
+
+fn new_database_name() -> String {
+    format!("shardlab_verify_{:016x}", RandomState::new().hash_one(std::process::id()))
+}
+
+fn progress(step: &str) {
+    if io::stderr().is_terminal() {
+        eprintln!("{step}");
+    }
 }

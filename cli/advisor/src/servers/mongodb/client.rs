@@ -1,0 +1,102 @@
+//! Sends commands to MongoDB: directly as OP_MSG, or through pymongo for authentication and TLS.
+
+use crate::Result;
+use bson::{Document, doc};
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+const OP_MSG: u32 = 2013;
+/// The length, two request IDs, the opcode, the flags, and one byte for the kind of section.
+const HEADER_BYTES: usize = 21;
+const REPLY_TIMEOUT: Duration = Duration::from_secs(300);
+const NEEDS_PYMONGO: &str = "a URL other than mongodb://HOST:PORT needs python3 with pymongo 4.3 or later; run `pip install pymongo`";
+
+#[derive(Debug)]
+pub enum MongoClient {
+    Direct(TcpStream),
+    /// Runs `relay.py`, which ends with its input.
+    Relayed(Child),
+}
+
+impl MongoClient {
+    pub fn connect(url: &str) -> Result<Self> {
+        let address = url.strip_prefix("mongodb://").map(|it| it.trim_end_matches('/'));
+        let is_plain = |it: &&str| it.contains(':') && !it.contains(['@', '/', '?', ',']);
+        let mut client = match address.filter(is_plain) {
+            Some(address) => {
+                let stream = TcpStream::connect(address)
+                    .map_err(|error| format!("could not connect to MongoDB: {error}"))?;
+                stream.set_read_timeout(Some(REPLY_TIMEOUT))?;
+                Self::Direct(stream)
+            }
+            None => Self::Relayed(spawn_relay(url).map_err(|_| NEEDS_PYMONGO)?),
+        };
+        client.run("admin", doc! { "ping": 1 })?;
+        Ok(client)
+    }
+
+    /// Fails if the server refuses the command or any of its writes.
+    pub fn run(&mut self, database: &str, command: Document) -> Result<Document> {
+        Ok(self.try_run(database, command)??)
+    }
+
+    /// The outer error is a failed connection, and the inner one the server's refusal.
+    pub fn try_run(
+        &mut self,
+        database: &str,
+        mut command: Document,
+    ) -> Result<std::result::Result<Document, String>> {
+        command.insert("$db", database);
+        let body = command.to_vec()?;
+        let reply = match self {
+            Self::Direct(stream) => exchange(stream, &body)?,
+            Self::Relayed(child) => relay(child, &body).ok_or(NEEDS_PYMONGO)?,
+        };
+        let write_error =
+            reply.get_array("writeErrors").ok().and_then(|it| it.first()?.as_document());
+        Ok(match write_error.unwrap_or(&reply).get_str("errmsg") {
+            Ok(message) => Err(message.into()),
+            Err(_) => Ok(reply),
+        })
+    }
+}
+
+impl Drop for MongoClient {
+    fn drop(&mut self) {
+        if let Self::Relayed(child) = self {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+fn exchange(stream: &mut TcpStream, body: &[u8]) -> Result<Document> {
+    let header = [(HEADER_BYTES + body.len()) as u32, 1, 0, OP_MSG, 0].map(u32::to_le_bytes);
+    stream.write_all(&[header.as_flattened(), &[0], body].concat())?;
+    stream.read_exact(&mut [0; HEADER_BYTES])?;
+    Ok(Document::from_reader(stream)?)
+}
+
+fn spawn_relay(url: &str) -> std::io::Result<Child> {
+    let mut python = Command::new("python3");
+    // Unlike arguments, the environment is hidden from other users.
+    python
+        .args(["-c", include_str!("relay.py")])
+        .env("MONGODB_URL", url)
+        .env("PYTHONSAFEPATH", "1");
+    // The relay must survive Ctrl-C to drop the database.
+    python
+        .process_group(0)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+}
+
+fn relay(child: &mut Child, body: &[u8]) -> Option<Document> {
+    child.stdin.as_mut()?.write_all(body).ok()?;
+    Document::from_reader(child.stdout.as_mut()?).ok()
+}

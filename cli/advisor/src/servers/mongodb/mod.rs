@@ -1,0 +1,91 @@
+//! A sharded MongoDB. Its members need TCP, so it listens on loopback ports.
+
+mod client;
+
+pub use client::MongoClient;
+
+use super::{Directory, Process, free_ports};
+use crate::Result;
+use bson::doc;
+use std::path::Path;
+use std::process::Command;
+
+/// A router, a config server and shards. Each replica set has one member.
+#[derive(Debug)]
+pub struct MongoDb {
+    _processes: Vec<Process>,
+    _directory: Directory,
+    router_port: u16,
+}
+
+impl MongoDb {
+    pub fn start(bin_dir: &Path, shards: usize) -> Result<Self> {
+        let directory = Directory::new("mongodb")?;
+        let ports = free_ports(shards + 2)?;
+        let (router_port, members) = (ports[0], &ports[1..]);
+        let mut processes = Vec::new();
+        for (member, port) in members.iter().enumerate() {
+            let role = if member == 0 { "--configsvr" } else { "--shardsvr" };
+            processes.push(spawn_member(bin_dir, directory.path(), role, *port)?);
+        }
+        for (process, port) in processes.iter().zip(members) {
+            let config =
+                doc! { "_id": set_name(*port), "members": [{ "_id": 0, "host": address(*port) }] };
+            connect(process, *port)?.run("admin", doc! { "replSetInitiate": config })?;
+        }
+        let mut mongos = command(&bin_dir.join("mongos"), directory.path(), router_port);
+        let router = Process::spawn(mongos.args(["--configdb", &seed_list(members[0])]))?;
+        let mut client = connect(&router, router_port)?;
+        for (process, port) in processes.iter().zip(members).skip(1) {
+            process.wait_until(|| client.run("admin", doc! { "addShard": seed_list(*port) }))?;
+        }
+        processes.push(router);
+        Ok(Self { _processes: processes, _directory: directory, router_port })
+    }
+
+    /// The router's URL.
+    #[must_use]
+    pub fn url(&self) -> String {
+        url(self.router_port)
+    }
+}
+
+fn spawn_member(bin_dir: &Path, directory: &Path, role: &str, port: u16) -> Result<Process> {
+    let name = set_name(port);
+    std::fs::create_dir(directory.join(&name))?;
+    let mut mongod = command(&bin_dir.join("mongod"), directory, port);
+    mongod.args([role, "--replSet", &name, "--dbpath", &name]);
+    Process::spawn(mongod.args(["--wiredTigerCacheSizeGB", "0.3", "--oplogSize", "64"]))
+}
+
+fn command(program: &Path, directory: &Path, port: u16) -> Command {
+    let mut command = Command::new(program);
+    command.current_dir(directory).args(["--bind_ip", "127.0.0.1", "--port", &port.to_string()]);
+    command.args([
+        "--nounixsocket",
+        "--quiet",
+        "--setParameter",
+        "diagnosticDataCollectionEnabled=false",
+    ]);
+    command
+}
+
+fn connect(process: &Process, port: u16) -> Result<MongoClient> {
+    process.wait_until(|| MongoClient::connect(&url(port)))
+}
+
+fn set_name(port: u16) -> String {
+    format!("set{port}")
+}
+
+fn address(port: u16) -> String {
+    format!("127.0.0.1:{port}")
+}
+
+fn seed_list(port: u16) -> String {
+    format!("{}/{}", set_name(port), address(port))
+}
+
+fn url(port: u16) -> String {
+    format!("mongodb://{}", address(port))
+}

@@ -1,0 +1,171 @@
+//! Verifies the MongoDB export. Each table that a statement reads becomes one `find`.
+
+mod database;
+mod documents;
+
+use super::outcome::Call;
+use super::scans::{Scan, parse, scans};
+use super::{Experiment, KeyUpdate, Shards, TableCheck, Verification, progress};
+use crate::Result;
+use crate::servers::MongoDb;
+use bson::{Document, doc};
+use database::{Database, documents, strings};
+use documents::{document, filter};
+use shardlab_advisor::export::mongodb::{commands, name};
+use shardlab_advisor::model::TableDesign;
+use shardlab_sql::catalog::Table;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+const DOCUMENTS_PER_INSERT: usize = 500;
+const NOTES: [&str; 2] = [
+    "Each table of a statement is read by one find with its lookups and ranges, and the shards are added up.",
+    "Shards are numbered by hash range for each collection: MongoDB does not co-locate collections.",
+];
+
+struct Deployment<'a> {
+    experiment: &'a Experiment<'a>,
+    database: Database,
+    /// The shard names of each table, in the simulator's order.
+    shard_orders: BTreeMap<String, Vec<String>>,
+}
+
+pub(super) fn run(
+    experiment: &Experiment<'_>,
+    programs: Option<&Path>,
+    urls: &[String],
+) -> Result<Verification> {
+    let shards = experiment.advisor.options.shards;
+    let local = programs.map(|it| MongoDb::start(it, shards)).transpose()?;
+    let url = match (&local, urls) {
+        (Some(local), _) => local.url(),
+        (None, [url]) => url.clone(),
+        _ => return Err("give --connect once, with the URL of mongos".into()),
+    };
+    let mut database = Database::create(&url, shards, local.is_none())?;
+    let build = database.run(doc! { "buildInfo": 1 })??;
+    let mut deployment = Deployment { experiment, database, shard_orders: BTreeMap::new() };
+    progress("Applying the export and loading the rows");
+    deployment.apply_export()?;
+    Ok(Verification {
+        engine: format!("MongoDB {}, {shards} shards", build.get_str("version")?),
+        tables: experiment
+            .design
+            .tables
+            .iter()
+            .map(|it| deployment.check_table(it))
+            .collect::<Result<_>>()?,
+        statements: experiment.replay(|_, sql| deployment.replay(sql))?,
+        notes: NOTES.map(String::from).into(),
+        ..Default::default()
+    })
+}
+
+impl Deployment<'_> {
+    fn apply_export(&mut self) -> Result<()> {
+        let Experiment { advisor, design, .. } = self.experiment;
+        for command in commands(&advisor.input.schema, design, &self.database.name) {
+            let reply =
+                self.database.run_in(&command.database, serde_json::from_str(&command.json)?)?;
+            reply.map_err(|error| {
+                format!("MongoDB refused the export's {}: {error}", command.json)
+            })?;
+        }
+        Ok(())
+    }
+
+    fn check_table(&mut self, design: &TableDesign) -> Result<TableCheck> {
+        let (table, collection) = (self.experiment.table(&design.table)?, name(&design.table));
+        let mut rows = self.experiment.rows(&table.name);
+        if table.is_reference() {
+            rows[1..].fill(Vec::new());
+        }
+        for batch in rows.concat().chunks(DOCUMENTS_PER_INSERT) {
+            let batch: Vec<_> =
+                batch.iter().map(|row| document(table, row, 0..table.columns.len())).collect();
+            // An ordered insert waits for one shard after another.
+            let reply = self
+                .database
+                .run(doc! { "insert": &collection, "documents": batch, "ordered": false })?;
+            reply.map_err(|error| format!("could not load {collection}: {error}"))?;
+        }
+        let order = self.database.shard_order(&collection)?;
+        let observed_rows = self.database.counts(&collection, &order)?;
+        self.shard_orders.insert(table.name.clone(), order);
+        Ok(TableCheck {
+            design: design.clone(),
+            predicted_rows: rows.iter().map(|it| it.len() as u64).collect(),
+            observed_rows,
+            key_update: design
+                .placement
+                .has_key()
+                .then(|| self.probe_key_update(table))
+                .transpose()?,
+        })
+    }
+
+    /// Gives the documents of one key a key from another shard.
+    fn probe_key_update(&mut self, table: &Table) -> Result<KeyUpdate> {
+        let Some(rows) = self.experiment.distant_rows(table) else {
+            return Ok(KeyUpdate::NotProbed);
+        };
+        let [old, new] =
+            rows.map(|row| document(table, row, table.sharding.columns.iter().copied()));
+        let count = doc! { "count": name(&table.name), "query": &new };
+        let before = self.database.run(count.clone())??.get_i32("n")?;
+        let update = doc! { "q": old, "u": { "$set": new }, "multi": true };
+        Ok(match self.database.run(doc! { "update": name(&table.name), "updates": [update] })? {
+            Err(message) if message.contains("shard key") => KeyUpdate::Refused,
+            Ok(reply) if let Ok(updated @ 1..) = reply.get_i32("n") => {
+                let found = self.database.run(count)??.get_i32("n")?;
+                if found == before + updated { KeyUpdate::Moved } else { KeyUpdate::Stranded }
+            }
+            _ => KeyUpdate::NotProbed,
+        })
+    }
+
+    fn replay(&mut self, sql: &str) -> Result<Call> {
+        let finds = match self.predict(sql) {
+            Ok(finds) => finds,
+            Err(reason) => return Ok(Call::NotCompared(reason.to_string())),
+        };
+        let mut requests = Vec::new();
+        for (table, filter, predicted) in finds {
+            let find = doc! { "find": name(&table), "filter": filter };
+            match self.database.run(doc! { "explain": find, "verbosity": "executionStats" })? {
+                Ok(reply) => requests.push((predicted, self.executing_shards(&table, &reply)?)),
+                Err(reason) => return Ok(Call::Refused(reason)),
+            }
+        }
+        Ok(Call::Compared { requests, simulator_shards: None })
+    }
+
+    /// The table, filter and shards of each `find`.
+    fn predict(&self, sql: &str) -> Result<Vec<(String, Document, Shards)>> {
+        let scans = scans(&self.experiment.cluster, &parse(sql)?)?;
+        if scans.is_empty() {
+            return Err("only lookups and ranges are replayed on MongoDB".into());
+        }
+        let predict = |mut scan: Scan| {
+            let filter = filter(&mut scan);
+            let shards = match scan.table.sharding.rule.has_key() {
+                true => scan.shards(self.experiment.advisor.options.shards)?,
+                false => Shards::from([0]),
+            };
+            if shards.is_empty() {
+                return Err("mongos sends a filter that cannot match to an arbitrary shard".into());
+            }
+            Ok((scan.table.name.clone(), filter, shards))
+        };
+        scans.into_iter().map(predict).collect()
+    }
+
+    fn executing_shards(&self, table: &str, explain: &Document) -> Result<Shards> {
+        let stages = explain.get_document("executionStats")?.get_document("executionStages")?;
+        let number =
+            |shard: &String| self.shard_orders.get(table)?.iter().position(|it| it == shard);
+        let shards: Option<_> =
+            strings(&documents(stages, "shards")?, "shardName")?.iter().map(number).collect();
+        Ok(shards.ok_or("the cluster's shards changed during the run")?)
+    }
+}

@@ -1,0 +1,113 @@
+//! A temporary database on a PostgreSQL server.
+
+use crate::Result;
+use crate::servers::Cleanup;
+use crate::verify::new_database_name;
+use postgres::config::Host;
+use postgres::{Client, Config, NoTls};
+use shardlab_advisor::export::postgres::Endpoint;
+use std::error::Error;
+use std::time::Duration;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const DEFAULT_PORT: u16 = 5432;
+/// `DROP DATABASE ... WITH (FORCE)` is needed for the cleanup.
+const MIN_VERSION: i32 = 13;
+const SESSION_SETTINGS: &str = "SET statement_timeout = '120s'; SET timezone = 'UTC'; \
+    SET standard_conforming_strings = on; SET search_path = public";
+
+pub(super) struct Database {
+    pub(super) client: Client,
+    pub(super) endpoint: Endpoint,
+    _cleanup: Cleanup,
+}
+
+impl Database {
+    /// A database on a temporary server disappears with it, so `needs_drop` may be false.
+    pub(super) fn create(server: &Config, needs_drop: bool) -> Result<Self> {
+        let mut admin = server.connect(NoTls)?;
+        let identity = admin.query_one(
+            "SELECT current_user::text, current_setting('server_version_num')::int / 10000",
+            &[],
+        )?;
+        if identity.try_get::<_, i32>(1)? < MIN_VERSION {
+            return Err(format!("verify needs PostgreSQL {MIN_VERSION} or later").into());
+        }
+        let endpoint = endpoint(server, identity.try_get(0)?)?;
+        let name = &endpoint.database;
+        let create = || {
+            admin.batch_execute(&format!("CREATE DATABASE {name} TEMPLATE template0"))?;
+            Ok((server.clone(), name.clone()))
+        };
+        let (_, _cleanup) = Cleanup::acquire(create, move |(server, name)| {
+            if needs_drop {
+                drop_database(&server, &name);
+            }
+        })?;
+        let mut client = server.clone().dbname(name).connect(NoTls)?;
+        // A connection pooler can map any name to an existing database.
+        if client.query_one("SELECT current_database()::text", &[])?.try_get::<_, &str>(0)? != name
+        {
+            return Err("the connection reached another database; connect without a pooler".into());
+        }
+        client.batch_execute(&format!(
+            "REVOKE ALL ON DATABASE {name} FROM PUBLIC; {SESSION_SETTINGS}"
+        ))?;
+        Ok(Self { client, endpoint, _cleanup })
+    }
+
+    pub(super) fn count(&mut self, from: &str) -> Result<u64> {
+        let row = self.client.query_one(&format!("SELECT count(*) FROM {from}"), &[])?;
+        Ok(row.try_get::<_, i64>(0)? as u64)
+    }
+}
+
+fn drop_database(server: &Config, name: &str) {
+    let sql = format!("DROP DATABASE {name} WITH (FORCE)");
+    if let Err(error) = server.connect(NoTls).and_then(|mut it| it.batch_execute(&sql)) {
+        eprintln!("warning: could not drop database {name}: {}", describe(&error));
+    }
+}
+
+fn endpoint(server: &Config, user: String) -> Result<Endpoint> {
+    let host = match server.get_hosts() {
+        [Host::Tcp(name)] => name.clone(),
+        [Host::Unix(path)] => path.to_string_lossy().into(),
+        _ => return Err("each --connect must name exactly one host".into()),
+    };
+    let port = server.get_ports().first().copied().unwrap_or(DEFAULT_PORT);
+    let password = server.get_password().map(|it| String::from_utf8_lossy(it).into());
+    Ok(Endpoint { host, port, database: new_database_name(), user, password })
+}
+
+/// The coordinator, then the shards.
+pub(super) fn parse_urls(urls: &[String], shards: usize) -> Result<Vec<Config>> {
+    if ![1, shards + 1].contains(&urls.len()) {
+        return Err(format!(
+            "give --connect once, or for the coordinator and each of {shards} shards"
+        )
+        .into());
+    }
+    urls.iter().cycle().take(shards + 1).map(|it| parse_url(it)).collect()
+}
+
+fn parse_url(url: &str) -> Result<Config> {
+    // The parser's own message can quote a part of the password.
+    let mut config: Config = url
+        .parse()
+        .map_err(|_| "--connect expects a URL such as postgres://USER@HOST:PORT/DATABASE")?;
+    if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
+        config.password(password);
+    }
+    config.connect_timeout(CONNECT_TIMEOUT);
+    Ok(config)
+}
+
+/// The driver keeps the useful part of an error in its source.
+pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
+    match error.source() {
+        Some(source) if source.is::<postgres::error::DbError>() => source.to_string(),
+        Some(source) => format!("{error}: {source}"),
+        None => error.to_string(),
+    }
+}

@@ -1,0 +1,92 @@
+//! Applies the export and loads the rows through the coordinator.
+
+use super::{Database, Deployment, describe};
+use crate::Result;
+use crate::verify::Experiment;
+use postgres::error::SqlState;
+use shardlab_advisor::export::migrated_schema;
+use shardlab_advisor::export::postgres::Setup;
+use shardlab_advisor::export::quote::{identifier, identifiers};
+use shardlab_advisor::model::{Cell, Table};
+use std::io::Write;
+
+impl Deployment {
+    pub(super) fn create_tables(&mut self, setup: &Setup) -> Result<()> {
+        for (database, statements) in self.assign(&setup.shards, &setup.coordinator) {
+            for sql in statements {
+                database.client.execute(sql, &[]).map_err(|error| refusal(sql, &error))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn load_rows(&mut self, experiment: &Experiment<'_>) -> Result<()> {
+        let schema = migrated_schema(&experiment.advisor.input.schema, experiment.design);
+        for (table, rows) in schema.tables.iter().zip(&experiment.dataset.rows) {
+            copy(&mut self.coordinator, table, rows)
+                .map_err(|error| format!("could not load {}: {}", table.name, describe(&*error)))?;
+        }
+        Ok(())
+    }
+
+    /// Returns notes on the views and foreign keys that had to be left out.
+    pub(super) fn finish_setup(&mut self, setup: &Setup) -> Result<Vec<String>> {
+        let client = &mut self.coordinator.client;
+        let create_view = |sql: &String| {
+            Some(format!("Note: {}", refusal(sql, &client.execute(sql, &[]).err()?)))
+        };
+        let mut notes: Vec<_> = setup.views.iter().filter_map(create_view).collect();
+        for (database, statements) in
+            self.assign(&setup.shards_after_load, &setup.coordinator_after_load)
+        {
+            for sql in statements {
+                match database.client.execute(sql, &[]) {
+                    Ok(_) => {}
+                    Err(error) if error.code() == Some(&SqlState::FOREIGN_KEY_VIOLATION) => {
+                        let name =
+                            error.as_db_error().and_then(|it| it.constraint()).unwrap_or_default();
+                        notes.push(format!(
+                            "Note: the test rows violate foreign key {name}, so it was left out."
+                        ));
+                    }
+                    Err(error) => return Err(refusal(sql, &error).into()),
+                }
+            }
+        }
+        notes.sort();
+        notes.dedup();
+        Ok(notes)
+    }
+
+    fn assign<'a>(
+        &'a mut self,
+        shards: &'a [Vec<String>],
+        coordinator: &'a [String],
+    ) -> impl Iterator<Item = (&'a mut Database, &'a [String])> {
+        self.shards
+            .iter_mut()
+            .zip(shards.iter().map(Vec::as_slice))
+            .chain([(&mut self.coordinator, coordinator)])
+    }
+}
+
+/// Quotes only the first words of the statement, because a user mapping ends in a password.
+fn refusal(sql: &str, error: &postgres::Error) -> String {
+    let start = sql.split_whitespace().take(4).collect::<Vec<_>>().join(" ");
+    format!("PostgreSQL refused the export's `{start} …`: {}", describe(error))
+}
+
+fn copy(database: &mut Database, table: &Table, rows: &[Vec<Cell>]) -> Result<()> {
+    let columns = || table.columns.iter().enumerate().filter(|(_, it)| it.generated.is_none());
+    let names = identifiers(columns().map(|(_, it)| &it.name));
+    let sql = format!("COPY {} ({names}) FROM STDIN (FORMAT csv)", identifier(&table.name));
+    let mut writer = database.client.copy_in(&sql)?;
+    for row in rows {
+        // CSV quotes a field as SQL quotes an identifier, and an unquoted empty field is NULL.
+        let fields =
+            columns().map(|(at, _)| row[at].as_deref().map(identifier).unwrap_or_default());
+        writeln!(writer, "{}", fields.collect::<Vec<_>>().join(","))?;
+    }
+    writer.finish()?;
+    Ok(())
+}

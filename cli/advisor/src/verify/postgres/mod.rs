@@ -1,0 +1,124 @@
+//! Verifies the postgres_fdw export.
+
+mod database;
+mod load;
+mod predict;
+mod replay;
+
+use super::{Experiment, KeyUpdate, TableCheck, Verification, progress};
+use crate::Result;
+use crate::servers::Postgres;
+use database::{Database, describe};
+use postgres::Config;
+use postgres::error::SqlState;
+use shardlab_advisor::export::postgres::setup;
+use shardlab_advisor::export::quote::{identifier, literal};
+use shardlab_advisor::model::TableDesign;
+use shardlab_sql::{Dialect, Value};
+use std::path::Path;
+
+const SERVER_SETTINGS: [&str; 3] =
+    ["shared_buffers=32MB", "jit=off", "max_locks_per_transaction=512"];
+
+struct Deployment {
+    coordinator: Database,
+    shards: Vec<Database>,
+}
+
+pub(super) fn run(
+    experiment: &Experiment<'_>,
+    programs: Option<&Path>,
+    urls: &[String],
+) -> Result<Verification> {
+    let shards = experiment.advisor.options.shards;
+    let local = programs.map(|it| Postgres::start(it, shards + 1, &SERVER_SETTINGS)).transpose()?;
+    let servers = match &local {
+        Some(local) => (0..=shards).map(|it| local.config(it)).collect(),
+        None => database::parse_urls(urls, shards)?,
+    };
+    let verification =
+        Deployment::create(&servers, local.is_none()).and_then(|it| it.verify(experiment));
+    verification.map_err(|error| describe(&*error).into())
+}
+
+impl Deployment {
+    fn create(servers: &[Config], needs_drop: bool) -> Result<Self> {
+        let create = |server| Database::create(server, needs_drop);
+        Ok(Self {
+            coordinator: create(&servers[0])?,
+            shards: servers[1..].iter().map(create).collect::<Result<_>>()?,
+        })
+    }
+
+    fn verify(mut self, experiment: &Experiment<'_>) -> Result<Verification> {
+        let version: String =
+            self.coordinator.client.query_one("SHOW server_version", &[])?.try_get(0)?;
+        let engine =
+            format!("PostgreSQL {version} with postgres_fdw, {} shards", self.shards.len());
+        let endpoints: Vec<_> = self.shards.iter().map(|it| it.endpoint.clone()).collect();
+        let setup = setup(&experiment.advisor.input.schema, experiment.design, &endpoints);
+        progress("Applying the export and loading the rows");
+        self.create_tables(&setup)?;
+        self.load_rows(experiment)?;
+        // Foreign keys come afterwards, or they would refuse key updates in place of the guard.
+        let tables = experiment.design.tables.iter().map(|it| self.check_table(experiment, it));
+        let tables = tables.collect::<Result<_>>()?;
+        let notes = self.finish_setup(&setup)?;
+        let statements = self.replay(experiment)?;
+        Ok(Verification { engine, tables, statements, notes, ..Default::default() })
+    }
+
+    fn check_table(
+        &mut self,
+        experiment: &Experiment<'_>,
+        design: &TableDesign,
+    ) -> Result<TableCheck> {
+        let name = identifier(&design.table);
+        let count = |shard: &mut Database| {
+            let exists =
+                shard.count(&format!("pg_class WHERE oid = to_regclass({})", literal(&name)))? > 0;
+            if exists { shard.count(&name) } else { Ok(0) }
+        };
+        Ok(TableCheck {
+            design: design.clone(),
+            predicted_rows: experiment.row_counts(&design.table),
+            observed_rows: self.shards.iter_mut().map(count).collect::<Result<_>>()?,
+            key_update: design
+                .placement
+                .has_key()
+                .then(|| self.probe_key_update(experiment, &design.table))
+                .transpose()?,
+        })
+    }
+
+    /// Gives the rows of one key a key from another shard, and rolls back.
+    fn probe_key_update(&mut self, experiment: &Experiment<'_>, name: &str) -> Result<KeyUpdate> {
+        let table = experiment.table(name)?;
+        let Some([old, new]) = experiment.distant_rows(table) else {
+            return Ok(KeyUpdate::NotProbed);
+        };
+        let key = |row: &[Value], separator: &str| {
+            let pair = |at: &usize| {
+                format!(
+                    "{} = {}",
+                    identifier(&table.columns[*at].name),
+                    literal(&row[*at].to_text(Dialect::Postgres))
+                )
+            };
+            table.sharding.columns.iter().map(pair).collect::<Vec<_>>().join(separator)
+        };
+        let (database, name) = (&mut self.coordinator, identifier(name));
+        let by_new_key = format!("{name} WHERE {}", key(new, " AND "));
+        let before = database.count(&by_new_key)?;
+        let update = format!("UPDATE {name} SET {} WHERE {}", key(new, ", "), key(old, " AND "));
+        database.client.batch_execute("BEGIN")?;
+        let outcome = match database.client.execute(&update, &[]) {
+            Err(error) if error.code() == Some(&SqlState::CHECK_VIOLATION) => KeyUpdate::Refused,
+            Err(_) | Ok(0) => KeyUpdate::NotProbed,
+            Ok(updated) if database.count(&by_new_key)? == before + updated => KeyUpdate::Moved,
+            Ok(_) => KeyUpdate::Stranded,
+        };
+        database.client.batch_execute("ROLLBACK")?;
+        Ok(outcome)
+    }
+}

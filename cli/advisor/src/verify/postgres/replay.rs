@@ -1,0 +1,78 @@
+//! Replays each statement in its own transaction, on the simulator and then on the coordinator.
+//!
+//! postgres_fdw keeps a transaction open on every shard that a statement contacts, also from a
+//! trigger. The shards themselves report it in `pg_stat_activity`.
+//!
+//! **Invariant:** a statement commits on both sides or on neither. One that the simulator cannot run
+//! is never sent, which keeps administrative functions in a log away from the user's servers.
+
+use super::Deployment;
+use super::predict::{Prediction, Predictor};
+use crate::Result;
+use crate::verify::outcome::Call;
+use crate::verify::{Experiment, Shards, StatementCheck};
+use postgres::Statement;
+use shardlab_advisor::export::quote::identifier;
+
+const OPEN_TRANSACTIONS: &str = "SELECT FROM pg_stat_activity WHERE datname = current_database() \
+    AND backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()";
+
+impl Deployment {
+    pub(super) fn replay(&mut self, experiment: &Experiment<'_>) -> Result<Vec<StatementCheck>> {
+        let probes = self.shards.iter_mut().map(|it| Ok(it.client.prepare(OPEN_TRANSACTIONS)?));
+        let probes = probes.collect::<Result<Vec<_>>>()?;
+        let mut predictor = Predictor { experiment, cluster: experiment.cluster.clone() };
+        experiment.replay(|template, sql| {
+            predictor.run("BEGIN")?;
+            self.coordinator.client.batch_execute("BEGIN")?;
+            let call = match predictor.predict(template, sql) {
+                Ok(prediction) => self.observe(sql, prediction, &probes).or_else(as_refusal)?,
+                Err(reason) => Call::NotCompared(reason.to_string()),
+            };
+            let commits = matches!(call, Call::Compared { .. }) && predictor.run("COMMIT").is_ok();
+            if !commits {
+                predictor.run("ROLLBACK")?;
+            }
+            self.coordinator.client.batch_execute(if commits { "COMMIT" } else { "ROLLBACK" })?;
+            Ok(call)
+        })
+    }
+
+    fn observe(
+        &mut self,
+        sql: &str,
+        prediction: Prediction,
+        probes: &[Statement],
+    ) -> std::result::Result<Call, postgres::Error> {
+        let client = &mut self.coordinator.client;
+        // Both sides must draw the same keys from their sequences.
+        for (table, column, value) in &prediction.serials {
+            let restart = "SELECT setval(pg_get_serial_sequence($1, $2), $3, false)";
+            client.execute(restart, &[&identifier(table), column, value])?;
+        }
+        // The extended protocol accepts only one statement.
+        client.execute(sql, &[])?;
+        if let Some(reason) = prediction.uncertainty {
+            return Ok(Call::NotCompared(reason.into()));
+        }
+        let mut observed = Shards::new();
+        for (index, (shard, probe)) in self.shards.iter_mut().zip(probes).enumerate() {
+            if shard.client.execute(probe, &[])? > 0 {
+                observed.insert(index);
+            }
+        }
+        let requests = vec![(prediction.shards, observed)];
+        Ok(Call::Compared { requests, simulator_shards: Some(prediction.simulator_shards) })
+    }
+}
+
+/// A lost connection or a server's shutdown ends the run instead.
+fn as_refusal(error: postgres::Error) -> Result<Call> {
+    let is_outage = |code: &str| code.starts_with("08") || code.starts_with("57P");
+    match error.as_db_error() {
+        Some(refusal) if !is_outage(refusal.code().code()) => {
+            Ok(Call::Refused(refusal.message().into()))
+        }
+        _ => Err(error.into()),
+    }
+}

@@ -1,0 +1,152 @@
+//! The comparison as text.
+
+use super::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Verification};
+use std::fmt::{Display, Formatter, Result};
+
+const SQL_WIDTH: usize = 76;
+
+impl Display for Verification {
+    fn fmt(&self, out: &mut Formatter<'_>) -> Result {
+        writeln!(out, "{}\n\nRows per shard", self.engine)?;
+        let header = ["", "table", "placement", "predicted", "observed", "key update"];
+        write_table(out, header, self.tables.iter().map(table_row))?;
+        writeln!(out, "\nShards touched per call")?;
+        let header = ["", "calls", "predicted", "observed", "statement"];
+        write_table(
+            out,
+            header,
+            self.statements.iter().filter(|it| it.compared > 0).map(statement_row),
+        )?;
+        self.write_list(out, "First differences", |it| {
+            it.first_difference.as_ref().map(difference)
+        })?;
+        self.write_list(out, "Refused by the target", |it| skipped(&it.refused))?;
+        self.write_list(out, "Not compared", |it| match it.calls() {
+            0 => Some("the sample has no call of this statement".into()),
+            _ => skipped(&it.not_compared),
+        })?;
+        self.write_list(
+            out,
+            "Wider than in the simulator, which uses global indexes and lookup joins",
+            wider_routing,
+        )?;
+        writeln!(out)?;
+        self.notes.iter().try_for_each(|it| writeln!(out, "{}", single_line(it)))?;
+        self.write_summary(out)
+    }
+}
+
+impl Verification {
+    fn write_list(
+        &self,
+        out: &mut Formatter<'_>,
+        title: &str,
+        remark: fn(&StatementCheck) -> Option<String>,
+    ) -> Result {
+        let mut items =
+            self.statements.iter().filter_map(|it| Some((&it.sql, remark(it)?))).peekable();
+        if items.peek().is_some() {
+            writeln!(out, "\n{title}")?;
+        }
+        items.try_for_each(|(sql, remark)| {
+            writeln!(out, "  {}\n    {}", abbreviate(sql), single_line(&remark))
+        })
+    }
+
+    fn write_summary(&self, out: &mut Formatter<'_>) -> Result {
+        let refused = self.total(|it| it.refused.calls);
+        writeln!(
+            out,
+            "Calls: {} equal, {} different, {refused} refused, {} not compared.",
+            self.total(|it| it.compared - it.different),
+            self.total(|it| it.different),
+            self.total(|it| it.not_compared.calls),
+        )?;
+        if !self.passed {
+            return write!(out, "FAILED: {}.", self.failures.join("; "));
+        }
+        let caveat =
+            if refused > 0 { " Review the refused statements before migrating." } else { "" };
+        write!(out, "Passed: rows per shard and shards touched are as predicted.{caveat}")
+    }
+}
+
+fn table_row(check: &TableCheck) -> [String; 6] {
+    let counts = |rows: &[u64]| rows.iter().map(u64::to_string).collect::<Vec<_>>().join(" ");
+    let design = &check.design;
+    let key_update = check.key_update.map_or("", |it| match it {
+        KeyUpdate::Refused => "refused",
+        KeyUpdate::Moved => "moves rows",
+        KeyUpdate::Stranded => "STRANDS ROWS",
+        KeyUpdate::NotProbed => "not probed",
+    });
+    [
+        mark(check.predicted_rows == check.observed_rows),
+        single_line(&design.table),
+        single_line(&format!("{} {}", design.placement.keyword(), design.key.join(", "))),
+        counts(&check.predicted_rows),
+        counts(&check.observed_rows),
+        key_update.into(),
+    ]
+}
+
+fn statement_row(check: &StatementCheck) -> [String; 5] {
+    [
+        mark(check.different == 0),
+        check.compared.to_string(),
+        per_call(check, check.predicted_shards),
+        per_call(check, check.observed_shards),
+        abbreviate(&check.sql),
+    ]
+}
+
+fn difference(Difference { sql, predicted, observed }: &Difference) -> String {
+    format!("predicted shards {predicted:?}, observed {observed:?}: {sql}")
+}
+
+fn skipped(Skipped { calls, first_reason }: &Skipped) -> Option<String> {
+    let subject = if *calls == 1 { "call" } else { "calls, the first" };
+    Some(format!("{calls} {subject}: {}", first_reason.as_ref()?))
+}
+
+fn wider_routing(check: &StatementCheck) -> Option<String> {
+    let simulated = check.simulator_shards.filter(|it| *it < check.observed_shards)?;
+    let [real, simulated] = [check.observed_shards, simulated].map(|it| per_call(check, it));
+    Some(format!("{real} shards per call instead of {simulated}"))
+}
+
+fn per_call(check: &StatementCheck, total: u64) -> String {
+    format!("{:.2}", total as f64 / check.compared as f64)
+}
+
+fn mark(is_equal: bool) -> String {
+    if is_equal { "equal" } else { "DIFFERENT" }.into()
+}
+
+/// Also removes control characters, which the input could use to command the terminal.
+fn single_line(text: &str) -> String {
+    text.replace(char::is_control, " ").split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Keeps the end too, since the filters decide the routing.
+fn abbreviate(sql: &str) -> String {
+    let mut chars: Vec<char> = single_line(sql).chars().collect();
+    if chars.len() > SQL_WIDTH {
+        chars.splice(SQL_WIDTH / 3..chars.len() - SQL_WIDTH * 2 / 3, ['…']);
+    }
+    chars.into_iter().collect()
+}
+
+fn write_table<const N: usize>(
+    out: &mut Formatter<'_>,
+    header: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) -> Result {
+    let rows: Vec<_> = std::iter::once(header.map(String::from)).chain(rows).collect();
+    let widths: [usize; N] =
+        std::array::from_fn(|at| rows.iter().map(|row| row[at].chars().count()).fold(0, Ord::max));
+    rows.iter().try_for_each(|row| {
+        let cells = row.iter().zip(widths).map(|(cell, width)| format!("  {cell:width$}"));
+        writeln!(out, "{}", cells.collect::<String>().trim_end())
+    })
+}
