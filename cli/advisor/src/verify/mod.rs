@@ -12,10 +12,13 @@ use crate::Result;
 use crate::inputs::InputArgs;
 use crate::servers::Package;
 use shardlab_advisor::Advisor;
-use shardlab_advisor::model::{Design, Target};
+use shardlab_advisor::export::postgres::Setup;
+use shardlab_advisor::model::{Design, TableDesign, Target};
 use shardlab_advisor::simulate::{self, Dataset};
+use shardlab_base::number::pluralize;
 use shardlab_sql::Cluster;
 use shardlab_sql::catalog::Table;
+use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::value::Row;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
@@ -105,6 +108,8 @@ pub struct Experiment<'a> {
     design: &'a Design,
     pub dataset: Dataset,
     pub cluster: Cluster,
+    /// Lets tests plant a bug in the PostgreSQL export.
+    pub edit_export: fn(&mut Setup),
 }
 
 impl<'a> Experiment<'a> {
@@ -113,7 +118,7 @@ impl<'a> Experiment<'a> {
         let design = &advisor.ranking.candidates.first().ok_or("there is no design")?.design;
         let dataset = simulate::dataset(advisor, design);
         let cluster = simulate::load(advisor, design, &dataset)?;
-        Ok(Self { advisor, design, dataset, cluster })
+        Ok(Self { advisor, design, dataset, cluster, edit_export: |_| {} })
     }
 
     /// Applies the export to real servers, loads the rows and replays the statements.
@@ -126,8 +131,34 @@ impl<'a> Experiment<'a> {
             postgres::run
         };
         let mut verification = run(&self, programs.as_deref(), &servers.connect)?;
+        verification.notes.extend(self.notes());
         verification.conclude();
         Ok(verification)
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let tables = self.cluster.gateway().catalog().tables.values();
+        let inexact = tables.filter(|it| it.sharding.rule == ShardingRule::Hash);
+        let mut notes: Vec<_> = inexact
+            .map(|it| {
+                format!("Note: the simulator lacks the target's hash for the key of {}.", it.name)
+            })
+            .collect();
+        if let omitted @ 1.. = self.design.tables.len() - self.tables().count() {
+            notes.push(format!(
+                "Note: the simulator left out {}, created but not compared.",
+                pluralize(omitted, "table")
+            ));
+        }
+        if self.advisor.input.workload.templates.is_empty() {
+            notes.push("Note: the input has no statements; add a query log.".into());
+        }
+        notes
+    }
+
+    /// The tables that the simulated cluster has.
+    fn tables(&self) -> impl Iterator<Item = &TableDesign> {
+        self.design.tables.iter().filter(|it| self.table(&it.table).is_ok())
     }
 
     fn table(&self, name: &str) -> Result<&Rc<Table>> {

@@ -49,12 +49,7 @@ pub(super) fn run(
     deployment.apply_export()?;
     Ok(Verification {
         engine: format!("MongoDB {}, {shards} shards", build.get_str("version")?),
-        tables: experiment
-            .design
-            .tables
-            .iter()
-            .map(|it| deployment.check_table(it))
-            .collect::<Result<_>>()?,
+        tables: experiment.tables().map(|it| deployment.check_table(it)).collect::<Result<_>>()?,
         statements: experiment.replay(|_, sql| deployment.replay(sql))?,
         notes: NOTES.map(String::from).into(),
         ..Default::default()

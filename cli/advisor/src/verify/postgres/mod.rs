@@ -56,12 +56,13 @@ impl Deployment {
         let engine =
             format!("PostgreSQL {version} with postgres_fdw, {} shards", self.shards.len());
         let endpoints: Vec<_> = self.shards.iter().map(|it| it.endpoint.clone()).collect();
-        let setup = setup(&experiment.advisor.input.schema, experiment.design, &endpoints);
+        let mut setup = setup(&experiment.advisor.input.schema, experiment.design, &endpoints);
+        (experiment.edit_export)(&mut setup);
         progress("Applying the export and loading the rows");
         self.create_tables(&setup)?;
         self.load_rows(experiment)?;
         // Foreign keys come afterwards, or they would refuse key updates in place of the guard.
-        let tables = experiment.design.tables.iter().map(|it| self.check_table(experiment, it));
+        let tables = experiment.tables().map(|it| self.check_table(experiment, it));
         let tables = tables.collect::<Result<_>>()?;
         let notes = self.finish_setup(&setup)?;
         let statements = self.replay(experiment)?;

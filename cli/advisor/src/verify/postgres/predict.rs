@@ -6,7 +6,7 @@ use crate::verify::scans::{parse, scans, simulator_error, written_table};
 use crate::verify::{Experiment, Shards};
 use shardlab_advisor::access::{Binding, Operation};
 use shardlab_advisor::export::quote::{identifier, identifiers};
-use shardlab_advisor::model::{Column, Kind};
+use shardlab_advisor::model::{self, Column, Kind};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::error::Span;
 use shardlab_sql::parse::ast::{QueryTerm, SelectItem};
@@ -100,7 +100,11 @@ impl Predictor<'_> {
         }
         if let Statement::Insert(insert) = statement {
             prediction.serials = rows.first().map_or_else(Vec::new, |row| self.serials(table, row));
-            prediction.uncertainty = self.uncertainty(template, table, insert, rows.len());
+            if table.sharding.rule.has_key() && self.has_generated_key(template, table) {
+                prediction.uncertainty =
+                    Some("the server generates a key, such as a random UUID or the time");
+            }
+            self.predict_skipped_rows(table, insert, rows.len(), prediction);
         }
         Ok(())
     }
@@ -120,11 +124,14 @@ impl Predictor<'_> {
     ) -> Result<BTreeSet<(usize, Row)>> {
         let mut entries = BTreeSet::new();
         let Statement::Update(update) = statement else { return Ok(entries) };
+        let declared = self.experiment.advisor.input.schema.table(&table.name);
+        let primary_key = declared.map(model::Table::primary_key).unwrap_or_default();
         for lookup in lookups {
             let names: Vec<_> = [lookup]
                 .into_iter()
                 .chain(&table.sharding.columns)
                 .map(|at| &table.columns[*at].name)
+                .chain(primary_key)
                 .collect();
             if update.assignments.iter().any(|(column, _)| names.contains(&&column.text)) {
                 let sql = format!(
@@ -152,22 +159,38 @@ impl Predictor<'_> {
         self.declared_columns(table).iter().zip(row).filter_map(serial).collect()
     }
 
-    fn uncertainty(
-        &self,
-        template: usize,
+    /// Rows that ON CONFLICT DO NOTHING skips also travel to their shards.
+    fn predict_skipped_rows(
+        &mut self,
         table: &Table,
         insert: &Insert,
         inserted: usize,
-    ) -> Option<&'static str> {
-        if !table.sharding.rule.has_key() && (inserted > 0 || table.is_reference()) {
-            return None;
+        prediction: &mut Prediction,
+    ) {
+        let source = insert.rows.as_ref().map(|it| &it.first);
+        let is_complete =
+            matches!(source, Some(QueryTerm::Values(rows, _)) if rows.len() == inserted);
+        if insert.default_resolution != ConflictResolution::Ignore
+            || is_complete
+            || table.is_reference()
+        {
+            return;
         }
-        let is_complete = matches!(insert.rows.as_ref().map(|it| &it.first), Some(QueryTerm::Values(rows, _)) if rows.len() == inserted);
-        if insert.default_resolution == ConflictResolution::Ignore && !is_complete {
-            return Some("the shards of rows that ON CONFLICT skips are not predicted");
+        if table.has_index_tables() {
+            prediction.uncertainty =
+                Some("ON CONFLICT skipped rows of a table with a global index");
         }
-        let shape = self.experiment.advisor.analysis.shapes.get(template)?.as_ref().ok()?;
-        let access = shape.accesses.iter().find(|it| it.operation == Operation::Insert)?;
+        prediction.shards.extend(&self.cluster.footprint(0).statement);
+    }
+
+    fn has_generated_key(&self, template: usize, table: &Table) -> bool {
+        let Some(Ok(shape)) = self.experiment.advisor.analysis.shapes.get(template) else {
+            return false;
+        };
+        let Some(access) = shape.accesses.iter().find(|it| it.operation == Operation::Insert)
+        else {
+            return false;
+        };
         let is_computed = |at: &usize| {
             let binding =
                 access.equalities.iter().find(|it| it.0 == *at).map(|it| &shape.classes[it.1]);
@@ -178,8 +201,6 @@ impl Predictor<'_> {
             binding.is_none_or(|it| *it == Binding::Constant)
                 && self.declared_columns(table).get(*at).is_some_and(can_be_volatile)
         };
-        let is_unknown =
-            table.sharding.columns.iter().chain(&self.lookup_columns(table)).any(is_computed);
-        is_unknown.then_some("the server generates a key, such as a random UUID or the time")
+        table.sharding.columns.iter().chain(&self.lookup_columns(table)).any(is_computed)
     }
 }

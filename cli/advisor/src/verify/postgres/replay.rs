@@ -17,6 +17,13 @@ use shardlab_advisor::export::quote::identifier;
 const OPEN_TRANSACTIONS: &str = "SELECT FROM pg_stat_activity WHERE datname = current_database() \
     AND backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()";
 
+/// Sets the next value of the sequence in a column's default, even if the column does not own it.
+const RESTART_SEQUENCE: &str = "SELECT setval(seqrelid, $3, false) FROM pg_attribute \
+    JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum \
+    JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = pg_attrdef.oid \
+    JOIN pg_sequence ON seqrelid = refobjid AND $3 BETWEEN seqmin AND seqmax \
+    WHERE attrelid = to_regclass($1) AND attname = $2";
+
 impl Deployment {
     pub(super) fn replay(&mut self, experiment: &Experiment<'_>) -> Result<Vec<StatementCheck>> {
         let probes = self.shards.iter_mut().map(|it| Ok(it.client.prepare(OPEN_TRANSACTIONS)?));
@@ -47,8 +54,7 @@ impl Deployment {
         let client = &mut self.coordinator.client;
         // Both sides must draw the same keys from their sequences.
         for (table, column, value) in &prediction.serials {
-            let restart = "SELECT setval(pg_get_serial_sequence($1, $2), $3, false)";
-            client.execute(restart, &[&identifier(table), column, value])?;
+            client.execute(RESTART_SEQUENCE, &[&identifier(table), column, value])?;
         }
         // The extended protocol accepts only one statement.
         client.execute(sql, &[])?;
