@@ -1,3 +1,4 @@
 //! Tests of the advisor and its commands, linked as one binary.
 mod access;
 mod answer;
+mod search;

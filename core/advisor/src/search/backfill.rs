@@ -2,7 +2,7 @@
 
 use super::space::{Backfill, Key, Space};
 use super::{pins, roles};
-use alloc::vec::Vec;
+use alloc::{collections::BTreeSet, vec::Vec};
 
 const MAX_DEPTH: usize = 8;
 const MAX_BACKFILLS: usize = 4;
@@ -10,28 +10,47 @@ const MAX_BACKFILLS: usize = 4;
 impl Space<'_> {
     /// Proceeds breadth first, so that each key comes through the shortest chain of relations.
     pub(super) fn add_backfills(&mut self) {
-        for _ in 0..MAX_DEPTH {
-            let offers: Vec<_> = (0..self.keys.len()).map(|it| self.offers(it)).collect();
-            for (table, offers) in offers.into_iter().enumerate() {
-                offers.into_iter().for_each(|it| self.consider(table, it));
-            }
-        }
-    }
+        self.propagate(Self::is_useful);
+// Pins may need other keys or paths. They come second so that they do not change any price.
+let reaches: Vec<f64> = self.groups.iter().map(|it| it.reach).collect();
+let pins = self.pins.iter().zip(self.profile.tables);
+let wanted: BTreeSet<_> = pins.filter_map(|(pin, table)| pin.key.clone().filter(|it| table.column(&it[0]).is_none())).collect();
+self.propagate(|space, table, offer| {
+let names = &space.source(offer).names;
+wanted.contains(names) && space.obeys_pins(offer)
+&& !space.keys[table].iter().any(|it| it.names == *names && it.backfill.is_none_or(|it| space.obeys_pins(it)))
+});
+self.groups.iter_mut().zip(reaches).for_each(|(group, reach)| group.reach = reach);
+}
 
-    fn source(&self, backfill: Backfill) -> &Key {
+fn propagate(&mut self, accepts: impl Fn(&Self, usize, Backfill) -> bool) {
+for _ in 0..MAX_DEPTH {
+let offers = (0..self.keys.len()).map(|table| self.offers(table, |it| accepts(self, table, it)));
+for (table, offers) in offers.collect::<Vec<_>>().into_iter().enumerate() {
+for offer in offers { if accepts(self, table, offer) {
+let source = self.source(offer).clone();
+self.add_key(table, Key { columns: Vec::new(), backfill: Some(offer), ..source });
+}}}}}
+
+/// Whether the pins let every table along the chain have the key.
+pub(super) fn obeys_pins(&self, backfill: Backfill) -> bool {
+let key = self.source(backfill);
+pins::admits(&self.pins[backfill.parent], key.placement(), &key.names) && key.backfill.is_none_or(|it| self.obeys_pins(it))
+}
+
+fn source(&self, backfill: Backfill) -> &Key {
         &self.keys[backfill.parent][backfill.parent_key]
     }
 
     /// The parents' keys that the table lacks, best first.
-    fn offers(&self, table: usize) -> Vec<Backfill> {
+    fn offers(&self, table: usize, accepts: impl Fn(Backfill) -> bool) -> Vec<Backfill> {
         let links = &self.profile.links[table];
         let mut offers = Vec::new();
         for (link, parent) in links.iter().map(|it| it.parent).enumerate() {
             for (parent_key, key) in self.keys[parent].iter().enumerate() {
                 let offer = Backfill { link, parent, parent_key };
                 if matches!(&key.names[..], [it] if self.profile.tables[table].column(it).is_none())
-                    && pins::admits(&self.pins[parent], key.placement(), &key.names)
-                    && (self.is_pinned_to(table, key) || self.is_useful(table, offer))
+                    && accepts(offer)
                 {
                     offers.push(offer);
                 }
@@ -47,9 +66,7 @@ impl Space<'_> {
         offers
     }
 
-    fn is_pinned_to(&self, table: usize, key: &Key) -> bool {
-        self.pins[table].key.as_ref() == Some(&key.names)
-    }
+    
 
     fn is_useful(&self, table: usize, offer: Backfill) -> bool {
         let key = self.source(offer);
@@ -60,26 +77,16 @@ impl Space<'_> {
             && !key.is_optional
             && group.owner != Some(offer.parent)
             && (group.tables.len() > 1 || self.is_mostly_filtered(key))
-            && roles::is_required(&self.profile, &self.domains, table, link)
-    }
+            && roles::is_required(&self.profile, &self.domains, table, link) && self.has_room(table, key) }
 
     fn is_mostly_filtered(&self, key: &Key) -> bool {
         let usage = &self.profile.usage[key.origin.0];
         usage.columns[key.origin.1].filters > usage.calls / 2.0
     }
 
-    fn consider(&mut self, table: usize, offer: Backfill) {
-        let (source, keys) = (self.source(offer), &self.keys[table]);
-        let reach = |key: &Key| self.groups[key.group].reach;
-        let wider = keys.iter().filter(|it| it.backfill.is_some() && reach(it) >= reach(source));
-        let has_room = wider.count() < MAX_BACKFILLS && self.key_in(table, source.group).is_none();
-        if keys.iter().all(|it| it.names != source.names)
-            && (has_room || self.is_pinned_to(table, source))
-        {
-            self.add_key(
-                table,
-                Key { columns: Vec::new(), backfill: Some(offer), ..source.clone() },
-            );
-        }
-    }
-}
+    fn has_room(&self, table: usize, source: &Key) -> bool {
+let keys = &self.keys[table];
+let reach = |key: &Key| self.groups[key.group].reach;
+let wider = keys.iter().filter(|it| it.backfill.is_some() && reach(it) >= reach(source));
+wider.count() < MAX_BACKFILLS && keys.iter().all(|it| it.names != source.names)
+}}

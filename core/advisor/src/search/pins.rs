@@ -69,7 +69,7 @@ pub(super) fn admits(pin: &Pin, placement: Placement, key: &[String]) -> bool {
 pub(super) fn unsatisfiable(pin: &Pin, table: &Table) -> String {
     let reason = match pin.key.as_deref() {
         Some([name]) if table.column(name).is_none() => {
-            missing_column(table, name, " and no parent table that can be sharded by it")
+            missing_column(table, name, ", and a backfill needs a parent that is sharded by it")
         }
         Some(_) => "it already has the key and needs no backfill".into(),
         None => "found no key for that placement; name one".into(),

@@ -1,0 +1,72 @@
+//! Scores the advice against the known keys of real schemas.
+
+use super::{advise, best, outline};
+use shardlab_advisor::input::read_all;
+use shardlab_advisor::model::{Design, Input};
+use shardlab_test_scale::report_skipped;
+use std::{fs, path::Path};
+
+const CASES: [&str; 9] = ["citus-ads", "citus-tutorial", "hatchet", "smallbank", "tatp", "temporal", "tpcc", "twitter", "wikipedia"];
+
+#[derive(Default, Debug)]
+struct Score {
+    advisor: usize,
+    baseline: usize,
+    known: usize,
+}
+
+fn read(case: &Path, names: &[&str]) -> Input {
+    let files: Vec<_> = names.iter().filter_map(|&it| Some((it, fs::read(case.join(it)).ok()?))).collect();
+    read_all(&files.iter().map(|it| (it.0, &it.1[..])).collect::<Vec<_>>()).unwrap()
+}
+
+/// `truth` is a row of `truth.csv`: table, alternative keys, placement and basis.
+fn matches(design: &Design, truth: &[&str]) -> bool {
+    let table = design.table(truth[0]).unwrap();
+    table.placement.keyword() == truth[2] && truth[1].split('|').any(|it| it == table.key.join(","))
+}
+
+fn score(files: &[&str]) {
+    let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/schemas");
+    if !corpus.exists() {
+        return report_skipped("../shared is missing");
+    }
+    let (mut published, mut inferred) = <(Score, Score)>::default();
+    for case in CASES {
+        let advisor = advise(read(&corpus.join(case), files));
+        let baseline = advisor.ranking.candidates.iter().find(|it| it.is_baseline).unwrap();
+        for line in fs::read_to_string(corpus.join(case).join("truth.csv")).unwrap().lines().skip(1) {
+            let truth: Vec<&str> = line.split(',').collect();
+            let score = if truth[3] == "published" { &mut published } else { &mut inferred };
+            score.known += 1;
+            score.baseline += usize::from(matches(&baseline.design, &truth));
+            if matches(best(&advisor), &truth) {
+                score.advisor += 1;
+            } else {
+                let tables = best(&advisor).table(truth[0]).cloned().into_iter().collect();
+                println!("{case}: {} instead of {}", outline(&Design { tables })[0], truth[1]);
+            }
+        }
+    }
+    println!("{files:?}\npublished: {published:?}\ninferred: {inferred:?}");
+    assert!(published.advisor * 10 >= published.known * 9);
+    assert!(published.advisor > published.baseline && inferred.advisor > inferred.baseline);
+}
+
+#[test]
+#[ignore = "full tier: reads the corpus"]
+fn all_files_give_the_known_keys() {
+    score(&["schema.sql", "statements.csv", "pg_stat_statements.csv", "log.csv.gz", "pg_stats.csv", "sizes.csv"]);
+}
+
+#[test]
+#[ignore = "full tier: reads the corpus"]
+fn statements_give_the_known_keys() {
+    score(&["schema.sql", "statements.csv"]);
+}
+
+#[test]
+#[ignore = "full tier: reads the corpus"]
+fn schemas_alone_give_the_known_keys() {
+    score(&["schema.sql"]);
+}

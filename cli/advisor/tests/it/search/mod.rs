@@ -1,0 +1,46 @@
+//! Tests of the design search.
+
+mod applications;
+mod corpus;
+mod pins;
+mod planted;
+mod scale;
+
+use shardlab_advisor::model::{Design, Input, Options, Placement, Template};
+use shardlab_advisor::{Advisor, input::read_all};
+
+fn input(schema: &str, statements: &[(u64, &str)]) -> Input {
+    let mut input = read_all(&[("schema.sql", schema.as_bytes())]).unwrap();
+    let template = |&(calls, sql): &(u64, &str)| Template { sql: sql.into(), calls, ..Template::default() };
+    input.workload.templates = statements.iter().map(template).collect();
+    input
+}
+
+fn advise(input: Input) -> Advisor {
+    Advisor::new(input, Options::default()).unwrap()
+}
+
+fn best(advisor: &Advisor) -> &Design {
+    &advisor.ranking.candidates[0].design
+}
+
+/// Words such as `item=reference`, `ads=+company_id` (a backfill) and `users=id/email` (an index).
+fn outline(design: &Design) -> Vec<String> {
+    let words = design.tables.iter().map(|it| {
+        let choice = match it.placement {
+            Placement::Sharded => it.key.join(","),
+            Placement::Backfill => format!("+{}", it.key[0]),
+            other => other.keyword().into(),
+        };
+        format!("{}={}", it.table, [&[choice], &it.global_indexes[..]].concat().join("/"))
+    });
+    words.collect()
+}
+
+#[track_caller]
+fn assert_advice(advisor: &Advisor, expected: &str) {
+    let found = outline(best(advisor));
+    for word in expected.split_whitespace() {
+        assert!(found.iter().any(|it| it == word), "expected {word}, found {}", found.join(" "));
+    }
+}
