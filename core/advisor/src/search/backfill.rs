@@ -11,34 +11,49 @@ impl Space<'_> {
     /// Proceeds breadth first, so that each key comes through the shortest chain of relations.
     pub(super) fn add_backfills(&mut self) {
         self.propagate(Self::is_useful);
-// Pins may need other keys or paths. They come second so that they do not change any price.
-let reaches: Vec<f64> = self.groups.iter().map(|it| it.reach).collect();
-let pins = self.pins.iter().zip(self.profile.tables);
-let wanted: BTreeSet<_> = pins.filter_map(|(pin, table)| pin.key.clone().filter(|it| table.column(&it[0]).is_none())).collect();
-self.propagate(|space, table, offer| {
-let names = &space.source(offer).names;
-wanted.contains(names) && space.obeys_pins(offer)
-&& !space.keys[table].iter().any(|it| it.names == *names && it.backfill.is_none_or(|it| space.obeys_pins(it)))
-});
-self.groups.iter_mut().zip(reaches).for_each(|(group, reach)| group.reach = reach);
-}
+        // Pins may need other keys or paths. They come second so that they do not change any price.
+        let reaches: Vec<f64> = self.groups.iter().map(|it| it.reach).collect();
+        let pins = self.pins.iter().zip(self.profile.tables);
+        let wanted: BTreeSet<_> = pins
+            .filter_map(|(pin, table)| pin.key.clone().filter(|it| table.column(&it[0]).is_none()))
+            .collect();
+        self.propagate(|space, table, offer| {
+            let names = &space.source(offer).names;
+            wanted.contains(names)
+                && space.obeys_pins(offer)
+                && !space.keys[table].iter().any(|it| {
+                    it.names == *names && it.backfill.is_none_or(|it| space.obeys_pins(it))
+                })
+        });
+        self.groups.iter_mut().zip(reaches).for_each(|(group, reach)| group.reach = reach);
+    }
 
-fn propagate(&mut self, accepts: impl Fn(&Self, usize, Backfill) -> bool) {
-for _ in 0..MAX_DEPTH {
-let offers = (0..self.keys.len()).map(|table| self.offers(table, |it| accepts(self, table, it)));
-for (table, offers) in offers.collect::<Vec<_>>().into_iter().enumerate() {
-for offer in offers { if accepts(self, table, offer) {
-let source = self.source(offer).clone();
-self.add_key(table, Key { columns: Vec::new(), backfill: Some(offer), ..source });
-}}}}}
+    fn propagate(&mut self, accepts: impl Fn(&Self, usize, Backfill) -> bool) {
+        for _ in 0..MAX_DEPTH {
+            let offers =
+                (0..self.keys.len()).map(|table| self.offers(table, |it| accepts(self, table, it)));
+            for (table, offers) in offers.collect::<Vec<_>>().into_iter().enumerate() {
+                for offer in offers {
+                    if accepts(self, table, offer) {
+                        let source = self.source(offer).clone();
+                        self.add_key(
+                            table,
+                            Key { columns: Vec::new(), backfill: Some(offer), ..source },
+                        );
+                    }
+                }
+            }
+        }
+    }
 
-/// Whether the pins let every table along the chain have the key.
-pub(super) fn obeys_pins(&self, backfill: Backfill) -> bool {
-let key = self.source(backfill);
-pins::admits(&self.pins[backfill.parent], key.placement(), &key.names) && key.backfill.is_none_or(|it| self.obeys_pins(it))
-}
+    /// Whether the pins let every table along the chain have the key.
+    pub(super) fn obeys_pins(&self, backfill: Backfill) -> bool {
+        let key = self.source(backfill);
+        pins::admits(&self.pins[backfill.parent], key.placement(), &key.names)
+            && key.backfill.is_none_or(|it| self.obeys_pins(it))
+    }
 
-fn source(&self, backfill: Backfill) -> &Key {
+    fn source(&self, backfill: Backfill) -> &Key {
         &self.keys[backfill.parent][backfill.parent_key]
     }
 
@@ -66,8 +81,6 @@ fn source(&self, backfill: Backfill) -> &Key {
         offers
     }
 
-    
-
     fn is_useful(&self, table: usize, offer: Backfill) -> bool {
         let key = self.source(offer);
         let group = &self.groups[key.group];
@@ -77,7 +90,9 @@ fn source(&self, backfill: Backfill) -> &Key {
             && !key.is_optional
             && group.owner != Some(offer.parent)
             && (group.tables.len() > 1 || self.is_mostly_filtered(key))
-            && roles::is_required(&self.profile, &self.domains, table, link) && self.has_room(table, key) }
+            && roles::is_required(&self.profile, &self.domains, table, link)
+            && self.has_room(table, key)
+    }
 
     fn is_mostly_filtered(&self, key: &Key) -> bool {
         let usage = &self.profile.usage[key.origin.0];
@@ -85,8 +100,9 @@ fn source(&self, backfill: Backfill) -> &Key {
     }
 
     fn has_room(&self, table: usize, source: &Key) -> bool {
-let keys = &self.keys[table];
-let reach = |key: &Key| self.groups[key.group].reach;
-let wider = keys.iter().filter(|it| it.backfill.is_some() && reach(it) >= reach(source));
-wider.count() < MAX_BACKFILLS && keys.iter().all(|it| it.names != source.names)
-}}
+        let keys = &self.keys[table];
+        let reach = |key: &Key| self.groups[key.group].reach;
+        let wider = keys.iter().filter(|it| it.backfill.is_some() && reach(it) >= reach(source));
+        wider.count() < MAX_BACKFILLS && keys.iter().all(|it| it.names != source.names)
+    }
+}

@@ -36,7 +36,8 @@ pub(super) fn list(
     let new = |placement, key: Option<usize>, indexes: Vec<usize>| Choice {
         cost: pricer.price(table, placement, key.map(|it| &keys[it]), indexes.len()),
         obeys_pins: pins::admits(pin, placement, key.map_or(&[], |it| &keys[it].names))
-            && key.and_then(|it| keys[it].backfill).is_none_or(|it| space.obeys_pins(it)) && pinned.as_ref().is_none_or(|it| *it == indexes),
+            && key.and_then(|it| keys[it].backfill).is_none_or(|it| space.obeys_pins(it))
+            && pinned.as_ref().is_none_or(|it| *it == indexes),
         placement,
         key,
         indexes,

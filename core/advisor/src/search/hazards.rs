@@ -30,7 +30,8 @@ impl Space<'_> {
             + weights::KEY_UPDATE * updates.min(1.0);
         let monotonic = match (self.grows(key), all(|it| it.repeats)) {
             // Hashing spreads rising identifiers, but not the rows of the current day.
-            (true, false) => 0.0, (_, true) => weights::MOVING_HOT_SPOT,
+            (true, false) => 0.0,
+            (_, true) => weights::MOVING_HOT_SPOT,
             (false, false) => weights::DOUBTFUL_KEY,
         };
         let is_category = all(|it| it.is_category);

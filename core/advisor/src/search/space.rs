@@ -98,7 +98,8 @@ impl<'a> Space<'a> {
         let mut keys: Vec<_> =
             baseline.into_iter().chain(columns.clone()).map(|it| vec![it]).collect();
         // These targets place rows by a single column.
-        if !matches!(self.profile.options.target, Target::Citus | Target::MongoDb | Target::Vitess) {
+        if !matches!(self.profile.options.target, Target::Citus | Target::MongoDb | Target::Vitess)
+        {
             for first in columns.clone().take(2).filter(|&it| self.is_uneven((at, it))) {
                 let seconds = columns.clone().filter(|&it| it != first).take(MAX_COMPOSITE_KEYS);
                 let pairs = seconds.filter(|&it| !keys.contains(&vec![it, first]));

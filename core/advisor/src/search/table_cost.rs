@@ -144,7 +144,9 @@ impl<'a> Pricer<'a> {
             Role::Lookup => (0.0, 0.0),
             _ if !is_read_mostly(profile, table) => (1.0, 1.0),
             // The root of the widest group grows with the whole database.
-            Role::Root if reach >= self.nearby_reach[table] => (0.25 * reach, 0.6),
+            Role::Root if reach >= self.nearby_reach[table] && !self.is_only_a_label(table) => {
+                (0.25 * reach, 0.6)
+            }
             Role::Root => (0.15, 0.005),
             Role::Dependent => (1.0, 0.6),
         };
@@ -157,6 +159,15 @@ impl<'a> Pricer<'a> {
             storage: profile.scatter_cost() * storage,
             ..TableCost::default()
         }
+    }
+
+    /// Whether the tables that refer to this one are searched, but never by that reference.
+    fn is_only_a_label(&self, table: usize) -> bool {
+        let Space { profile, domains, keys, .. } = self.space;
+        let members = keys[table].iter().take(1).flat_map(|it| &domains.of(it.origin).members);
+        let mut references = members.filter(|it| it.0 != table);
+        references.clone().any(|it| profile.usage[it.0].calls > profile.usage[it.0].writes)
+            && references.all(|it| profile.usage[it.0].columns[it.1].filters == 0.0)
     }
 
     /// The first shard takes all of the table's rows and calls.

@@ -6,7 +6,17 @@ use shardlab_advisor::model::{Design, Input};
 use shardlab_test_scale::report_skipped;
 use std::{fs, path::Path};
 
-const CASES: [&str; 9] = ["citus-ads", "citus-tutorial", "hatchet", "smallbank", "tatp", "temporal", "tpcc", "twitter", "wikipedia"];
+const CASES: [&str; 9] = [
+    "citus-ads",
+    "citus-tutorial",
+    "hatchet",
+    "smallbank",
+    "tatp",
+    "temporal",
+    "tpcc",
+    "twitter",
+    "wikipedia",
+];
 
 #[derive(Default, Debug)]
 struct Score {
@@ -16,7 +26,8 @@ struct Score {
 }
 
 fn read(case: &Path, names: &[&str]) -> Input {
-    let files: Vec<_> = names.iter().filter_map(|&it| Some((it, fs::read(case.join(it)).ok()?))).collect();
+    let files: Vec<_> =
+        names.iter().filter_map(|&it| Some((it, fs::read(case.join(it)).ok()?))).collect();
     read_all(&files.iter().map(|it| (it.0, &it.1[..])).collect::<Vec<_>>()).unwrap()
 }
 
@@ -35,7 +46,8 @@ fn score(files: &[&str]) {
     for case in CASES {
         let advisor = advise(read(&corpus.join(case), files));
         let baseline = advisor.ranking.candidates.iter().find(|it| it.is_baseline).unwrap();
-        for line in fs::read_to_string(corpus.join(case).join("truth.csv")).unwrap().lines().skip(1) {
+        for line in fs::read_to_string(corpus.join(case).join("truth.csv")).unwrap().lines().skip(1)
+        {
             let truth: Vec<&str> = line.split(',').collect();
             let score = if truth[3] == "published" { &mut published } else { &mut inferred };
             score.known += 1;
@@ -56,7 +68,14 @@ fn score(files: &[&str]) {
 #[test]
 #[ignore = "full tier: reads the corpus"]
 fn all_files_give_the_known_keys() {
-    score(&["schema.sql", "statements.csv", "pg_stat_statements.csv", "log.csv.gz", "pg_stats.csv", "sizes.csv"]);
+    score(&[
+        "schema.sql",
+        "statements.csv",
+        "pg_stat_statements.csv",
+        "log.csv.gz",
+        "pg_stats.csv",
+        "sizes.csv",
+    ]);
 }
 
 #[test]

@@ -11,7 +11,8 @@ use shardlab_advisor::{Advisor, input::read_all};
 
 fn input(schema: &str, statements: &[(u64, &str)]) -> Input {
     let mut input = read_all(&[("schema.sql", schema.as_bytes())]).unwrap();
-    let template = |&(calls, sql): &(u64, &str)| Template { sql: sql.into(), calls, ..Template::default() };
+    let template =
+        |&(calls, sql): &(u64, &str)| Template { sql: sql.into(), calls, ..Template::default() };
     input.workload.templates = statements.iter().map(template).collect();
     input
 }
