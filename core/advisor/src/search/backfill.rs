@@ -1,7 +1,7 @@
 //! Offers tables the keys of their ancestors.
 
 use super::space::{Backfill, Key, Space};
-use super::{pins, roles};
+use super::{names, pins, roles};
 use alloc::{collections::BTreeSet, vec::Vec};
 
 const MAX_DEPTH: usize = 8;
@@ -89,14 +89,23 @@ impl Space<'_> {
             && !group.is_lookup
             && !key.is_optional
             && group.owner != Some(offer.parent)
-            && (group.tables.len() > 1 || self.is_mostly_filtered(key))
+            && (group.owner.is_some() || self.resembles_tenant(key))
+            && (link.is_composition
+                || !self.profile.links[table].iter().any(|it| it.is_composition))
             && roles::is_required(&self.profile, &self.domains, table, link)
             && self.has_room(table, key)
     }
 
-    fn is_mostly_filtered(&self, key: &Key) -> bool {
-        let usage = &self.profile.usage[key.origin.0];
-        usage.columns[key.origin.1].filters > usage.calls / 2.0
+    /// Judges a column that refers to no table.
+    fn resembles_tenant(&self, key: &Key) -> bool {
+        let (profile, (table, column)) = (&self.profile, key.origin);
+        let (usage, members) = (&profile.usage[table], self.domains.of(key.origin).members.len());
+        let is_filtered = usage.columns[column].filters > usage.calls / 2.0;
+        let is_indexed =
+            profile.tables[table].indexes.iter().any(|it| it.columns.starts_with(&key.names));
+        let is_widespread = members > 1 && members * 2 >= profile.tables.len();
+        is_widespread
+            || names::is_identifier(&key.names[0]) && (is_filtered || is_indexed && members > 1)
     }
 
     fn has_room(&self, table: usize, source: &Key) -> bool {

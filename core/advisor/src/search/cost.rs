@@ -90,8 +90,11 @@ impl<'a> CostModel<'a> {
         for (child, links) in profile.links.iter().enumerate() {
             for (at, link) in links.iter().enumerate() {
                 let calls = profile.assumed_weight(child).min(profile.assumed_weight(link.parent));
-                let rate =
-                    if roles::is_required(profile, domains, child, link) { 0.5 } else { 0.1 };
+                let rate = match roles::is_required(profile, domains, child, link) {
+                    true if link.is_composition => 1.0,
+                    true => 0.5,
+                    false => 0.1,
+                };
                 let weight = rate * calls * profile.scatter_cost() / links.len() as f64;
                 self.add_term(TermKind::Join { child, link: at }, weight, vec![child, link.parent]);
             }
@@ -186,7 +189,7 @@ impl<'a> CostModel<'a> {
             *sum += self.term_cost(term, state);
         }
         let tables = |part: fn(&TableCost) -> f64| -> f64 {
-            (0..state.len()).map(|it| part(&self.choice(state, it).cost)).sum()
+            (0..state.len()).map(|it| part(&self.choice(state, it).cost)).fold(0.0, |a, b| a + b)
         };
         // Without statements, the assumed calls carry the base cost of 1.
         let base = f64::from(self.space.profile.calls == 0.0);

@@ -74,6 +74,23 @@ impl CostModel<'_> {
         }
     }
 
+    /// A suffix that tells a design from another with the same groups.
+    pub(super) fn main_difference(&self, design: &Design, other: &Design) -> String {
+        let different =
+            design.tables.iter().enumerate().filter(|it| it.1.key != other.tables[it.0].key);
+        match different.max_by(|a, b| self.importance(a.0).total_cmp(&self.importance(b.0))) {
+            Some((_, it)) => {
+                let choice = if it.key.is_empty() {
+                    it.placement.keyword().into()
+                } else {
+                    it.key.join(", ")
+                };
+                format!(" ({}: {choice})", it.table)
+            }
+            None => String::new(),
+        }
+    }
+
     pub(super) fn key_candidates(&self, table: usize) -> Vec<KeyCandidate> {
         let mut uses = Vec::new();
         for statement in self.statements_on(table) {

@@ -21,7 +21,7 @@ pub(super) struct Domains {
 #[derive(Default)]
 pub(super) struct Domain {
     pub members: Vec<ColumnId>,
-    /// The primary key that the other members refer to.
+    /// The unique column that the other members refer to.
     pub owner: Option<ColumnId>,
 }
 
@@ -48,12 +48,15 @@ impl Domains {
 
     fn singletons(profile: &Profile<'_>) -> Self {
         let mut domains = Self { by_column: Vec::new(), all: Vec::new() };
+        let links = profile.links.iter().flatten().filter(|it| it.columns.len() == 1);
+        let referenced: BTreeSet<_> = links.map(|it| (it.parent, it.columns[0].1)).collect();
         for (at, table) in profile.tables.iter().enumerate() {
             domains.by_column.push((domains.all.len()..).take(table.columns.len()).collect());
             for (position, column) in table.columns.iter().enumerate() {
                 let mut referring = profile.links[at].iter().flat_map(|it| &it.columns);
                 let is_identity = table.primary_key() == [column.name.as_str()]
-                    || column.name.eq_ignore_ascii_case("id");
+                    || column.name.eq_ignore_ascii_case("id")
+                    || referenced.contains(&(at, position));
                 let is_owner = is_identity && referring.all(|it| it.0 != position);
                 let id = (at, position);
                 domains.all.push(Domain { members: vec![id], owner: is_owner.then_some(id) });

@@ -47,9 +47,14 @@ pub fn rank(input: &Input, analysis: &Analysis, options: &Options) -> Result<Ran
     for state in &states {
         let (mut candidate, evaluation) = model.describe(state);
         candidate.is_baseline = *state == baseline;
-        let is_comparison = candidate.is_baseline && !ranking.candidates.is_empty();
-        candidate.name =
-            namer.unique(if is_comparison { "By primary key" } else { &candidate.name });
+        if candidate.is_baseline && !ranking.candidates.is_empty() {
+            candidate.name = "By primary key".into();
+        } else if let Some(namesake) =
+            ranking.candidates.iter().find(|it| it.name == candidate.name)
+        {
+            candidate.name += &model.main_difference(&candidate.design, &namesake.design);
+        }
+        candidate.name = namer.unique(&candidate.name);
         // Only the baseline can be out of order, and it never displaces the recommendation.
         let is_worse = |it: &Candidate| evaluation.obeys_pins && it.cost > candidate.cost;
         let worse = ranking.candidates.iter().skip(1).position(is_worse);

@@ -48,3 +48,10 @@ pub(super) fn is_actor(name: &str) -> bool {
 pub(super) fn is_named_after(column: &str, table: &str) -> bool {
     noun(column).zip(noun(table)).is_some_and(|(column, table)| stem(&table) == stem(&column))
 }
+
+pub(super) fn is_part_of(child: &str, parent: &str) -> bool {
+    let whole = words(parent);
+    words(child).get(..whole.len()).is_some_and(|it| entity(it) == entity(&whole))
+        && !is_actor(parent)
+        && !is_lookup(parent)
+}

@@ -31,8 +31,12 @@ impl CostModel<'_> {
         let mut visited = self.explore();
         visited.sort_by(|a, b| a.0.total_cmp(&b.0));
         let mut finalists: Vec<State> = Vec::new();
+        let baseline = self.baseline();
         for (_, state) in visited {
-            if finalists.len() < MAX_FINALISTS
+            // The baseline is listed anyway.
+            let is_new = finalists.is_empty() || self.distance(&baseline, &state) >= MIN_DISTANCE;
+            if is_new
+                && finalists.len() < MAX_FINALISTS
                 && finalists.iter().all(|it| self.distance(it, &state) >= MIN_DISTANCE)
             {
                 finalists.push(state);

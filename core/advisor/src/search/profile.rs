@@ -1,5 +1,6 @@
 //! Summarizes how the workload uses each table and column.
 
+use super::names;
 use super::weights::{ASSUMED_CALLS, ASSUMED_PER_TRACED_CALL, ASSUMED_PER_UNTRACED_CALL};
 use crate::access::{Analysis, Binding, Operation, Shape};
 use crate::model::{Call, Column, Evidence, Input, Options, Relation, Table};
@@ -49,6 +50,8 @@ pub(super) struct ColumnUsage {
 pub(super) struct Link<'a> {
     pub relation: &'a Relation,
     pub parent: usize,
+    /// The child is a part of the parent, as `invoice_line` is of `invoice`.
+    pub is_composition: bool,
     /// Pairs of child and parent column.
     pub columns: Vec<(usize, usize)>,
 }
@@ -162,7 +165,8 @@ fn resolve_links<'a>(tables: &[Table], relations: &'a [Relation]) -> Vec<Vec<Lin
         let referenced = positions(&tables[parent], &relation.parent_columns)?;
         let columns: Vec<_> = own.into_iter().zip(referenced).collect();
         let is_usable = child != parent && !columns.is_empty();
-        is_usable.then_some((child, Link { relation, parent, columns }))
+        let is_composition = names::is_part_of(&relation.table, &relation.parent);
+        is_usable.then_some((child, Link { relation, is_composition, parent, columns }))
     };
     let mut links: Vec<Vec<Link<'_>>> = tables.iter().map(|_| Vec::new()).collect();
     for (child, link) in relations.iter().filter_map(resolve) {

@@ -8,6 +8,8 @@ use alloc::vec::Vec;
 
 const MAX_LOOKUP_ROWS: u64 = 100_000;
 const MAX_READ_MOSTLY_WRITE_SHARE: f64 = 0.02;
+/// A list of statements without counts has an INSERT, UPDATE and DELETE even for a static table.
+const FEW_WRITES: f64 = 4.0;
 /// The longest chain of lookup tables, such as address, city and country.
 const MAX_LOOKUP_DEPTH: usize = 4;
 
@@ -58,9 +60,10 @@ fn resembles_lookup(profile: &Profile<'_>, domains: &Domains, at: usize) -> bool
     let is_standalone_list = matches!(table.primary_key(), [key] if !names::is_identifier(key))
         && !profile.analysis.relations.is_empty()
         && (0..table.columns.len()).all(is_static);
-    (names::is_lookup(&table.name) || is_standalone_list)
+    let is_named = names::is_lookup(&table.name);
+    (is_named || is_standalone_list)
         && table.rows.is_none_or(|it| it <= MAX_LOOKUP_ROWS)
-        && is_read_mostly(profile, at)
+        && (is_read_mostly(profile, at) || is_named && profile.usage[at].writes <= FEW_WRITES)
 }
 
 pub(super) fn is_read_mostly(profile: &Profile<'_>, table: usize) -> bool {
@@ -78,7 +81,13 @@ pub(super) fn is_optional(profile: &Profile<'_>, domains: &Domains, id: ColumnId
     };
     match &column.stats {
         _ if column.not_null || profile.tables[id.0].primary_key().contains(&column.name) => false,
-        Some(stats) => stats.null_share > 0.01,
+        Some(stats) => {
+            // An assignee is optional even if every row has one today.
+            let is_assignee =
+                |owner: ColumnId| is_role(owner) && names::is_actor(&profile.tables[owner.0].name);
+            let is_unused = profile.usage[id.0].columns[id.1].filters == 0.0;
+            stats.null_share > 0.01 || is_unused && domains.of(id).owner.is_some_and(is_assignee)
+        }
         None => domains.of(id).owner.is_some_and(is_role),
     }
 }

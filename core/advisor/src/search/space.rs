@@ -101,7 +101,11 @@ impl<'a> Space<'a> {
         if !matches!(self.profile.options.target, Target::Citus | Target::MongoDb | Target::Vitess)
         {
             for first in columns.clone().take(2).filter(|&it| self.is_uneven((at, it))) {
-                let seconds = columns.clone().filter(|&it| it != first).take(MAX_COMPOSITE_KEYS);
+                // A category adds nothing to a column that spreads well by itself.
+                let is_entity =
+                    baseline == Some(first) || self.domains.of((at, first)).owner.is_some();
+                let helps = |&it: &usize| it != first && (is_entity || self.is_uneven((at, it)));
+                let seconds = columns.clone().filter(helps).take(MAX_COMPOSITE_KEYS);
                 let pairs = seconds.filter(|&it| !keys.contains(&vec![it, first]));
                 keys.extend(pairs.map(|it| vec![first, it]).collect::<Vec<_>>());
             }
@@ -161,7 +165,7 @@ impl<'a> Space<'a> {
         let owner = |id| self.domains.of(id).owner.map(|it| it.0);
         let name = |&id: &ColumnId| match owner(id) {
             Some(table) => self.profile.tables[table].name.as_str(),
-            None => self.profile.column(self.domains.of(id).members[0]).name.as_str(),
+            None => self.profile.column(self.busiest_member(id)).name.as_str(),
         };
         let is_lookup = |id: &ColumnId| match owner(*id) {
             Some(table) => self.roles[table] == Role::Lookup,
@@ -179,14 +183,21 @@ impl<'a> Space<'a> {
         self.groups.len() - 1
     }
 
+    fn busiest_member(&self, id: ColumnId) -> ColumnId {
+        let members = self.domains.of(id).members.iter().copied().rev();
+        members.max_by_key(|it| self.profile.usage[it.0].columns[it.1].filters as u64).unwrap_or(id)
+    }
+
     pub(super) fn add_key(&mut self, table: usize, key: Key) {
         let is_new_member = self.key_in(table, key.group).is_none();
+        let is_author = self.is_author(&key);
         let group = &mut self.groups[key.group];
         if is_new_member {
             group.tables.push(table);
             group.reach += match key.backfill {
                 _ if group.is_lookup => 0.0,
                 _ if key.is_optional => 0.2,
+                _ if is_author => 0.4,
                 Some(_) => 0.8,
                 None => 1.0,
             };
@@ -195,6 +206,15 @@ impl<'a> Space<'a> {
             group.distinct = key.distribution.distinct;
         }
         self.keys[table].push(key);
+    }
+
+    /// Whether the key names a person, in a table that also belongs to something else.
+    fn is_author(&self, key: &Key) -> bool {
+        let group = &self.groups[key.group];
+        let mut parents = self.profile.links[key.origin.0].iter().map(|it| it.parent);
+        group.is_actor
+            && group.owner != Some(key.origin.0)
+            && parents.any(|it| Some(it) != group.owner && self.roles[it] != Role::Lookup)
     }
 
     pub(super) fn key_in(&self, table: usize, group: usize) -> Option<&Key> {

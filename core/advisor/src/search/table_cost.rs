@@ -1,11 +1,12 @@
 //! The costs that depend on the placement of one table alone.
 
 use super::distribution::hash_imbalance;
+use super::names;
 use super::roles::{Role, is_read_mostly};
 use super::space::{Key, Space};
 use super::weights::{self, ASSUMED_CALLS};
 use crate::model::Placement;
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 
 /// The size at which copying a table to every shard costs as much as scattering its calls.
 const LARGE_REFERENCE_BYTES: f64 = 20e9;
@@ -133,7 +134,13 @@ impl<'a> Pricer<'a> {
     fn risk(&self, table: usize, key: &Key) -> f64 {
         let profile = &self.space.profile;
         let rate: f64 = self.space.hazards(key).iter().map(|it| it.1).sum();
-        profile.weight(table) * profile.scatter_cost() * rate
+        let is_identifier = |it: &String| {
+            names::is_identifier(it) || profile.tables[key.origin.0].primary_key().contains(it)
+        };
+        let is_attribute = !self.space.grows(key) && !key.names.iter().any(is_identifier);
+        profile.weight(table)
+            * profile.scatter_cost()
+            * (rate + weights::ATTRIBUTE_KEY * f64::from(is_attribute))
     }
 
     fn reference(&self, table: usize) -> TableCost {
@@ -142,13 +149,13 @@ impl<'a> Pricer<'a> {
         // Fractions of a scatter: per assumed call for writes, and per call for future growth.
         let (writes, growth) = match space.roles[table] {
             Role::Lookup => (0.0, 0.0),
-            _ if !is_read_mostly(profile, table) => (1.0, 1.0),
+            _ if !is_read_mostly(profile, table) => (1.0, 3.0),
             // The root of the widest group grows with the whole database.
             Role::Root if reach >= self.nearby_reach[table] && !self.is_only_a_label(table) => {
                 (0.25 * reach, 0.6)
             }
             Role::Root => (0.15, 0.005),
-            Role::Dependent => (1.0, 0.6),
+            Role::Dependent => (1.0, 1.0),
         };
         let bytes = profile.tables[table].bytes.unwrap_or(0) as f64 * profile.options.growth;
         let bulk = (bytes / LARGE_REFERENCE_BYTES).min(10.0);

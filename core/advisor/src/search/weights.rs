@@ -33,6 +33,8 @@ pub(super) const INFEASIBLE: f64 = 1e6;
 // The risks of a key, in scatters per call on its table.
 pub(super) const DOUBTFUL_KEY: f64 = 0.2;
 pub(super) const PERSONAL_KEY: f64 = 0.5;
+/// A title or a name may be edited or shared, even if the log does not show it.
+pub(super) const ATTRIBUTE_KEY: f64 = 0.1;
 /// All inserts go to the shard of the current value.
 pub(super) const MOVING_HOT_SPOT: f64 = 1.2;
 /// Per update that moves a row to another shard, which most targets refuse.
