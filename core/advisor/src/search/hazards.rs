@@ -34,12 +34,14 @@ impl Space<'_> {
             (_, true) => weights::MOVING_HOT_SPOT,
             (false, false) => weights::DOUBTFUL_KEY,
         };
+        let personal =
+            if any(|it| it.is_email) { weights::EMAIL_KEY } else { weights::PERSONAL_KEY };
         let is_category = all(|it| it.is_category);
         let is_coarse = is_category || key.distribution.is_coarse(self.profile.shards());
         let hazards = [
             ("mutable", any(|it| it.is_mutable), mutable),
             ("monotonic", all(|it| it.is_monotonic), monotonic),
-            ("personal", any(|it| it.is_personal), weights::PERSONAL_KEY),
+            ("personal", any(|it| it.is_personal), personal),
             // A known number of values is priced as skew.
             ("low-cardinality", is_coarse, weights::DOUBTFUL_KEY * f64::from(is_category)),
         ];

@@ -67,7 +67,6 @@ impl CostModel<'_> {
         }
     }
 
-    /// Leaves out reference tables.
     fn row_load(&self, state: &[usize]) -> Option<Load> {
         let mut load = Load::default();
         let mut known = 0.0;
@@ -81,10 +80,12 @@ impl CostModel<'_> {
                 }
             } else if self.choice(state, at).placement == Placement::Unsharded {
                 load.first_shard += rows;
+            } else {
+                load.total += rows * self.space.profile.shards();
             }
         }
-        load.total = load.population + load.first_shard;
-        (load.total > 0.0 && known >= MIN_KNOWN_SHARE * load.population).then_some(load)
+        load.total += load.population + load.first_shard;
+        (load.population > 0.0 && known >= MIN_KNOWN_SHARE * load.population).then_some(load)
     }
 
     fn add_rows(&self, load: &mut Load, key: &Key, rows: f64, distinct: f64) {

@@ -32,7 +32,9 @@ pub(super) const INFEASIBLE: f64 = 1e6;
 
 // The risks of a key, in scatters per call on its table.
 pub(super) const DOUBTFUL_KEY: f64 = 0.2;
-pub(super) const PERSONAL_KEY: f64 = 0.5;
+pub(super) const PERSONAL_KEY: f64 = 0.2;
+/// An address also changes, varies in case and is reused.
+pub(super) const EMAIL_KEY: f64 = 0.8;
 /// A title or a name may be edited or shared, even if the log does not show it.
 pub(super) const ATTRIBUTE_KEY: f64 = 0.1;
 /// All inserts go to the shard of the current value.

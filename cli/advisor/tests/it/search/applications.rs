@@ -86,7 +86,7 @@ fn reservations_follow_their_flight() {
         (100, "select c_id from customer where c_id_str = $1"),
         (200, "select * from frequent_flyer where ff_c_id = $1"),
     ];
-    let expected = "country=reference airline=reference airport=reference flight=f_id
+    let expected = "country=reference airline=reference flight=f_id
         reservation=r_f_id customer=c_id/c_id_str frequent_flyer=ff_c_id";
     assert_advice(&advise(input(schema, &statements)), expected);
 }
