@@ -2,3 +2,4 @@
 mod access;
 mod answer;
 mod search;
+mod input;

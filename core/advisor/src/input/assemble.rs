@@ -16,6 +16,8 @@ use shardlab_sql::schema_import::reader::QualifiedName;
 
 /// Scales the relative `n_distinct` of a table of unknown size. ANALYZE samples this many rows.
 const ASSUMED_ROWS: u64 = 30_000;
+const IDLE_LOG: &str =
+    "the log has no queries on the application's tables; is statement logging on?";
 const OTHER_DATABASE: &str =
     "it names no table of the schema; are the files from the same database?";
 
@@ -30,6 +32,12 @@ pub(super) fn assemble(mut files: Vec<Contents>) -> Result<Input> {
     let catalog = read_definitions(&mut files);
     let templates: Vec<_> =
         files.iter().flat_map(|it| &it.recorder.recording.templates).cloned().collect();
+    // One of several rotated logs may well be idle.
+    if templates.is_empty()
+        && let Some(log) = files.iter().find(|it| it.recorder.recording.is_traced)
+    {
+        return in_file(&log.source.name, Err(IDLE_LOG.into()));
+    }
     let mut schema = catalog.schema(&templates);
     if schema.tables.is_empty() {
         schema.tables = tables_from_rows(&files)?;

@@ -1,6 +1,6 @@
 //! Converts the columns of an imported schema.
 
-use super::scanner::{Class, Syntax, scan};
+use super::scanner::{Class, Syntax, quote, scan};
 use crate::model::{Column, Kind};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -8,6 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::schema_import::Definitions;
 use shardlab_sql::schema_import::draft::ColumnDraft;
+use shardlab_sql::schema_import::lexer::TokenKind;
 
 /// PostgreSQL's built-in types that the simulated database approximates.
 const APPROXIMATED_TYPES: [&str; 22] = [
@@ -122,10 +123,12 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
         [] => types.resolve(&sql_type),
         labels => (Kind::Enum, labels.into()),
     };
-    let default = draft
-        .default
-        .as_ref()
-        .and_then(|it| portable_default(definitions.translate_default(it), kind));
+    let default = draft.default.as_ref().map(|tokens| match &tokens[..] {
+        // MySQL allows double quotes around strings.
+        [text] if text.kind == TokenKind::QuotedIdent => quote(&text.text),
+        _ => definitions.translate_default(tokens),
+    });
+    let default = default.and_then(|it| portable_default(it, kind));
     let generated = draft
         .generated_sql
         .as_ref()

@@ -6,6 +6,8 @@ use super::scanner::{Class, Syntax, quote, scan};
 use super::statistics::quantiles;
 use super::template::{expects_sequence, rewrite};
 use crate::model::{ColumnStats, Input, Table, Workload};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::string::String;
 use core::mem::take;
 use shardlab_sql::parse::LiteralContext;
@@ -15,6 +17,7 @@ const MAX_TRANSACTIONS: usize = 500;
 const MAX_SAMPLE_SIZE: usize = 12_000;
 const MAX_COMMON_VALUES: usize = 8;
 const HISTOGRAM_BOUNDS: usize = 3;
+const BUILTIN_NAMES: [&str; 2] = ["public", "excluded"];
 
 type Replace<'a> = &'a mut dyn FnMut(&str) -> String;
 
@@ -25,6 +28,7 @@ pub fn redact(input: &Input) -> Input {
     input.schema.tables.iter_mut().for_each(strip_table);
     input.schema.prerequisites.retain_mut(strip_prerequisite);
     thin_sample(&mut input.workload);
+    hide_quoted_strings(&mut input);
     for source in &mut input.sources {
         source.warnings.clear();
     }
@@ -83,6 +87,43 @@ fn thin_sample(workload: &mut Workload) {
         }
     }
     workload.sample = sampler.into_items();
+}
+
+/// MySQL's strings may be in double quotes, so quoted names that the schema lacks are renamed.
+fn hide_quoted_strings(Input { schema, workload, .. }: &mut Input) {
+    let objects =
+        schema.prerequisites.iter().chain(&schema.views).filter_map(|it| scan(it).nth(2)?.name());
+    let names = schema
+        .tables
+        .iter()
+        .flat_map(|table| table.columns.iter().map(|it| &it.name).chain([&table.name]));
+    let known: BTreeSet<_> = names
+        .cloned()
+        .chain(objects)
+        .chain(BUILTIN_NAMES.map(String::from))
+        .map(|it| it.to_lowercase())
+        .collect();
+    let columns = schema.tables.iter_mut().flat_map(|it| &mut it.columns);
+    let expressions = columns.flat_map(|it| it.default.iter_mut().chain(&mut it.generated));
+    let arguments = workload.sample.iter_mut().flatten().flat_map(|it| &mut it.arguments);
+    let templates = workload.templates.iter_mut().map(|it| &mut it.sql);
+    let mut aliases = BTreeMap::new();
+    for sql in templates
+        .chain(arguments)
+        .chain(expressions)
+        .chain(&mut schema.views)
+        .filter(|it| it.contains('"'))
+    {
+        let words: BTreeSet<_> =
+            scan(sql).filter(|it| it.class == Class::Word).filter_map(|it| it.name()).collect();
+        *sql = rewrite(sql, |token| {
+            let name = token
+                .name()
+                .filter(|it| !words.contains(it) && !known.contains(&it.to_lowercase()))?;
+            let next = aliases.len() + 1;
+            Some(format!("\"name{}\"", aliases.entry(name).or_insert(next)))
+        });
+    }
 }
 
 fn replace_values(input: &mut Input, replace: Replace<'_>) {

@@ -12,14 +12,18 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql::schema_import::draft::{ForeignKeyDraft, IndexDraft, TableDraft, UniqueKeyDraft};
+use shardlab_sql::schema_import::draft::{
+    ForeignKeyDraft, IndexDraft, TableDistribution, TableDraft, UniqueKeyDraft,
+};
 use shardlab_sql::schema_import::reader::QualifiedName;
 use shardlab_sql::schema_import::{Definitions, ImportWarning};
 
+const MAX_LISTED: usize = 10;
 const MAX_WARNINGS: usize = 20;
 const MAX_PARTITION_DEPTH: usize = 8;
 /// The beginnings of the importer's warnings that do not affect a design.
-const IRRELEVANT_WARNINGS: [&str; 3] = ["ownership", "AUTO_INCREMENT", "COLLATE"];
+const IRRELEVANT_WARNINGS: [&str; 4] =
+    ["partition bounds", "ownership", "AUTO_INCREMENT", "COLLATE"];
 
 #[derive(Default)]
 pub(super) struct Catalog {
@@ -38,14 +42,7 @@ impl Catalog {
         file.source.warnings.extend(relevant.take(MAX_WARNINGS).map(ImportWarning::render));
         let added = self.definitions.tables().iter().skip(known).filter(|it| !it.is_partition);
         file.summarize(&count(added.clone().count() as u64, "table"));
-        let changed = added
-            .flat_map(|it| &it.columns)
-            .filter(|it| !it.data_type.source.is_empty() && !column::keeps_source_type(it));
-        let changes: BTreeSet<_> =
-            changed.map(|it| format!("{} as {}", it.data_type.source, it.data_type.name)).collect();
-        if !changes.is_empty() {
-            file.warn(&format!("Types are approximated: {}.", Vec::from_iter(changes).join(", ")));
-        }
+        warn_of_losses(&added.collect::<Vec<_>>(), file);
         if self.definitions.tables().iter().any(|it| it.is_partition) {
             self.parents
                 .extend(split(ddl, Syntax::Postgres).into_iter().filter_map(partition_and_parent));
@@ -159,6 +156,32 @@ impl Catalog {
             ..Relation::default()
         })
     }
+}
+
+fn warn_of_losses(tables: &[&TableDraft], file: &mut Contents) {
+    let mut warn = |subject: &str, items: BTreeSet<String>| {
+        if !items.is_empty() {
+            let more = if items.len() > MAX_LISTED { ", …" } else { "." };
+            file.warn(&format!(
+                "{subject}: {}{more}",
+                Vec::from_iter(items.into_iter().take(MAX_LISTED)).join(", ")
+            ));
+        }
+    };
+    let columns =
+        tables.iter().flat_map(|it| &it.columns).filter(|it| !column::keeps_source_type(it));
+    let changed = columns.map(|it| &it.data_type).filter(|it| !it.source.is_empty());
+    warn("Approximated types", changed.map(|it| format!("{} as {}", it.source, it.name)).collect());
+    let special = tables
+        .iter()
+        .flat_map(|it| &it.indexes)
+        .filter(|it| it.definition_sql.starts_with("using "));
+    warn(
+        "Indexes other than B-tree and hash are not exported",
+        special.map(|it| it.name.clone()).collect(),
+    );
+    let distributed = tables.iter().filter(|it| it.distribution != TableDistribution::Unspecified);
+    warn("Existing partitioning is not kept", distributed.map(|it| it.name.clone()).collect());
 }
 
 fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {

@@ -78,6 +78,8 @@ impl Contents {
                 count(calls, "call"),
                 count(templates as u64, "statement")
             ));
+        } else if self.recorder.recording.is_traced {
+            self.summarize("no queries");
         } else if self.ddl.is_empty()
             && self.rows.is_empty()
             && self.sizes.is_empty()

@@ -159,7 +159,9 @@ impl Record<'_> {
         let is_log = self.report.subject == Subject::Log;
         match calls {
             _ if query == HIDDEN_QUERY => {
-                return Err("the query is hidden; export it as a member of pg_read_all_stats".into());
+                return Err(
+                    "the query is hidden; export it as a member of pg_read_all_stats".into()
+                );
             }
             None if !is_log => return Err("expected a number of calls".into()),
             Some(0) => return Ok(()),
