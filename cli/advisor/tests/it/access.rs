@@ -38,6 +38,7 @@ fn finds_the_value_of_a_column_in_each_access() {
         ("select 1 from a where k = $1 or k = $2", &[List(vec![0, 1])]),
         ("select 1 from a where $1 is null or k = $1", &[Free]),
         ("select 1 from a where k <> $1 and k + 1 = $2", &[Free]),
+        ("select 1 from only a where k operator(pg_catalog.=) $1", &[FIRST]),
         ("delete from a where k = any($1::int[])", &[Array(0)]),
         ("insert into b select * from unnest($1, $2)", &[Array(1)]),
         ("insert into b select id, k from a where k = $1", &[FIRST, FIRST]),
@@ -76,6 +77,7 @@ fn assigning_the_same_value_is_no_update() {
 fn infers_relations_from_names_and_joins() {
     let schema = r#"create table companies (id int primary key, addresses int);
         create table addresses ("companyId" int, id int, primary key ("companyId", id));
+        create table app_roles (id int primary key);
         create table app_users (id int primary key, company_id int, home_address_id int);
         create table note (n_id int primary key, n_user int, n_editor int, n_company_id text);"#;
     let analysis = analyzed(schema, &["select 1 from note join app_users on id = n_editor"]);

@@ -145,7 +145,7 @@ impl Walker<'_> {
                 arguments.iter().filter_map(|it| self.classes.terms[*it].parameters.first());
             self.classes.terms[result].parameters = parameters.copied().collect();
         } else if !name.starts_with("pg_") && !SESSION_FUNCTIONS.contains(&name) {
-            self.opaque_function = Some(name.into());
+            self.opaque_function.get_or_insert_with(|| name.into());
         }
         Ok(result)
     }

@@ -47,7 +47,16 @@ pub(super) fn infer(schema: &Schema, shapes: &[Result<Shape, String>]) -> Vec<Re
     for (reference, evidence) in by_join.chain(named.iter().map(|it| (it, Evidence::Name))) {
         let new = reference.to_relation(schema, evidence);
         let covers = |columns: &[String]| new.columns.iter().all(|it| columns.contains(it));
-        let is_known = relations[reference.table].iter().any(|it| covers(&it.columns));
+        let is_known = relations[reference.table].iter().any(|it| {
+            let is_declared = it.evidence == Evidence::Declared;
+            let is_variant = it.parent == new.parent
+                && new.columns.last().is_some_and(|last| it.columns.contains(last));
+            is_declared && is_variant
+                || covers(&it.columns)
+                    && (is_declared
+                        || it.parent == new.parent
+                        || it.columns.len() == new.columns.len())
+        });
         let is_reverse = relations[reference.parent]
             .iter()
             .any(|it| it.parent == new.table && covers(&it.parent_columns));

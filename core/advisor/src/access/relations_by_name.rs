@@ -12,6 +12,8 @@ struct Names<'a> {
     keys: &'a [Vec<Vec<usize>>],
     table_words: Vec<Vec<String>>,
     column_words: Vec<Vec<Vec<String>>>,
+    /// The number of table names that start with each word.
+    prefix_counts: BTreeMap<String, usize>,
     /// The tables that each entity may denote, under the best rule that yields the entity.
     entities: BTreeMap<String, Vec<usize>>,
     /// For the column names of each primary key, the table that is taken to define it.
@@ -45,9 +47,13 @@ impl<'a> Names<'a> {
             keys,
             table_words: tables.iter().map(|it| words(&it.name)).collect(),
             column_words: tables.iter().map(column_words).collect(),
+            prefix_counts: BTreeMap::new(),
             entities: BTreeMap::new(),
             key_owners: BTreeMap::new(),
         };
+        for prefix in names.table_words.iter().filter_map(|it| it.first()) {
+            *names.prefix_counts.entry(prefix.clone()).or_default() += 1;
+        }
         let mut order: Vec<usize> = (0..tables.len()).collect();
         order.sort_by_key(|it| names.table_words[*it].len());
         for table in order {
@@ -70,9 +76,10 @@ impl<'a> Names<'a> {
         self.entities.append(&mut entities);
     }
 
-    /// `user` for the table `auth_user`.
+    /// `user` for the table `auth_user`, if other tables have that prefix too.
     fn entity_without_prefix(&self, table: usize) -> Option<String> {
         self.column_named(table, "id")?;
+        self.prefix_counts.get(self.table_words[table].first()?).filter(|it| **it > 1)?;
         self.table_words[table].get(1..).map(entity)
     }
 
@@ -161,6 +168,16 @@ impl<'a> Names<'a> {
             .filter(|_| self.keys[parent].contains(&vec![target]))
     }
 
+    /// The column that accompanies `task_id` in a reference: `task_` and `name`, or `name` alone.
+    /// An unprefixed timestamp is the row's own.
+    fn companion(&self, table: usize, column: usize, name: &str) -> Option<usize> {
+        let subject = without_id_suffix(&self.column_words[table][column]).unwrap_or_default();
+        let shared = self
+            .column_named(table, name)
+            .filter(|it| self.tables[table].columns[*it].kind != Kind::Timestamp);
+        self.column_named(table, &(subject.concat() + name)).or(shared).filter(|it| *it != column)
+    }
+
     /// Completes a composite key of the parent with the child's columns of the same names.
     fn reference(
         &self,
@@ -171,9 +188,7 @@ impl<'a> Names<'a> {
     ) -> Option<Reference> {
         let counterpart = |it: &usize| match *it == target {
             true => Some(column),
-            false => self
-                .column_named(table, &self.column_words[parent][*it].concat())
-                .filter(|it| *it != column),
+            false => self.companion(table, column, &self.column_words[parent][*it].concat()),
         };
         let definition = &self.tables[parent].columns[target];
         let is_unique = definition.is_serial

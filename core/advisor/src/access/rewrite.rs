@@ -110,6 +110,7 @@ fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
         }
         (_, [prefix, value, ..]) if is_value(value) && LITERAL_PREFIXES.contains(prefix) => (1, ""),
         (_, ["separator", value, ..]) if is_value(value) => (2, ""),
+        (_, ["operator", "(", _, ".", symbol, ")", ..]) => (6, *symbol),
         (_, ["collate", _, ".", _, ..]) => (4, ""),
         (_, ["collate", _, ..] | [_, "=>" | ":=", ..]) => (2, ""),
         ("from" | "join" | "update", ["only", ..])

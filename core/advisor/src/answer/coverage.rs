@@ -2,7 +2,7 @@
 
 use super::{list, total_calls, understood_calls};
 use crate::Advisor;
-use crate::model::{Coverage, Input, QueryAdvice};
+use crate::model::{Coverage, Input, QueryAdvice, Table};
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 
 pub(super) fn coverage(advisor: &Advisor) -> Coverage {
@@ -31,6 +31,9 @@ pub(super) fn coverage(advisor: &Advisor) -> Coverage {
 
 fn blind_spots(Input { schema, workload, .. }: &Input) -> impl Iterator<Item = String> {
     let has_queries = !workload.templates.is_empty();
+    let most = |test: fn(&Table) -> bool| {
+        schema.tables.iter().filter(|it| test(it)).count() * 2 >= schema.tables.len()
+    };
     let spots = [
         (
             !has_queries,
@@ -48,12 +51,14 @@ fn blind_spots(Input { schema, workload, .. }: &Input) -> impl Iterator<Item = S
              pg_stat_statements.",
         ),
         (
-            schema.tables.iter().all(|it| it.rows.is_none() && it.bytes.is_none()),
+            most(|it| it.rows.is_none() && it.bytes.is_none()),
             "Without sizes, it is a guess which tables are small enough to copy or to leave \
              unsharded. Add table sizes.",
         ),
         (
-            schema.tables.iter().flat_map(|it| &it.columns).all(|it| it.stats.is_none()),
+            most(|table| {
+                table.rows != Some(0) && table.columns.iter().all(|it| it.stats.is_none())
+            }),
             "Without column statistics, large tenants and keys with few values can go unnoticed. \
              Add pg_stats or CSV rows.",
         ),

@@ -86,7 +86,7 @@ impl Statement<'_> {
 
     fn is_unrouted(&self, access: &Access) -> bool {
         let is_given = |class: &usize| self.shape.classes[*class] != Binding::Free;
-        self.plan.unrouted_tables.contains(&access.table)
+        (self.plan.unrouted_tables.contains(&access.table) || self.global_index(access).is_some())
             && !self.key_classes(access).is_some_and(|it| it.iter().all(is_given))
     }
 
@@ -152,13 +152,18 @@ impl Statement<'_> {
         Some((format!("Rows of {a} are matched with rows of {b} across shards."), change))
     }
 
+    fn global_index(&self, access: &Access) -> Option<&String> {
+        let (table, design) = self.table(access);
+        let may_use =
+            self.plan.route >= Route::GlobalIndex && access.operation != Operation::Insert;
+        let is_given = |column| may_use && *self.shape.binding(access, column) != Binding::Free;
+        design.global_indexes.iter().find(|name| table.position(name).is_some_and(is_given))
+    }
+
     fn missing_key(&self, access: &Access) -> Finding {
         let (table, design) = self.table(access);
         let (name, key) = (&table.name, list(&design.key));
-        let is_given = |column: usize| *self.shape.binding(access, column) != Binding::Free;
-        let index =
-            design.global_indexes.iter().find(|it| table.position(it).is_some_and(is_given));
-        if let Some(index) = index.filter(|_| self.plan.route != Route::SingleShard) {
+        if let Some(index) = self.global_index(access) {
             let change = match self.advisor.options.target {
                 Target::Vitess | Target::CockroachDb => {
                     format!("Add {} where it is known.", key_filter(design))
@@ -180,6 +185,8 @@ impl Statement<'_> {
         let (table, design) = self.table(access);
         let (key, filter) = (list(&design.key), key_filter(design));
         let is_given = |column: &usize| *self.shape.binding(access, *column) != Binding::Free;
+        let filtered =
+            list((0..table.columns.len()).filter(is_given).map(|it| &table.columns[it].name));
         let unique_key = unique_keys(table).into_iter().find(|key| key.iter().all(is_given));
         if access.operation == Operation::Insert {
             format!("Insert the rows of one {key} at a time.")
@@ -192,6 +199,8 @@ impl Statement<'_> {
             format!("Pass {key} along with {columns}, and add {filter}.")
         } else if self.shape.accesses.iter().any(|it| it.operation != Operation::Read) {
             format!("Add {filter} and run it once for each value, so that it commits on one shard.")
+        } else if !filtered.is_empty() {
+            format!("Add {filter} if it is known; otherwise keep a lookup table by {filtered}.")
         } else if self.shape.classes.iter().any(|it| *it != Binding::Free) {
             format!("Add {filter} if the caller needs only one value; otherwise cache the result.")
         } else {

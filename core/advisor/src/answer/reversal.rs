@@ -52,7 +52,10 @@ fn differences<'a>(
 }
 
 /// The part of the cost in which `worse` exceeds `better` the most, and by how much.
-fn largest_excess(better: &Evaluation, worse: &Evaluation) -> Option<(&'static str, f64)> {
+pub(super) fn largest_excess(
+    better: &Evaluation,
+    worse: &Evaluation,
+) -> Option<(&'static str, f64)> {
     let excesses = better.costs.iter().zip(&worse.costs).map(|(a, b)| (a.0, b.1 - a.1));
     excesses.filter(|it| it.1 > EPSILON).max_by(|a, b| a.1.total_cmp(&b.1))
 }

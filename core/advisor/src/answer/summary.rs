@@ -1,8 +1,10 @@
 //! The recommended design in one paragraph.
 
+use super::reversal::largest_excess;
 use super::{list, percent};
 use crate::Advisor;
 use crate::model::{Candidate, Design, Placement, TableDesign};
+use crate::search::Ranking;
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::cmp::Reverse;
 use shardlab_base::number::pluralize;
@@ -47,15 +49,17 @@ fn groups(design: &Design) -> Vec<String> {
 }
 
 fn group(tables: &[&TableDesign]) -> String {
-    let (first, names) = (tables[0], list(tables.iter().map(|it| &it.table)));
+    let mut spellings: BTreeMap<&[String], usize> = BTreeMap::new();
+    tables.iter().for_each(|it| *spellings.entry(&it.key).or_default() += 1);
+    let first = tables
+        .iter()
+        .copied()
+        .max_by_key(|it| (spellings[&it.key[..]], it.table == it.group))
+        .unwrap_or(tables[0]);
+    let names = list(tables.iter().map(|it| &it.table));
     let key = match tables.iter().all(|it| it.key == first.key) {
         true => list(&first.key),
-        false => format!(
-            "{} ({}.{} and its counterparts)",
-            first.group,
-            first.table,
-            first.key.join(", ")
-        ),
+        false => format!("{} (in {}; its name varies)", list(&first.key), first.table),
     };
     let together = if tables.len() > 1 { " together" } else { "" };
     format!("Shard {names}{together} by {key}.")
@@ -65,13 +69,21 @@ fn outcome(advisor: &Advisor, best: &Candidate) -> String {
     let Some(share) = best.estimated.single_shard_share else {
         return "Without queries, this is a first answer from keys and relations alone.".into();
     };
-    let baseline = advisor.ranking.candidates.iter().find(|it| it.is_baseline && !best.is_baseline);
-    let comparison = baseline
-        .and_then(|it| it.estimated.single_shard_share)
-        .map(|it| format!(", against {} with the first column of each primary key", percent(it)));
+    let comparison = against_baseline(&advisor.ranking, share).unwrap_or_default();
     format!(
-        "By the cost model, {} of the understood calls need one shard{}.",
-        percent(share),
-        comparison.unwrap_or_default()
+        "By the cost model, {} of the understood calls need one shard.{comparison}",
+        percent(share)
     )
+}
+
+fn against_baseline(ranking: &Ranking, share: f64) -> Option<String> {
+    let position = ranking.candidates.iter().position(|it| it.is_baseline).filter(|it| *it > 0)?;
+    let theirs = ranking.candidates[position].estimated.single_shard_share?;
+    let excess = largest_excess(&ranking.evaluations[0], ranking.evaluations.get(position)?);
+    let drawback = excess.filter(|_| theirs >= share).map(|it| format!(", but loses on {}", it.0));
+    Some(format!(
+        " The first column of each primary key gives {}{}.",
+        percent(theirs),
+        drawback.unwrap_or_default()
+    ))
 }

@@ -14,6 +14,7 @@ const PEAK_TO_AVERAGE: f64 = 3.0;
 const CORES: f64 = 16.0;
 /// Stands in for columns without statistics, including their share of headers and indexes.
 const COLUMN_BYTES: u32 = 24;
+const MAX_SEED_BYTES: f64 = 1e9;
 const MAX_GROWTH: f64 = 1e6;
 
 /// The reads or the writes of the workload.
@@ -47,6 +48,12 @@ fn table_bytes(table: &Table) -> Option<f64> {
         .or_else(|| Some(table.rows? as f64 * widths.map(f64::from).sum::<f64>()))
 }
 
+/// The seed rows of a few tables say nothing about the size of the database.
+fn total_bytes(tables: &[Table]) -> Option<f64> {
+    let sizes: Vec<f64> = tables.iter().filter_map(table_bytes).collect();
+    Some(sizes.iter().sum()).filter(|it| sizes.len() * 2 > tables.len() || *it > MAX_SEED_BYTES)
+}
+
 impl Calls {
     /// Calls per second and server: the planner's default, or less if the logged calls are slow.
     fn capacity(&self, key: &str) -> f64 {
@@ -63,7 +70,7 @@ impl Load {
     fn of(advisor: &Advisor) -> Self {
         let (tables, workload) = (&advisor.input.schema.tables, &advisor.input.workload);
         let mut load = Self {
-            bytes: tables.iter().filter_map(table_bytes).reduce(|a, b| a + b),
+            bytes: total_bytes(tables),
             seconds: workload.seconds.filter(|it| *it >= 1.0 && !workload.templates.is_empty()),
             ..Self::default()
         };

@@ -2,14 +2,16 @@
 
 use super::{decimal, list, percent};
 use crate::Advisor;
+use crate::access::{Binding, Operation};
 use crate::model::{Design, KeyCandidate, KeyWarning};
 use crate::risks::{KeyRisk, assess};
-use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, string::String, vec::Vec};
 
 /// Hashing spreads fewer values unevenly.
 const MIN_VALUES_PER_SHARD: f64 = 10.0;
 const MAX_NULL_SHARE: f64 = 0.01;
-/// A key that this share of a table's calls gives is one that the reader would consider.
+/// The reader would consider a column by which this share of a table's lookups filter.
 const MIN_ATTRACTIVE_SHARE: f64 = 0.5;
 /// Skew within a smaller table cannot unbalance a shard.
 const MIN_SKEWED_ROWS: u64 = 100;
@@ -151,9 +153,15 @@ impl<'a> Keys<'a> {
     fn chosen(&self) -> Vec<KeyWarning> {
         let keyed =
             self.design.tables.iter().filter_map(|it| Some((it, self.risk(&it.table, &it.key)?)));
+        // A table that uses few of its group's values does not make the key a coarse one.
+        let enough = Some(MIN_VALUES_PER_SHARD * self.advisor.options.shards as f64);
+        let fine_groups: BTreeSet<_> =
+            keyed.clone().filter(|it| it.1.distinct >= enough).map(|it| &it.0.group).collect();
         let mut warnings = Warnings::default();
         for (table, risk) in keyed {
-            for flaw in self.flaws(&risk) {
+            let applies =
+                |it: &Flaw| it.0 != "low-cardinality" || !fine_groups.contains(&table.group);
+            for flaw in self.flaws(&risk).filter(applies) {
                 let subject = if flaw.1 == RISING { "" } else { &table.group };
                 warnings.add(subject, &table.table, &table.key, flaw);
             }
@@ -161,36 +169,45 @@ impl<'a> Keys<'a> {
         warnings.finish()
     }
 
+    /// For each table, the number of its reads, updates and deletes, and of those that give each
+    /// column. Inserts are left out because they give every column.
+    fn lookups(&self) -> Vec<(f64, Vec<f64>)> {
+        let mut lookups: Vec<_> =
+            self.risks.iter().map(|it| (0.0, alloc::vec![0.0; it.len()])).collect();
+        for (template, shape) in
+            self.advisor.input.workload.templates.iter().zip(&self.advisor.analysis.shapes)
+        {
+            let Ok(shape) = shape else { continue };
+            for access in shape.accesses.iter().filter(|it| it.operation != Operation::Insert) {
+                let (total, columns) = &mut lookups[access.table];
+                *total += template.calls as f64;
+                for (column, _) in
+                    access.equalities.iter().filter(|it| shape.classes[it.1] != Binding::Free)
+                {
+                    columns[*column] += template.calls as f64;
+                }
+            }
+        }
+        lookups
+    }
+
     fn passed_over(&self) -> Vec<KeyWarning> {
-        let candidates = &self.advisor.ranking.keys;
-        let design = |it: &KeyCandidate| {
-            self.positions.get(it.table.as_str()).map(|it| &self.design.tables[*it])
-        };
-        let is_chosen = |it: &KeyCandidate| design(it).is_some_and(|design| design.key == it.key);
-        let chosen_shares: BTreeMap<_, _> = candidates
-            .iter()
-            .filter(|it| is_chosen(it))
-            .map(|it| (&it.table, it.routed_share))
-            .collect();
         let mut warnings = Warnings::default();
-        for candidate @ KeyCandidate { table, key, routed_share, .. } in candidates {
-            let Some(share) = routed_share.filter(|it| *it >= MIN_ATTRACTIVE_SHARE) else {
-                continue;
-            };
-            let routes_as_well = chosen_shares.get(table).is_some_and(|it| it <= routed_share);
-            let risk = self
-                .risk(table, key)
-                .filter(|_| routes_as_well && key.len() == 1 && !is_chosen(candidate));
-            for (kind, message) in
-                risk.iter().flat_map(|it| self.flaws(it)).filter(|it| it.1 != RISING)
-            {
-                // Few values are the obvious reason not to choose a key that routes no better.
-                if kind != "low-cardinality" || chosen_shares[table] < *routed_share {
-                    let message = format!(
-                        "Not chosen, although {} of the table's calls give it. {message}",
-                        percent(share)
-                    );
-                    warnings.add(&key[0], table, key, (kind, message));
+        let tables = self.advisor.input.schema.tables.iter().zip(&self.design.tables);
+        for ((table, design), (total, given)) in tables.zip(self.lookups()) {
+            let key = design.key.iter().map(|it| table.position(it).map_or(0.0, |it| given[it]));
+            let Some(chosen) = key.reduce(f64::min) else { continue };
+            for (column, calls) in table.columns.iter().zip(given) {
+                let key = core::slice::from_ref(&column.name);
+                if calls <= chosen || calls < total * MIN_ATTRACTIVE_SHARE {
+                    continue;
+                }
+                let flaws = self.risk(&table.name, key).into_iter().flat_map(|it| self.flaws(&it));
+                for (kind, message) in flaws.filter(|it| it.1 != RISING) {
+                    let share = percent(calls / total);
+                    let message =
+                        format!("Not chosen, although {share} of the lookups give it. {message}");
+                    warnings.add(&column.name, &table.name, key, (kind, message));
                 }
             }
         }
