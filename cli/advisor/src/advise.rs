@@ -3,13 +3,14 @@
 use crate::Result;
 use crate::inputs::{InputArgs, in_file};
 use shardlab_advisor::export::{export, report};
-use shardlab_advisor::model::{ExportFile, Report, TableDesign};
+use shardlab_advisor::model::{COMMANDS, ExportFile, Report, TableDesign};
 use shardlab_advisor::{Advisor, simulate};
 use std::fs;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, Clone, clap::Args)]
+#[command(after_long_help = file_commands())]
 pub struct AdviseArgs {
     #[command(flatten)]
     inputs: InputArgs,
@@ -33,6 +34,12 @@ struct JsonReport<'a> {
     tables: &'a [TableDesign],
     #[serde(flatten)]
     report: &'a Report,
+}
+
+fn file_commands() -> String {
+    COMMANDS
+        .map(|(title, command)| format!("{title}:\n  {}", command.replace('\n', "\n  ")))
+        .join("\n\n")
 }
 
 fn parse_share(text: &str) -> Result<f64> {

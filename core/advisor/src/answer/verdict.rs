@@ -221,6 +221,9 @@ fn outlook(load: &Load, plan: &Plan, compared_shards: usize) -> String {
             " Larger servers and read replicas last until about {} times the present load.",
             decimal(limit)
         ),
+        _ if single.utilization() * 100.0 > default_input("target") => {
+            " A larger server or read replicas would be enough.".into()
+        }
         _ => String::new(),
     };
     format!(
