@@ -23,7 +23,12 @@ jobs:
         with:
           python-version: "3.12"
       - run: pip install duckdb 'psycopg[binary]' psycopg2-binary
-      - run: cargo xtask test --full
+      # The runner already has PostgreSQL.
+      - name: Install MongoDB, Valkey and etcd
+        run: >-
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/servers"
+          --override-channels --channel conda-forge mongodb=8 valkey-server=9 etcd=3.4
+      - run: PATH="$PATH:$RUNNER_TEMP/servers/bin" cargo xtask test --full
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -6,6 +6,7 @@ mod postgres;
 mod scans;
 mod text;
 
+pub use mongodb::to_bson;
 pub use outcome::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Verification};
 
 use crate::Result;

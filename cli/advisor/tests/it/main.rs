@@ -1,4 +1,5 @@
 //! Tests of the advisor and its commands, linked as one binary.
+mod accuracy;
 mod access;
 mod answer;
 mod input;

@@ -25,7 +25,8 @@ pub(super) fn document(
 }
 
 /// Uses the BSON types that `mongodb_hash` assumes.
-fn to_bson(value: &Value, data_type: Type) -> Bson {
+#[must_use]
+pub fn to_bson(value: &Value, data_type: Type) -> Bson {
     let text = || value.to_text(Dialect::Postgres);
     let date = |millis: i64| Bson::DateTime(DateTime::from_millis(millis + EPOCH_MILLIS));
     match value {

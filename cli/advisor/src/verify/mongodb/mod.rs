@@ -3,6 +3,8 @@
 mod database;
 mod documents;
 
+pub use documents::to_bson;
+
 use super::outcome::Call;
 use super::scans::{Scan, parse, scans};
 use super::{Experiment, KeyUpdate, Shards, TableCheck, Verification, progress};

@@ -24,7 +24,7 @@ const DIFFERENCES: &[&str] = &[
     "There are no reference collections. They and the unsharded ones stay on the primary shard.",
     "Changing a shard key needs a transaction or a retryable write, with the whole key in the filter.",
     "MongoDB generates `_id`; the primary key becomes a unique index.",
-    "NULL becomes a missing field, and a UUID a string. Timestamps keep milliseconds.",
+    "NULL becomes a missing field, and a UUID binary data. Timestamps keep milliseconds.",
 ];
 
 pub(crate) fn deployment(plan: &Plan) -> Deployment {
@@ -64,6 +64,7 @@ fn extended_json(column: &Column) -> String {
         Kind::Boolean | Kind::Json | Kind::Array => {
             format!("to_jsonb({})", identifier(&column.name))
         }
-        Kind::Text | Kind::Uuid | Kind::Enum | Kind::Other => format!("to_json({text})"),
+        Kind::Uuid => tagged("$uuid", &text),
+        Kind::Text | Kind::Enum | Kind::Other => format!("to_json({text})"),
     }
 }
