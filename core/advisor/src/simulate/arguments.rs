@@ -15,7 +15,7 @@ use shardlab_sql::{Dialect, Value, parse::lexemes};
 
 /// The assumed length of array arguments.
 pub(super) const ARRAY_LENGTH: usize = 3;
-const CALLS_PER_TEMPLATE: usize = 200;
+const CALLS_PER_TEMPLATE: usize = 120;
 const MAX_CALLS: usize = 2_000;
 
 pub(super) struct Parameter {

@@ -36,7 +36,8 @@ pub(super) fn measure(advisor: &Advisor, design: &Design) -> Result<Latency, Str
     latencies.sort_unstable();
     let conditions = format!(
         "p99 comes from a separate run of {count} autocommit statements at {} per second, on small \
-         tables without replicas. It compares round trips and does not predict your latency.",
+         tables without replicas. It compares round trips and does not predict your latency; small \
+         differences are noise.",
         1_000 / INTERVAL_MS
     );
     Ok(Latency {

@@ -32,7 +32,7 @@ use sample::{Limits, Sample};
 use scope::Scope;
 use shardlab_sql::Cluster;
 
-const LIMITS: Limits = Limits { tables: 200, rows: 8_000, calls: 4_000, has_transactions: true };
+const LIMITS: Limits = Limits { tables: 200, rows: 6_000, calls: 4_000, has_transactions: true };
 
 #[must_use]
 pub fn dataset(advisor: &Advisor, design: &Design) -> Dataset {

@@ -31,7 +31,7 @@ pub(super) fn positions(table: &Table, names: &[String]) -> Vec<usize> {
     names.iter().filter_map(|name| table.position(name)).collect()
 }
 
-/// The columns of each unique index, except those on expressions.
+/// The columns of each unique index. Unlike `access::unique_keys`, this includes partial indexes.
 pub(super) fn unique_keys(table: &Table) -> Vec<Vec<usize>> {
     let unique = table.indexes.iter().filter(|it| it.is_unique || it.is_primary);
     unique.map(|it| positions(table, &it.columns)).filter(|it| !it.is_empty()).collect()

@@ -1,4 +1,5 @@
-//! Data skew and the largest tenant, with each table scaled to its real size.
+//! Data skew and the largest tenant, with each table scaled to its real size. As in the cost model,
+//! reference tables are left out.
 
 use super::Dataset;
 use super::database::Database;
@@ -7,7 +8,7 @@ use super::sample::Sample;
 use super::scope::{Scope, positions};
 use crate::access::{Access, Binding};
 use crate::export::backfills;
-use crate::model::{Call, Design, Table};
+use crate::model::{Call, Design, Placement, Table};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{string::String, vec, vec::Vec};
 
@@ -38,6 +39,9 @@ pub(super) fn measure(
     let (mut loads, mut tenants, mut covered) = (vec![0.0; shards.len()], BTreeMap::new(), 0.0);
     for (table, rows) in dataset.rows.iter().enumerate().filter(|it| !it.1.is_empty()) {
         let (placed, weight) = (&design.tables[table], size(table) / rows.len() as f64);
+        if placed.placement == Placement::Reference {
+            continue;
+        }
         for (load, shard) in loads.iter_mut().zip(shards) {
             *load += shard.partition(&placed.table).map_or(0.0, |it| it.len() as f64 * weight);
         }
@@ -112,8 +116,7 @@ fn tenant<'t>(
     let argument = |at: &usize| Some(call.arguments.get(*at)?.trim_matches('\''));
     let value = |name: &String| {
         let column = scope.table(access.table).position(name)?;
-        let (_, class) = access.equalities.iter().find(|it| it.0 == column)?;
-        match &scope.templates[&call.template].classes[*class] {
+        match scope.templates[&call.template].binding(access, column) {
             Binding::Parameter(at) => argument(at),
             Binding::List(list) => argument(list.first()?),
             _ => None,

@@ -77,6 +77,18 @@ impl<'g> Generator<'g> {
                 let key = self.key(table).into_iter();
                 self.tenants.extend(key.map(|it| ((table, it), count.unwrap_or(MAX_TENANTS))));
             }
+            self.limit_to_tenants(table);
+        }
+    }
+
+    /// In a table with one row per tenant, every column has only that many values.
+    fn limit_to_tenants(&mut self, table: usize) {
+        let definition = self.scope.table(table);
+        let count = |key: &Vec<usize>| {
+            key.iter().map(|it| self.tenants.get(&(table, *it)).copied()).min()?
+        };
+        if let Some(count) = unique_keys(definition).iter().find_map(count) {
+            self.tenants.extend((0..definition.columns.len()).map(|it| ((table, it), count)));
         }
     }
 
