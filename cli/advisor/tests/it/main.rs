@@ -4,3 +4,4 @@ mod access;
 mod answer;
 mod input;
 mod search;
+mod simulate;

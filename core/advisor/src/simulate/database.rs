@@ -14,7 +14,7 @@ use shardlab_lab_sql::parts::shape::identifier;
 use shardlab_sql::{Cluster, Settings};
 
 /// Rows per statement and node. Stops joins that explode on generated values.
-const WORK_LIMIT: u64 = 1_000_000;
+const WORK_LIMIT: u64 = 50_000;
 const ROWS_PER_INSERT: usize = 500;
 
 pub(super) struct Database {

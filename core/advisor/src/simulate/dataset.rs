@@ -1,6 +1,6 @@
 //! Adapts a sample to a design.
 
-use super::insert::InsertRewrite;
+use super::rewrite::Rewrite;
 use super::rows::{State, project};
 use super::sample::{Sample, SampledCall};
 use super::values::to_cell;
@@ -81,7 +81,7 @@ impl Migrated<'_> {
             literal(&row.and_then(|it| self.value(table, it.1, column)).unwrap_or(Value::Null))
         };
         let (scope, design) = (&*sample.scope, self.design);
-        InsertRewrite { scope, design, ignores_conflicts: *may_conflict, key }
+        Rewrite { scope, design, ignores_conflicts: *may_conflict, key }
             .apply(call.template, instantiate(scope.sql(call.template), &call.arguments))
     }
 }

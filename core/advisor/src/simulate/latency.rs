@@ -2,6 +2,7 @@
 
 use super::Dataset;
 use super::database::{Database, unsharded};
+use super::replay::WorkGuard;
 use super::sample::{Limits, Sample};
 use super::scenario::{LABS, setup};
 use crate::Advisor;
@@ -65,9 +66,9 @@ fn script(sample: &mut Sample<'_>, design: &Design) -> Result<(String, usize), S
     let dataset = Dataset::new(sample, design);
     let mut database = Database::load(&sample.scope, design, &dataset)?;
     let (mut text, mut time) = setup(&database);
-    let mut calls = 0;
-    for (_, sql) in dataset.transactions.iter().flatten() {
-        if database.cluster.run(sql).is_ok() {
+    let (mut calls, mut guard) = (0, WorkGuard::default());
+    for (template, sql) in dataset.transactions.iter().flatten() {
+        if guard.run(&mut database.cluster, *template, sql).is_ok() {
             text += &format!(
                 "at {time}ms {}\n",
                 to_scenario_line(&format!("app{}", calls % CLIENTS), sql)

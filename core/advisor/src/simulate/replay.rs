@@ -6,16 +6,41 @@ use crate::model::Metrics;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
-use shardlab_sql::Cluster;
+use shardlab_sql::{Cluster, Reply};
 
 /// With fewer transactions per shard, load skew is mostly sampling noise.
 const MIN_TRANSACTIONS_PER_SHARD: u64 = 20;
 const MAX_ROWS_PROCESSED: u64 = 50_000_000;
 
+/// Bounds the work of a replay. A template that has exceeded a resource limit is not run again.
+#[derive(Default)]
+pub(super) struct WorkGuard {
+    exhausted: BTreeSet<usize>,
+}
+
+impl WorkGuard {
+    pub(super) fn run(
+        &mut self,
+        cluster: &mut Cluster,
+        template: usize,
+        sql: &str,
+    ) -> Result<Vec<Reply>, String> {
+        if self.exhausted.contains(&template) || cluster.rows_processed > MAX_ROWS_PROCESSED {
+            return Err("the run reached its limit of processed rows".into());
+        }
+        cluster.run(sql).map_err(|error| {
+            self.exhausted
+                .extend(matches!(&error.state.code()[..2], "53" | "54").then_some(template));
+            error.to_string()
+        })
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Replay {
     pub(super) succeeded: u64,
     pub(super) failed: u64,
+    guard: WorkGuard,
     single_shard: u64,
     scatters: u64,
     /// Calls by shard.
@@ -44,11 +69,7 @@ impl Replay {
     }
 
     fn call(&mut self, cluster: &mut Cluster, template: usize, sql: &str) -> Vec<usize> {
-        let result = match cluster.rows_processed < MAX_ROWS_PROCESSED {
-            true => cluster.run(sql).map_err(|it| it.to_string()),
-            false => Err("the run reached its limit of processed rows".into()),
-        };
-        match result {
+        match self.guard.run(cluster, template, sql) {
             Ok(replies) => {
                 let shards = cluster.footprint(0).statement.clone();
                 self.record(&shards, replies.iter().any(|it| it.traffic.scatters));

@@ -1,7 +1,7 @@
 //! Samples a log, and derives rows from the values in its statements.
 
-use super::insert::is_upsert;
 use super::population::Population;
+use super::rewrite::is_upsert;
 use super::rows::{PartialRow, State};
 use super::sample::{Limits, SampledCall};
 use super::scope::Scope;

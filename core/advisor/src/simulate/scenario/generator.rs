@@ -6,7 +6,7 @@ use crate::model::{Design, Kind};
 use crate::simulate::arguments::{ARRAY_LENGTH, Parameter, parameters};
 use crate::simulate::comma_separated;
 use crate::simulate::database::{Database, insert_head};
-use crate::simulate::insert::InsertRewrite;
+use crate::simulate::rewrite::Rewrite;
 use crate::simulate::scope::{Scope, positions, unique_keys};
 use crate::simulate::skew::distinct_keys;
 use crate::simulate::values::Values;
@@ -156,7 +156,7 @@ impl<'g> Generator<'g> {
         };
         Query {
             name: scope.table(shape.accesses[0].table).name.clone(),
-            sql: InsertRewrite { scope, design, ignores_conflicts: true, key }.apply(template, sql),
+            sql: Rewrite { scope, design, ignores_conflicts: true, key }.apply(template, sql),
             weight: scope.share([template].into_iter()),
         }
     }

@@ -1,4 +1,4 @@
-//! Rewrites INSERT statements as the application would for a design: each row is given its shard
+//! Rewrites statements as the application would for a design: each inserted row is given its shard
 //! key, and a conflict target gains the columns that its unique index has gained.
 
 use super::comma_separated;
@@ -14,7 +14,22 @@ pub(super) fn is_upsert(sql: &str) -> bool {
     !find_identifier(sql, "conflict").is_empty()
 }
 
-pub(super) struct InsertRewrite<'r> {
+/// Replaces UNION ALL with UNION in a recursive query, which then ends although generated rows may
+/// form a cycle.
+fn stop_at_cycles(mut sql: String) -> String {
+    if !find_identifier(&sql, "recursive").is_empty() {
+        let unions = find_identifier(&sql, "union");
+        for all in find_identifier(&sql, "all").into_iter().rev() {
+            let previous_end = sql[..all.start].trim_end().len();
+            if unions.iter().any(|it| it.end == previous_end) {
+                sql.replace_range(all, "");
+            }
+        }
+    }
+    sql
+}
+
+pub(super) struct Rewrite<'r> {
     pub(super) scope: &'r Scope<'r>,
     pub(super) design: &'r Design,
     pub(super) ignores_conflicts: bool,
@@ -22,9 +37,10 @@ pub(super) struct InsertRewrite<'r> {
     pub(super) key: &'r mut dyn FnMut(usize, usize, &str) -> String,
 }
 
-impl InsertRewrite<'_> {
+impl Rewrite<'_> {
     /// `sql` is the template with any arguments.
     pub(super) fn apply(&mut self, template: usize, sql: String) -> String {
+        let sql = stop_at_cycles(sql);
         let accesses = self.scope.templates[&template].accesses.iter();
         let inserts = accesses.filter(|it| it.operation == Operation::Insert);
         let tables: Vec<_> = inserts.map(|it| it.table).collect();

@@ -1,0 +1,135 @@
+//! Runs designs on the simulated database.
+
+use shardlab_advisor::model::{
+    Call, ColumnStats, Design, Input, Options, Pin, Placement, Template,
+};
+use shardlab_advisor::{Advisor, input::read_all, simulate};
+use shardlab_sql::{Cluster, Settings};
+
+const SCHEMA: &str = "
+    create table shops (id int primary key, plan text not null check (plan in ('free', 'paid')));
+    create table orders (id bigserial primary key, shop_id int not null references shops,
+        code uuid not null unique, replaces bigint references orders);
+    create table lines (order_id bigint not null references orders, position smallint,
+        units int not null check (units between 1 and 3), primary key (order_id, position));
+    create table jobs (id int primary key, name text unique);";
+const BY_SHOP: &str = "select * from orders where shop_id = $1";
+const BY_CODE: &str = "select * from orders where code = $1";
+const ADD_LINE: &str =
+    "insert into lines values ($1, $2, $3) on conflict (order_id, position) do nothing";
+
+fn input(templates: &[(&str, u64)]) -> Input {
+    let mut input = read_all(&[("schema.sql", SCHEMA.as_bytes())]).unwrap();
+    let template =
+        |&(sql, calls): &(&str, u64)| Template { sql: sql.into(), calls, ..Default::default() };
+    input.workload.templates = templates.iter().map(template).collect();
+    input
+}
+
+fn by_shop(input: Input) -> (Advisor, Design) {
+    let pin = |(table, key): (&str, Option<&str>)| Pin {
+        table: table.into(),
+        placement: key.is_none().then_some(Placement::Unsharded),
+        key: key.map(|it| vec![it.into()]),
+        global_indexes: Some(Vec::new()),
+    };
+    let pins = [
+        ("shops", Some("id")),
+        ("orders", Some("shop_id")),
+        ("lines", Some("shop_id")),
+        ("jobs", None),
+    ];
+    let advisor =
+        Advisor::new(input, Options { pins: pins.map(pin).into(), ..Options::default() }).unwrap();
+    let design = advisor.ranking.candidates[0].design.clone();
+    (advisor, design)
+}
+
+#[test]
+fn rows_satisfy_the_original_constraints() {
+    let (advisor, design) = by_shop(input(&[]));
+    let mut cluster = Cluster::new(Settings::default());
+    cluster.run(SCHEMA).unwrap();
+    let dataset = simulate::dataset(&advisor, &design);
+    for name in ["shops", "orders", "lines"] {
+        let at = design.tables.iter().position(|it| it.table == name).unwrap();
+        assert!(dataset.rows[at].len() > 100, "{name}");
+        for row in &dataset.rows[at] {
+            let cells = row.iter().take(advisor.input.schema.tables[at].columns.len());
+            let values = cells.map(|it| it.as_ref().map_or("null".into(), |it| format!("'{it}'")));
+            cluster
+                .run(&format!("insert into {name} values ({})", Vec::from_iter(values).join(",")))
+                .unwrap();
+        }
+    }
+}
+
+#[test]
+fn rows_and_inserts_get_the_key_of_their_parent() {
+    let (advisor, design) = by_shop(input(&[(ADD_LINE, 1)]));
+    let dataset = simulate::dataset(&advisor, &design);
+    let mut cluster = simulate::load(&advisor, &design, &dataset).unwrap();
+    assert!(!dataset.transactions.is_empty());
+    for (_, sql) in dataset.transactions.iter().flatten() {
+        assert!(cluster.run(sql).unwrap()[0].command_tag.ends_with(" 1"), "{sql}");
+        assert_eq!(cluster.footprint(0).statement.len(), 1);
+    }
+    let strays = "select 1 from lines l join orders o on o.id = order_id where l.shop_id is distinct from o.shop_id";
+    assert!(cluster.run(strays).unwrap()[0].rows.is_empty());
+}
+
+#[test]
+fn unsharded_table_stays_on_the_first_shard() {
+    let (advisor, design) = by_shop(input(&[]));
+    let mut cluster =
+        simulate::load(&advisor, &design, &simulate::dataset(&advisor, &design)).unwrap();
+    cluster.run("alter cluster add shard").unwrap();
+    for sql in ["select * from jobs", "insert into jobs values (0, 'a')", "delete from jobs"] {
+        cluster.run(sql).unwrap();
+        assert_eq!(cluster.footprint(0).statement, [0], "{sql}");
+    }
+}
+
+#[test]
+fn call_counts_show_fan_out_and_failures_but_no_skew() {
+    let failing = "select unknown(id) from orders where shop_id = $1";
+    let (advisor, design) = by_shop(input(&[(BY_SHOP, 3), (BY_CODE, 1), (failing, 1)]));
+    let measured = simulate::measure(&advisor, &design);
+    let it = &measured.metrics;
+    assert_eq!(measured.failed_calls * 5, measured.calls);
+    assert_eq!((it.single_shard_share, it.scatter_share), (Some(0.75), Some(0.25)));
+    assert_eq!(
+        [it.cross_shard_share, it.data_skew, it.load_skew, it.largest_tenant_share],
+        [None; 4]
+    );
+    assert!(measured.p99_ms > Some(0.0), "{:?}", measured.notes);
+}
+
+#[test]
+fn hot_tenant_shows_in_load_and_data() {
+    let mut input = input(&[(BY_SHOP, 200)]);
+    let call = |shop: u32| vec![Call { template: 0, arguments: vec![shop.to_string()] }];
+    input.workload.sample = (0..200).map(|it| call(if it < 160 { 777_777 } else { it })).collect();
+    input.workload.is_traced = true;
+    let orders = input.schema.tables.iter_mut().find(|it| it.name == "orders").unwrap();
+    let common_values = vec![("777777".into(), 0.5)];
+    orders.rows = Some(1_000);
+    orders.columns[1].stats =
+        Some(ColumnStats { distinct: 200.0, common_values, ..Default::default() });
+    let (advisor, design) = by_shop(input);
+    let metrics = simulate::measure(&advisor, &design).metrics;
+    assert_eq!(metrics.largest_tenant_share, Some(0.8));
+    assert!(metrics.load_skew > Some(3.0) && metrics.data_skew > Some(2.0), "{metrics:?}");
+    assert!(!simulate::scenario(&advisor, &design).unwrap().contains("777777"));
+}
+
+#[test]
+fn scenario_states_the_origin_of_its_traffic() {
+    for (templates, origin) in
+        [(&[][..], "assumed"), (&[(ADD_LINE, 1), (BY_CODE, 2)], "100 % of your calls")]
+    {
+        let (advisor, design) = by_shop(input(templates));
+        let text = simulate::scenario(&advisor, &design).unwrap();
+        assert!(text.contains(origin) && text.contains("using postgres"), "{text}");
+    }
+}
