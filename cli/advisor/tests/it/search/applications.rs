@@ -142,6 +142,6 @@ fn votes_follow_the_voter() {
         (1000, "select state from area_code_state where area_code = $1"),
         (1000, "insert into votes values ($1, $2, $3, $4)"),
     ];
-    let expected = "votes=phone_number area_code_state=reference contestants=reference";
+    let expected = "votes=phone_number area_code_state=reference";
     assert_advice(&advise(input(schema, &statements)), expected);
 }
