@@ -116,10 +116,19 @@ fn design(report: &Report, best: &Candidate) -> Section {
         title: format!("{condition}: {}", best.name),
         blocks: vec![
             Block::Figures(figures.chain(p99(best).map(|it| ("Simulated p99", it))).collect()),
+            Block::Paragraph(backfill_caveat(report, best).into()),
             Block::Diagram(diagram::groups(&best.design, &report.relations)),
             Block::Paragraph(report.summary.clone()),
         ],
     }
+}
+
+fn backfill_caveat(report: &Report, best: &Candidate) -> &'static str {
+    if report.queries.is_empty() || best.design.tables.iter().all(|it| it.backfill.is_none()) {
+        return "";
+    }
+    "These figures are for the queries as they are written today. The ranking also counts on \
+     adding the backfilled keys to them; see “Queries to change”."
 }
 
 fn comparison(report: &Report, best: &Candidate) -> Section {
