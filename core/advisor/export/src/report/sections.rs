@@ -116,19 +116,21 @@ fn design(report: &Report, best: &Candidate) -> Section {
         title: format!("{condition}: {}", best.name),
         blocks: vec![
             Block::Figures(figures.chain(p99(best).map(|it| ("Simulated p99", it))).collect()),
-            Block::Paragraph(backfill_caveat(report, best).into()),
+            Block::Paragraph(ranking_caveat(report, best).into()),
             Block::Diagram(diagram::groups(&best.design, &report.relations)),
             Block::Paragraph(report.summary.clone()),
         ],
     }
 }
 
-fn backfill_caveat(report: &Report, best: &Candidate) -> &'static str {
-    if report.queries.is_empty() || best.design.tables.iter().all(|it| it.backfill.is_none()) {
+/// Explains why the design ranks above one with more single-shard calls.
+fn ranking_caveat(report: &Report, best: &Candidate) -> &'static str {
+    let share = |it: &Candidate| it.estimated.single_shard_share;
+    if report.candidates.iter().all(|it| share(it) <= share(best)) {
         return "";
     }
-    "These figures are for the queries as they are written today. The ranking also counts on \
-     adding the backfilled keys to them; see “Queries to change”."
+    "Another design sends more of today's calls to one shard. The ranking also weighs joins, \
+     transactions, skew and any pins, and counts on adding the key to queries that lack it."
 }
 
 fn comparison(report: &Report, best: &Candidate) -> Section {
