@@ -2,7 +2,7 @@
 
 use crate::migration::sql_file;
 use crate::plan::{Plan, PlannedTable};
-use crate::quote::{identifier, identifiers, join, literal};
+use crate::quote::{MAX_NAME_BYTES, identifier, identifiers, join, literal, restricted};
 use crate::types::{base_name, is_scalar};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, ExportFile, Index, Kind, Relation};
@@ -78,8 +78,8 @@ fn create_index(table: &PlannedTable, index: &Index) -> Option<String> {
 }
 
 pub(crate) fn add_foreign_key(relation: &Relation, quote: fn(&str) -> String) -> String {
-    let name =
-        (!relation.name.is_empty()).then(|| format!("CONSTRAINT {} ", quote(&relation.name)));
+    let name = quote(&restricted(&relation.name, MAX_NAME_BYTES, |_| true));
+    let name = (!relation.name.is_empty()).then(|| format!("CONSTRAINT {name} "));
     let statement = format!(
         "ALTER TABLE {} ADD {}FOREIGN KEY ({})\n    REFERENCES {} ({}) {}",
         quote(&relation.table),

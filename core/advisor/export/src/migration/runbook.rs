@@ -33,7 +33,8 @@ pub(super) fn render(
     format!(
         "# Migration to {}\n\nPlanned for {} shards. {}\n\n\
          Rehearse every step on a restored backup. Set `SOURCE` to the connection URI of the \
-         present database. {}\n\n{}\n",
+         present database. Names are unqualified, so its tables must be on the search path. \
+         {}\n\n{}\n",
         plan.target.name(),
         options.shards,
         deployment.validation,
@@ -147,8 +148,9 @@ fn create(plan: &Plan, deployment: &Deployment) -> String {
             + "Views, functions, triggers, grants and expression indexes are not exported.";
     }
     text += "Extensions, functions, triggers, grants, row security, exclusion constraints, \
-             collations, index options and existing partitions are not exported. First create the \
-             extensions and functions that the definitions use.";
+             collations, index options (also DEFERRABLE and NULLS NOT DISTINCT) and existing \
+             partitions are not exported. Each serial column gets a sequence of its own, with a \
+             step of 1. First create the extensions and functions that the definitions use.";
     let omitted: Vec<_> = plan.tables.iter().flat_map(ddl::omitted_indexes).collect();
     if !omitted.is_empty() {
         text += &format!(

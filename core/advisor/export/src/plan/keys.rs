@@ -101,11 +101,13 @@ fn repair_unhashable(table: &mut PlannedTable, target: Target) {
 
 /// A domain of the same name keeps casts, defaults and foreign keys valid.
 fn replace_enums(plan: &mut Plan) {
+    let types: BTreeSet<_> =
+        plan.prerequisites.iter().filter_map(|it| defined_by(it, "create type")).collect();
+    let is_enum = |it: &&Column| it.kind == Kind::Enum && types.contains(&base_name(&it.sql_type));
     let mut domains = BTreeMap::new();
     for table in &mut plan.tables {
         let hashed = [table.key(), &table.design.global_indexes].concat();
-        let enums: Vec<_> =
-            table.columns_named(&hashed).filter(|it| it.kind == Kind::Enum).cloned().collect();
+        let enums: Vec<_> = table.columns_named(&hashed).filter(is_enum).cloned().collect();
         for Column { name, sql_type, enum_labels, .. } in enums {
             let labels = join(&enum_labels, ", ", |it| literal(it));
             let domain = format!("CREATE DOMAIN {sql_type} AS text CHECK (VALUE IN ({labels}))");

@@ -112,7 +112,11 @@ fn guard(table: &PlannedTable, bounds: &str) -> [String; 2] {
 
 fn coordinator(plan: &Plan, endpoints: &[Endpoint]) -> Vec<String> {
     let mut statements = vec![String::from("CREATE EXTENSION IF NOT EXISTS postgres_fdw")];
-    statements.extend(endpoints.iter().enumerate().flat_map(|(shard, it)| server(shard, it)));
+    // postgres_fdw reads an estimate from the first line of EXPLAIN, which a name could split.
+    let use_remote_estimate = plan.tables.iter().all(|it| !it.name.contains('\n'));
+    for (shard, endpoint) in endpoints.iter().enumerate() {
+        statements.extend(server(shard, endpoint, use_remote_estimate));
+    }
     for setting in ["enable_partitionwise_join", "enable_partitionwise_aggregate"] {
         let alter = format!("format('ALTER DATABASE %I SET {setting} = on', current_database())");
         statements.push(format!("DO {}", dollar_quoted(&format!("BEGIN EXECUTE {alter}; END"))));
@@ -136,7 +140,7 @@ fn coordinator(plan: &Plan, endpoints: &[Endpoint]) -> Vec<String> {
     statements
 }
 
-fn server(shard: usize, endpoint: &Endpoint) -> [String; 3] {
+fn server(shard: usize, endpoint: &Endpoint, use_remote_estimate: bool) -> [String; 3] {
     let Endpoint { host, port, database, user, password } = endpoint;
     let [host, database, user] = [host, database, user].map(|it| literal(it));
     let password =
@@ -144,7 +148,8 @@ fn server(shard: usize, endpoint: &Endpoint) -> [String; 3] {
     [
         format!(
             "CREATE SERVER shard_{shard} FOREIGN DATA WRAPPER postgres_fdw\n    \
-             OPTIONS (host {host}, port '{port}', dbname {database}, use_remote_estimate 'true')"
+             OPTIONS (host {host}, port '{port}', dbname {database}, \
+             use_remote_estimate '{use_remote_estimate}')"
         ),
         format!(
             "CREATE USER MAPPING FOR CURRENT_USER SERVER shard_{shard} OPTIONS (user {user}{password})"
