@@ -5,3 +5,4 @@ mod answer;
 mod input;
 mod search;
 mod simulate;
+mod export;

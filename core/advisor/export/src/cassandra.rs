@@ -55,6 +55,10 @@ fn name(table: &PlannedTable) -> String {
 fn create_table(table: &PlannedTable) -> String {
     let column = |it: &Column| format!("{} {}", identifier(&it.name), column_type(it.kind));
     let mut parts: Vec<_> = table.columns.iter().map(column).collect();
+    if let [only] = &parts[..] {
+        // cqlsh's grammar has no separate key clause for a table of one column.
+        return format!("CREATE TABLE {} ({only} PRIMARY KEY)", name(table));
+    }
     parts.push(match table.partition_and_sort_key() {
         ([_], _) => format!("PRIMARY KEY ({})", identifiers(table.primary_key())),
         (partition, []) => format!("PRIMARY KEY (({}))", identifiers(partition)),

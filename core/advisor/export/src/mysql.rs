@@ -121,13 +121,21 @@ pub(crate) fn create_table(table: &PlannedTable) -> String {
     format!("CREATE TABLE {} {body} COLLATE utf8mb4_0900_bin", identifier(&table.name))
 }
 
-pub(crate) fn add_foreign_key(relation: &Relation) -> String {
+/// MySQL needs the columns in the order of the parent's index.
+pub(crate) fn add_foreign_key(relation: &Relation, parent: &PlannedTable) -> String {
+    let index = parent.unique_index(&relation.parent_columns);
+    let mut pairs: Vec<(String, String)> =
+        relation.columns.iter().cloned().zip(relation.parent_columns.iter().cloned()).collect();
+    pairs.sort_by_key(|pair| {
+        index.and_then(|index| index.columns.iter().position(|it| *it == pair.1))
+    });
+    let (columns, parent_columns) = pairs.into_iter().unzip();
     let known =
         ["ON DELETE CASCADE", "ON DELETE SET NULL", "ON UPDATE CASCADE", "ON UPDATE SET NULL"];
     let actions =
         join(known.into_iter().filter(|it| relation.actions.contains(it)), " ", String::from);
     crate::ddl::add_foreign_key(
-        &Relation { name: String::new(), actions, ..relation.clone() },
+        &Relation { name: String::new(), actions, columns, parent_columns, ..relation.clone() },
         identifier,
     )
 }

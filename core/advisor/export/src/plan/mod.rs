@@ -13,8 +13,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
 use core::ops::{Deref, DerefMut};
 use shardlab_advisor_model::{
-    Column, Design, Evidence, Placement, RefusedConstraint, Relation, Schema, Table, TableDesign,
-    Target,
+    Column, Design, Evidence, Index, Placement, RefusedConstraint, Relation, Schema, Table,
+    TableDesign, Target,
 };
 
 pub(crate) struct Plan {
@@ -136,7 +136,12 @@ impl PlannedTable {
     }
 
     fn is_unique(&self, columns: &[String]) -> bool {
-        self.indexes.iter().any(|it| {
+        self.unique_index(columns).is_some()
+    }
+
+    /// An unconditional unique index on exactly these columns, in any order.
+    pub(crate) fn unique_index(&self, columns: &[String]) -> Option<&Index> {
+        self.indexes.iter().find(|it| {
             it.is_unique
                 && it.predicate.is_none()
                 && contains_all(&it.columns, columns)

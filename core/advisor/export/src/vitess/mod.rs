@@ -7,7 +7,7 @@ use crate::migration::{Deployment, file, shell_file, sql_file};
 use crate::mysql;
 use crate::plan::{Plan, PlannedTable};
 use crate::quote::{identifier, join, mysql_identifier, shell};
-use alloc::{format, string::String, vec::Vec};
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use keyspace::{SHARDED, UNSHARDED, keyspaces, qualified};
 use serde_json::{Value, json};
 use shardlab_advisor_model::{Column, ExportFile, Kind};
@@ -66,11 +66,14 @@ fn keyspace_of(table: &PlannedTable) -> &'static str {
 }
 
 fn after_load(plan: &Plan) -> ExportFile {
+    let tables: BTreeMap<_, _> = plan.tables.iter().map(|it| (&it.name, it)).collect();
     let mut statements = Vec::new();
     for keyspace in [UNSHARDED, SHARDED] {
         statements.push(format!("USE {keyspace}"));
         for table in plan.tables.iter().filter(|it| keyspace_of(it) == keyspace) {
-            statements.extend(table.foreign_keys.iter().map(mysql::add_foreign_key));
+            statements.extend(
+                table.foreign_keys.iter().map(|it| mysql::add_foreign_key(it, tables[&it.parent])),
+            );
             statements.extend(table.sequences.iter().map(|(column, sequence)| {
                 format!(
                     "INSERT INTO {} (id, next_id, cache)\nSELECT 0, coalesce(max({}), 0) + 1, 1000 FROM {}",

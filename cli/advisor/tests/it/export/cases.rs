@@ -1,0 +1,89 @@
+//! The schemas and designs to export.
+
+use shardlab_advisor::export::{export, quote::identifier};
+use shardlab_advisor::model::{Design, Export, Options, Placement, Schema, TableDesign, Target};
+use shardlab_advisor::{Advisor, input::read_all};
+use shardlab_test_scale::report_skipped;
+use std::{fs, path::Path};
+
+/// Brings the longest names to PostgreSQL's limit of 63 bytes.
+pub(super) const HOSTILE: &str = "\"'`\\ $body$;--\n$(false)<b>|%s.*/:X\n\\q\nééééééééé";
+pub(super) const ROWS: usize = 18;
+/// The entries of the two global indexes.
+pub(super) const LOOKUP_ROWS: usize = 4;
+
+pub(super) struct Case {
+    pub name: String,
+    pub schema: Schema,
+    pub design: Design,
+    /// The ending of the fixture's names; `None` for the corpus, which is exported without rows.
+    pub suffix: Option<&'static str>,
+}
+
+impl Case {
+    pub(super) fn export(&self, target: Target) -> Export {
+        export(&self.schema, &self.design, &Options { target, shards: 2, ..Options::default() })
+    }
+
+    pub(super) fn file(&self, target: Target, name: &str) -> String {
+        self.export(target).files.into_iter().find(|it| it.name == name).unwrap().text
+    }
+}
+
+/// Replaces each `<name>`.
+pub(super) fn with_names(sql: &str, suffix: &str) -> String {
+    let parts = sql.split(['<', '>']).enumerate();
+    parts
+        .map(|(at, it)| if at % 2 == 1 { identifier(&format!("{it}{suffix}")) } else { it.into() })
+        .collect()
+}
+
+pub(super) fn fixture(suffix: &'static str) -> Case {
+    let sql = with_names(include_str!("fixtures/schema.sql"), suffix);
+    let mut schema = read_all(&[("schema.sql", sql.as_bytes())]).unwrap().schema;
+    // Puts `crops` before its parent.
+    schema.tables.sort_by_key(|it| it.name.clone());
+    let names = |list: &str| list.split_whitespace().map(|it| format!("{it}{suffix}")).collect();
+    let tables = schema.tables.iter().map(|table| {
+        let (placement, key, group, indexes) = match table.name.strip_suffix(suffix).unwrap() {
+            "plans" | "banners" => (Placement::Reference, "", "", ""),
+            "users" => (Placement::Sharded, "id", "user", "email"),
+            "posts" => (Placement::Sharded, "author", "user", ""),
+            "images" | "crops" => (Placement::Backfill, "author", "user", ""),
+            "likes" => (Placement::Sharded, "fan", "user", "post"),
+            "alerts" => (Placement::Sharded, "level day", "alert", ""),
+            _ => (Placement::Unsharded, "", "", ""),
+        };
+        TableDesign {
+            table: table.name.clone(),
+            placement,
+            key: names(key),
+            group: group.into(),
+            backfill: (placement == Placement::Backfill).then(|| table.foreign_keys[0].clone()),
+            global_indexes: names(indexes),
+        }
+    });
+    let design = Design { tables: tables.collect() };
+    Case { name: "fixture".into(), schema, design, suffix: Some(suffix) }
+}
+
+/// The hostile fixture, then the advice for every schema of the corpus.
+pub(super) fn all(target: Target) -> impl Iterator<Item = Case> {
+    let corpus = Path::new("../../../shared/outside/schemas");
+    let entries = fs::read_dir(corpus).inspect_err(|_| report_skipped("the corpus is missing"));
+    let mut paths: Vec<_> = entries.into_iter().flatten().map(|it| it.unwrap().path()).collect();
+    paths.sort();
+    let schemas =
+        paths.into_iter().flat_map(|it| [it.join("schema.sql"), it.join("schema-mysql.sql")]);
+    [fixture(HOSTILE)].into_iter().chain(schemas.filter_map(move |path| {
+        let input = read_all(&[("schema.sql", &fs::read(&path).ok()?)]).unwrap();
+        let advisor = Advisor::new(input, Options { target, ..Options::default() }).unwrap();
+        let design = advisor.ranking.candidates[0].design.clone();
+        Some(Case {
+            name: path.display().to_string(),
+            schema: advisor.input.schema,
+            design,
+            suffix: None,
+        })
+    }))
+}

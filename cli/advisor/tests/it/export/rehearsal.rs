@@ -1,0 +1,91 @@
+//! Runs the commands of a runbook.
+
+use super::cases::{self, Case, with_names};
+use postgres::{Client, NoTls};
+use shardlab_advisor::model::Target;
+use shardlab_advisor_cli::Result;
+use shardlab_advisor_cli::servers::{Package, Postgres, run};
+use shardlab_test_scale::report_skipped;
+use std::{fs, process::Command};
+
+/// Lets an older server accept a schema from PostgreSQL 18.
+const NEWER_FUNCTIONS: &str = "CREATE FUNCTION uuidv7() RETURNS uuid RETURN gen_random_uuid()";
+
+/// One PostgreSQL server, with a database for the source and for each part of a target.
+pub(super) struct Rehearsal {
+    server: Postgres,
+    target: Target,
+}
+
+pub(super) fn commands(runbook: &str) -> Vec<&str> {
+    runbook
+        .split("```sh\n")
+        .skip(1)
+        .flat_map(|it| it.lines().take_while(|it| *it != "```"))
+        .collect()
+}
+
+impl Rehearsal {
+    /// `None` if PostgreSQL is missing, or if `probe`, a shell command, finds a tool missing.
+    pub(super) fn start(target: Target, probe: &str) -> Option<Self> {
+        let probe = format!("type psql && {probe}");
+        let found = run(Command::new("bash").args(["-c", &probe]))
+            .and_then(|_| Package::POSTGRES.find(None));
+        let directory = found.map_err(report_skipped).ok()?;
+        let rehearsal = Self { server: Postgres::start(&directory, 1, &[]).unwrap(), target };
+        rehearsal.connect("template1").batch_execute(NEWER_FUNCTIONS).unwrap();
+        Some(rehearsal)
+    }
+
+    pub(super) fn connect(&self, database: &str) -> Client {
+        self.server.config(0).dbname(database).connect(NoTls).unwrap()
+    }
+
+    pub(super) fn recreate(&self, database: &str) {
+        let mut admin = self.connect("postgres");
+        admin.batch_execute(&format!("DROP DATABASE IF EXISTS {database} (FORCE)")).unwrap();
+        admin.batch_execute(&format!("CREATE DATABASE {database}")).unwrap();
+    }
+
+    /// Reports every case that fails.
+    pub(super) fn check_all<T>(&self, mut check: impl FnMut(&Case) -> Result<T>) {
+        let failure = |case: Case| {
+            check(&case)
+                .inspect_err(|error| eprintln!("{}: {error}", case.name))
+                .err()
+                .map(|_| case.name)
+        };
+        let failures: Vec<_> = cases::all(self.target).filter_map(failure).collect();
+        assert!(failures.is_empty(), "{}", failures.join(", "));
+    }
+
+    /// Returns the output of the runbook between two shell scripts.
+    pub(super) fn run(&self, case: &Case, before: &str, after: &str) -> Result<String> {
+        let directory = tempfile::tempdir()?;
+        for file in case.export(self.target).files {
+            fs::write(directory.path().join(file.name), file.text)?;
+        }
+        let runbook = fs::read_to_string(directory.path().join("runbook.md"))?;
+        let mut commands = commands(&runbook);
+        if let Some(suffix) = case.suffix {
+            self.recreate("source");
+            let sql =
+                concat!(include_str!("fixtures/schema.sql"), include_str!("fixtures/rows.sql"));
+            self.connect("source").batch_execute(&with_names(sql, suffix))?;
+        } else {
+            commands.retain(|it| !it.contains("$SOURCE") && !it.contains("copy-data"));
+        }
+        let mut bash = Command::new("bash");
+        bash.args(["-euc", &[before, &commands.join("\n"), after].join("\n")])
+            .current_dir(&directory);
+        bash.envs([
+            ("PGUSER", "postgres"),
+            ("PGPORT", "5432"),
+            ("SOURCE", "source"),
+            ("TARGET", "target"),
+        ]);
+        run(bash
+            .env("PGHOST", self.server.socket_dir())
+            .env("PGOPTIONS", "-c client_min_messages=error"))
+    }
+}
