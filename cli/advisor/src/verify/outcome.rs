@@ -93,8 +93,9 @@ impl StatementCheck {
             Call::Refused(reason) => return self.refused.record(reason),
             Call::NotCompared(reason) => return self.not_compared.record(reason),
         };
+        let sum = if self.compared == 0 { Some(0) } else { self.simulator_shards };
+        self.simulator_shards = sum.zip(simulator_shards).map(|(sum, shards)| sum + shards);
         self.compared += 1;
-        self.simulator_shards = simulator_shards.map(|it| it + self.simulator_shards.unwrap_or(0));
         self.predicted_shards += requests.iter().map(|it| it.0.len() as u64).sum::<u64>();
         self.observed_shards += requests.iter().map(|it| it.1.len() as u64).sum::<u64>();
         if let Some((predicted, observed)) = requests.into_iter().find(|it| it.0 != it.1) {

@@ -13,7 +13,7 @@ use shardlab_sql::optimizer::{has_subquery, optimize, push_down_filters};
 use shardlab_sql::parse::ast::{self, CteBody, Query, QueryTerm};
 use shardlab_sql::parse::statement::{Insert, Statement};
 use shardlab_sql::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
-use shardlab_sql::{Cluster, Dialect, SqlResult};
+use shardlab_sql::{Cluster, Dialect, SqlResult, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -30,6 +30,9 @@ pub(super) struct Scan {
 impl Scan {
     /// Empty for a reference table.
     pub(super) fn shards(&self, shard_count: usize) -> Result<Shards> {
+        if self.table.sharding.rule.has_key() && self.has_empty_range() {
+            return Ok(Shards::new());
+        }
         let table = Rc::new(Table { indexes: Vec::new(), ..(*self.table).clone() });
         let node = |operation| LogicalPlan { operation, columns: self.columns.clone() };
         let plan =
@@ -52,6 +55,30 @@ impl Scan {
             });
         Ok(shards.collect())
     }
+
+    /// PostgreSQL skips all partitions if the bounds of any column contradict each other.
+    fn has_empty_range(&self) -> bool {
+        use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual};
+        let bounds: Vec<_> = self.conditions.iter().flat_map(comparisons).collect();
+        let mut pairs = bounds.iter().flat_map(|low| bounds.iter().map(move |high| (low, high)));
+        pairs.any(|(low, high)| {
+            low.0 == high.0
+                && match (low.1, high.1) {
+                    (Equal | GreaterEqual, Equal | LessEqual) => low.2 > high.2,
+                    (Equal | GreaterEqual | Greater, Equal | LessEqual | Less) => low.2 >= high.2,
+                    _ => false,
+                }
+        })
+    }
+}
+
+fn comparisons(condition: &PlanExpr) -> Vec<(&ColumnId, Comparison, &Value)> {
+    if let Expr::Between { operands, negated: false } = condition
+        && let (Expr::Column(id), Expr::Literal(low), Expr::Literal(high)) = &**operands
+    {
+        return vec![(id, Comparison::GreaterEqual, low), (id, Comparison::LessEqual, high)];
+    }
+    Vec::from_iter(condition.as_column_comparison())
 }
 
 pub(super) fn simulator_error(error: impl Display) -> String {

@@ -6,3 +6,4 @@ mod input;
 mod search;
 mod simulate;
 mod export;
+mod verify;

@@ -18,7 +18,8 @@ const SCHEMA: &str = "
     create table jobs (id int primary key, state text);";
 
 /// Each `#` becomes the number of the round.
-const STATEMENTS: [&str; 14] = [
+const STATEMENTS: [&str; 15] = [
+    "select * from orders where total >= # and total < #",
     "select * from users where id = # for update",
     "select * from users where email = 'u#' limit 1",
     "select * from orders where user_id > #",
@@ -41,14 +42,25 @@ const SHARDS: usize = 3;
 const CHILD_URL: &str = "SHARDLAB_TEST_VERIFY_URL";
 
 fn workload() -> Vec<String> {
-    (1..=ROUNDS).flat_map(|round| STATEMENTS.map(|it| it.replace('#', &round.to_string()))).collect()
+    (1..=ROUNDS)
+        .flat_map(|round| STATEMENTS.map(|it| it.replace('#', &round.to_string())))
+        .collect()
 }
 
 fn advisor(target: Target) -> Advisor {
     let log = workload().join(";\n") + ";\n";
-    let input = read_all(&[("schema.sql", SCHEMA.as_bytes()), ("log.sql", log.as_bytes())]).unwrap();
-    let placed = |table: &str, placement| Pin { table: table.into(), placement: Some(placement), ..Pin::default() };
-    let keyed = |table, key: &str, indexes| Pin { key: Some(vec![key.into()]), global_indexes: Some(indexes), ..placed(table, Placement::Sharded) };
+    let input =
+        read_all(&[("schema.sql", SCHEMA.as_bytes()), ("log.sql", log.as_bytes())]).unwrap();
+    let placed = |table: &str, placement| Pin {
+        table: table.into(),
+        placement: Some(placement),
+        ..Pin::default()
+    };
+    let keyed = |table, key: &str, indexes| Pin {
+        key: Some(vec![key.into()]),
+        global_indexes: Some(indexes),
+        ..placed(table, Placement::Sharded)
+    };
     let plans = if target == Target::MongoDb { Placement::Unsharded } else { Placement::Reference };
     let pins = vec![
         keyed("users", "id", vec!["email".into()]),
@@ -95,14 +107,21 @@ fn assert_wrong_hash_fails(advisor: &Advisor, servers: &Servers) {
     let mut experiment = experiment(advisor);
     experiment.cluster.run("alter table orders shard by hash (user_id) using citus").unwrap();
     let result = experiment.run(servers).unwrap();
-    assert_eq!(result.failures, ["the rows per shard differ", "the shards touched differ"], "{result}");
+    assert_eq!(
+        result.failures,
+        ["the rows per shard differ", "the shards touched differ"],
+        "{result}"
+    );
     assert!(!result.passed);
 }
 
 #[test]
 fn a_missing_server_names_its_package() {
     let error = Package::MONGODB.find(Some(Path::new("/nonexistent"))).unwrap_err().to_string();
-    assert!(error.contains("mongod and mongos in /nonexistent") && error.contains("conda-forge mongodb"));
+    assert!(
+        error.contains("mongod and mongos in /nonexistent")
+            && error.contains("conda-forge mongodb")
+    );
 }
 
 #[test]
@@ -119,7 +138,7 @@ fn connection_errors_omit_passwords() {
 fn postgres_routes_as_predicted_and_refuses_upserts() {
     let Some(_) = installed(Package::POSTGRES) else { return };
     let result = experiment(&advisor(Target::Postgres)).run(&Servers::default()).unwrap();
-    assert_passed(&result, 13);
+    assert_passed(&result, 14);
     assert_eq!(result.total(|it| it.refused.calls), ROUNDS, "{result}");
 }
 
@@ -136,7 +155,8 @@ fn planted_bugs_fail_and_leave_no_database_behind() {
     unguarded.edit_export = |setup| {
         setup.shards.iter_mut().for_each(|it| it.retain(|sql| !sql.contains("ATTACH PARTITION")));
     };
-    let expected = ["a shard key update strands rows", "no statement that reaches a shard was compared"];
+    let expected =
+        ["a shard key update strands rows", "no statement that reaches a shard was compared"];
     assert_eq!(unguarded.run(&servers).unwrap().failures, expected);
 
     let mut invalid = experiment(&advisor);
@@ -156,7 +176,10 @@ fn mongodb_routes_as_predicted_and_detects_a_wrong_hash() {
 
     // A URL with options goes through pymongo.
     let relayed = format!("{}/?appName=test", cluster.url());
-    let has_pymongo = Command::new("python3").args(["-c", "import pymongo"]).output().is_ok_and(|it| it.status.success());
+    let has_pymongo = Command::new("python3")
+        .args(["-c", "import pymongo"])
+        .output()
+        .is_ok_and(|it| it.status.success());
     if !has_pymongo {
         report_skipped("the relay needs pymongo");
     }
@@ -168,7 +191,12 @@ fn mongodb_routes_as_predicted_and_detects_a_wrong_hash() {
 
 /// Reruns the current test in a process that hangs in mid-run, signals it once `is_ready`, and
 /// returns its exit code.
-fn interrupt(signal: &str, url: &str, directory: &Path, mut is_ready: impl FnMut() -> bool) -> Option<i32> {
+fn interrupt(
+    signal: &str,
+    url: &str,
+    directory: &Path,
+    mut is_ready: impl FnMut() -> bool,
+) -> Option<i32> {
     let mut command = Command::new(env::current_exe().unwrap());
     command.args(["--ignored", "--exact", thread::current().name().unwrap()]).stdout(Stdio::null());
     let mut child = command.env(CHILD_URL, url).env("TMPDIR", directory).spawn().unwrap();
@@ -181,8 +209,11 @@ fn interrupt(signal: &str, url: &str, directory: &Path, mut is_ready: impl FnMut
 }
 
 fn server_pids(directory: &Path) -> Vec<String> {
-    let entries = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten().map(|it| it.path());
-    let locks = entries(directory).flat_map(|it| entries(&it)).filter(|it| it.extension().is_some_and(|it| it == "lock"));
+    let entries =
+        |path: &Path| fs::read_dir(path).into_iter().flatten().flatten().map(|it| it.path());
+    let locks = entries(directory)
+        .flat_map(|it| entries(&it))
+        .filter(|it| it.extension().is_some_and(|it| it == "lock"));
     locks.filter_map(|it| Some(fs::read_to_string(it).ok()?.lines().next()?.into())).collect()
 }
 

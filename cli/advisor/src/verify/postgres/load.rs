@@ -10,6 +10,13 @@ use shardlab_advisor::export::quote::{identifier, identifiers};
 use shardlab_advisor::model::{Cell, Table};
 use std::io::Write;
 
+/// Lists statements that drop a table's CHECK constraints and its partial and expression indexes.
+const DROP_STATEMENTS: &str = "\
+    SELECT format('ALTER TABLE %s DROP CONSTRAINT %I', conrelid::regclass, conname) \
+    FROM pg_constraint WHERE conrelid = to_regclass($1) AND contype = 'c' UNION ALL \
+    SELECT format('DROP INDEX %s', indexrelid::regclass) \
+    FROM pg_index WHERE indrelid = to_regclass($1) AND num_nonnulls(indexprs, indpred) > 0";
+
 impl Deployment {
     pub(super) fn create_tables(&mut self, setup: &Setup) -> Result<()> {
         for (database, statements) in self.assign(&setup.shards, &setup.coordinator) {
@@ -20,11 +27,31 @@ impl Deployment {
         Ok(())
     }
 
-    pub(super) fn load_rows(&mut self, experiment: &Experiment<'_>) -> Result<()> {
+    /// Returns notes on the constraints that had to be dropped.
+    pub(super) fn load_rows(&mut self, experiment: &Experiment<'_>) -> Result<Vec<String>> {
         let schema = migrated_schema(&experiment.advisor.input.schema, experiment.design);
+        let mut notes = Vec::new();
         for (table, rows) in schema.tables.iter().zip(&experiment.dataset.rows) {
+            if copy(&mut self.coordinator, table, rows).is_ok() {
+                continue;
+            }
+            let name = &table.name;
+            self.drop_expression_constraints(name)?;
             copy(&mut self.coordinator, table, rows)
-                .map_err(|error| format!("could not load {}: {}", table.name, describe(&*error)))?;
+                .map_err(|error| format!("could not load {name}: {}", describe(&*error)))?;
+            notes.push(format!(
+                "Note: the test rows of {name} loaded only without its constraints on expressions."
+            ));
+        }
+        Ok(notes)
+    }
+
+    /// Generated rows cannot satisfy every expression, and these constraints do not affect routing.
+    fn drop_expression_constraints(&mut self, table: &str) -> Result<()> {
+        for Database { client, .. } in self.shards.iter_mut().chain([&mut self.coordinator]) {
+            for row in client.query(DROP_STATEMENTS, &[&identifier(table)])? {
+                client.batch_execute(row.try_get(0)?)?;
+            }
         }
         Ok(())
     }

@@ -60,11 +60,11 @@ impl Deployment {
         (experiment.edit_export)(&mut setup);
         progress("Applying the export and loading the rows");
         self.create_tables(&setup)?;
-        self.load_rows(experiment)?;
+        let mut notes = self.load_rows(experiment)?;
         // Foreign keys come afterwards, or they would refuse key updates in place of the guard.
         let tables = experiment.tables().map(|it| self.check_table(experiment, it));
         let tables = tables.collect::<Result<_>>()?;
-        let notes = self.finish_setup(&setup)?;
+        notes.extend(self.finish_setup(&setup)?);
         let statements = self.replay(experiment)?;
         Ok(Verification { engine, tables, statements, notes, ..Default::default() })
     }

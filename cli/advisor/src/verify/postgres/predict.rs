@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 #[derive(Default)]
 pub(super) struct Prediction {
     pub(super) shards: Shards,
-    pub(super) simulator_shards: u64,
+    pub(super) simulator_shards: Option<u64>,
     /// The table, column and first value of each serial that an INSERT filled.
     pub(super) serials: Vec<(String, String, i64)>,
     /// The reason why `shards` cannot be known.
@@ -65,7 +65,7 @@ impl Predictor<'_> {
             returning.insert(0, SelectItem::Star(None, Span::default()));
         }
         let rows = self.cluster.run_statement(statement).map_err(simulator_error)?.rows;
-        prediction.simulator_shards = self.cluster.footprint(0).statement.len() as u64;
+        prediction.simulator_shards = Some(self.cluster.footprint(0).statement.len() as u64);
         Ok(rows)
     }
 
@@ -91,6 +91,10 @@ impl Predictor<'_> {
         } else {
             rows.iter().flat_map(|row| lookups.iter().map(|at| (*at, row[*at].clone()))).collect()
         };
+        if !changed.is_empty() && prediction.shards.len() < self.shard_count() {
+            // The simulator hashes index entries differently, so its count would differ by chance.
+            prediction.simulator_shards = None;
+        }
         for (column, value) in changed.into_iter().filter(|it| !it.1.is_null()) {
             let key_type = VendorHash::Postgres.key_type(table.columns[column].data_type);
             let key_type =

@@ -68,7 +68,7 @@ impl Deployment {
             }
         }
         let requests = vec![(prediction.shards, observed)];
-        Ok(Call::Compared { requests, simulator_shards: Some(prediction.simulator_shards) })
+        Ok(Call::Compared { requests, simulator_shards: prediction.simulator_shards })
     }
 }
 

@@ -77,13 +77,15 @@ pub(super) fn maintain_lookups(owner: &PlannedTable) -> Vec<String> {
     create_triggers(owner, &branches)
 }
 
+/// A generic plan would ask every shard for an estimate, even to change one lookup entry.
 fn create_triggers(table: &PlannedTable, branches: &str) -> Vec<String> {
     let name = identifier(&table.name);
     let function = format!("FUNCTION {INTERNAL_SCHEMA}.{name}()");
     let body = dollar_quoted(&format!("BEGIN\n{branches}    RETURN NULL;\nEND"));
     vec![
         format!(
-            "CREATE {function} RETURNS trigger LANGUAGE plpgsql SET search_path = public AS {body}"
+            "CREATE {function} RETURNS trigger LANGUAGE plpgsql SET search_path = public\n    \
+             SET plan_cache_mode = force_custom_plan AS {body}"
         ),
         format!(
             "CREATE TRIGGER propagate_row AFTER INSERT OR UPDATE OR DELETE ON {name}\n    \
