@@ -120,19 +120,34 @@ pub(super) fn scans(cluster: &Cluster, statement: &Statement) -> Result<Vec<Scan
             }
         });
         add_conditions(&mut scans, &stated, Pass::Stated);
-        add_conditions(&mut scans, &optimize(plan, &column_info, Dialect::Postgres), Pass::Implied);
+        let listed = values_only_in_lists(scans.values().flat_map(|it| &it.conditions));
+        let optimized = optimize(plan, &column_info, Dialect::Postgres);
+        add_conditions(&mut scans, &optimized, Pass::Implied { except: &listed });
     }
     Ok(scans.into_values().collect())
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Pass {
+/// The simulator reduces `IN (1, 1)` to an equality, but PostgreSQL keeps the list.
+fn values_only_in_lists<'a>(conditions: impl Iterator<Item = &'a PlanExpr>) -> Vec<Value> {
+    let (mut listed, mut equated) = (Vec::new(), Vec::new());
+    for condition in conditions {
+        match (condition, condition.as_column_comparison()) {
+            (Expr::In { list, .. }, _) if list.len() > 1 => listed.extend(list[0].literal()),
+            (_, Some((_, Comparison::Equal, value))) => equated.push(value),
+            _ => {}
+        }
+    }
+    listed.into_iter().filter(|it| !equated.contains(it)).cloned().collect()
+}
+
+#[derive(Clone, Copy)]
+enum Pass<'a> {
     Stated,
-    Implied,
+    Implied { except: &'a [Value] },
 }
 
 /// `scans` is keyed by the first column of each.
-fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass: Pass) {
+fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass: Pass<'_>) {
     if let LogicalOp::Filter(input, conditions) = &plan.operation
         && let LogicalOp::Scan(_) = input.operation
         && let Some(scan) = scans.get_mut(&input.columns[0])
@@ -140,12 +155,14 @@ fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass
         for condition in conditions.iter().filter(|it| !has_subquery(it)) {
             let is_local =
                 ColumnSet::from_expr(condition).iter().all(|it| scan.columns.contains(&it));
-            let is_equality =
-                matches!(condition.as_column_comparison(), Some((_, Comparison::Equal, _)));
-            if is_local
-                && (pass == Pass::Stated || is_equality)
-                && !scan.conditions.contains(condition)
-            {
+            let is_known = match (pass, condition.as_column_comparison()) {
+                (Pass::Stated, _) => true,
+                (Pass::Implied { except }, Some((_, Comparison::Equal, value))) => {
+                    !except.contains(value)
+                }
+                _ => false,
+            };
+            if is_local && is_known && !scan.conditions.contains(condition) {
                 scan.conditions.push(condition.clone());
             }
         }
@@ -154,9 +171,9 @@ fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass
     plan.for_each_expr(&mut |expr| add_subquery_conditions(scans, expr, pass));
 }
 
-fn add_subquery_conditions(scans: &mut BTreeMap<ColumnId, Scan>, expr: &PlanExpr, pass: Pass) {
+fn add_subquery_conditions(scans: &mut BTreeMap<ColumnId, Scan>, expr: &PlanExpr, pass: Pass<'_>) {
     match (expr, expr.subquery(), pass) {
-        (Expr::ScalarSubquery(_), _, Pass::Implied) | (_, None, _) => {}
+        (Expr::ScalarSubquery(_), _, Pass::Implied { .. }) | (_, None, _) => {}
         (_, Some(query), _) => add_conditions(scans, query, pass),
     }
     expr.for_each_child(&mut |child| add_subquery_conditions(scans, child, pass));
