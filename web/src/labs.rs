@@ -41,6 +41,7 @@ pub static LABS: Labs = Labs {
 pub(crate) struct EntryPoints {
     pub(crate) labs: &'static Labs,
     pub(crate) learn_page: LazyPage,
+    pub(crate) advisor_page: LazyPage,
     /// Runs a background job inside a web worker.
     pub(crate) run_job: fn(Request) -> Pin<Box<dyn Future<Output = ()>>>,
     /// Runs the SQL benchmark for this many rounds and returns its timings.
@@ -55,6 +56,7 @@ async fn entry_points() -> EntryPoints {
     EntryPoints {
         labs: &LABS,
         learn_page: shardlab_learn::page,
+        advisor_page: shardlab_advisor_page::page,
         run_job: |request| Box::pin(crate::worker::run_job(request)),
         time_sql: crate::bench::time_sql,
     }

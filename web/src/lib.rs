@@ -33,6 +33,7 @@ pub fn start() {
 pub fn Page() -> impl IntoView {
     let all_labs = Signal::derive(|| Some(labs::LOADED.get()?.labs));
     let learn_page = Signal::derive(|| Some(labs::LOADED.get()?.learn_page));
+    let advisor_page = Signal::derive(|| Some(labs::LOADED.get()?.advisor_page));
     // `static/load.mjs` keeps writing progress and errors to this element.
     let status = StoredValue::new_local(document().query_selector(".shell-load").ok().flatten());
     let loading = move || {
@@ -40,5 +41,5 @@ pub fn Page() -> impl IntoView {
         main.on_load(move |main| _ = status.get_value().map(|status| main.append_child(&status)));
         view! { <main class="shell-body" node_ref=main></main> }
     };
-    view! { <App start_page_labs=&labs::START_PAGE all_labs=all_labs learn_page=learn_page loading=loading /> }
+    view! { <App start_page_labs=&labs::START_PAGE all_labs=all_labs learn_page=learn_page advisor_page=advisor_page loading=loading /> }
 }

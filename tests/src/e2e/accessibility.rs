@@ -341,9 +341,12 @@ pub(super) fn audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     )
 }
 
-pub(super) fn key_advisor_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open("#choose-key")?;
-    ctx.window.click("[data-role='advisor-example']")?;
-    ctx.window.find("[data-role='advisor-result'] tbody tr")?;
+pub(super) fn advisor_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("#advisor")?;
+    ctx.window.find(".advisor")?;
+    audit(ctx)?;
+    ctx.window.click("a[href='#advisor/social']")?;
+    super::advisor::wait_until_complete(ctx)?;
+    ctx.window.click("[data-role='advisor-change']")?;
     audit_both_themes(ctx)
 }

@@ -49,7 +49,7 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
 }
 
 pub(super) fn expands_a_topic_and_opens_a_variant(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open("#choose-key")?;
+    ctx.open("#advisor")?;
     ctx.window.find("[data-role='advisor-link'][aria-current='page']")?;
     ctx.window.click("[data-role='examples-link']")?;
     ctx.window.wait_until("document.activeElement.id === 'gallery'")?;

@@ -1,4 +1,4 @@
-//! Gallery search, learning paths and the shard key advisor.
+//! Gallery search and learning paths.
 //!
 //! A learning path is an ordered list of gallery scenarios. The lab is the page that runs a
 //! scenario, and `lab.0` is the `TestContext` that a `LabPage` wraps.
@@ -40,80 +40,4 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     lab.0
         .window
         .wait_until("document.querySelector('.header h1').textContent == 'A first election'")
-}
-
-/// Simulates dropping a CSV file.
-const DROP_CSV: &str = "
-    const lines = ['order,tenant,region'];
-    for (let row = 0; row < 4000; row++) lines.push(`${row},t${row * 7 % 311},r${row % 3}`);
-    const data = new DataTransfer();
-    data.items.add(new File([lines.join('\\n')], 'orders.csv'));
-    document.querySelector('.advisor')
-        .dispatchEvent(new DragEvent('drop', { dataTransfer: data, bubbles: true, cancelable: true }));";
-
-pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open("#choose-key")?;
-    ctx.window.click("[data-role='advisor-example']")?;
-    let recommendation = "[data-role='advisor-result'] h2";
-    ctx.window.wait("the result", || {
-        Ok((text_of(ctx, recommendation)? == "Shard by shop_id.").then_some(()))
-    })?;
-    ctx.window.run(DROP_CSV, &[])?;
-    ctx.window.wait("the uploaded table", || {
-        let output = text_of(ctx, "[data-role='advisor-result'] caption")?;
-        Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
-    })?;
-    // The uploaded table survives a round trip to the lab.
-    // Each candidate key links to a simulation. `missing-file` would ask for the table again.
-    ctx.window.click("[data-role='advisor-result'] tbody a")?;
-    ctx.window.wait("the keys of the table", || {
-        let script = "return document.querySelector('.lab') && !document.querySelector('[data-role=missing-file]')
-            && document.querySelector('.notice')?.textContent.includes('4,000 keys from orders.csv')";
-        Ok((ctx.window.run(script, &[])? == true).then_some(()))
-    })?;
-    ctx.window.back()?;
-    ctx.window.wait("the table again", || {
-        let output = text_of(ctx, "[data-role='advisor-result'] caption")?;
-        Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
-    })?;
-    // The query mix determines the recommendation; unknown columns are reported.
-    let field = "[data-role='advisor-queries']";
-    let set_query_mix = |content: &str| {
-        ctx.window.run(&format!("document.querySelector(\"{field}\").select()"), &[])?;
-        ctx.window.type_text(content)
-    };
-    set_query_mix("tenant 90%, order 10%")?;
-    ctx.window.wait("`tenant` to be recommended", || {
-        Ok((text_of(ctx, recommendation)? == "Shard by tenant.").then_some(()))
-    })?;
-    set_query_mix("tenant 10%, order 90%")?;
-    ctx.window.wait("`order` to be recommended", || {
-        Ok((text_of(ctx, recommendation)? == "Shard by order.").then_some(()))
-    })?;
-    ctx.window.click("[aria-label='Sort by Distinct values']")?;
-    // Sorting moves the recommended key's row, `.best`, away from the top.
-    ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.advisor-result tbody tr').classList.contains('best')")?;
-    // Also consider two-column shard keys.
-    ctx.window.click("[data-role='advisor-pairs']")?;
-    ctx.window.wait_until(
-        "document.querySelector('.advisor-result tbody').textContent.includes('order + tenant')",
-    )?;
-    set_query_mix("shop 10%")?;
-    ctx.window.wait("the error message", || {
-        Ok(text_of(ctx, ".advisor [role='alert']")?.contains("Unknown column `shop`").then_some(()))
-    })?;
-    ensure(
-        text_of(ctx, recommendation)? == "Shard by order.",
-        "invalid input cleared the recommendation",
-    )?;
-    // With only a schema, the advisor must say that its inputs are synthetic.
-    ctx.window.click(".advisor-columns summary")?;
-    ctx.window.click("textarea[data-role='advisor-columns']")?;
-    ctx.window
-        .type_text("CREATE TABLE t (id int PRIMARY KEY, tenant text, price numeric(9, 2))")?;
-    ctx.window.click("[data-role='advisor-generate']")?;
-    ctx.window.wait("a recommendation for synthetic rows", || {
-        let output = text_of(ctx, recommendation)?;
-        Ok(output.starts_with("Assuming the guessed query mix: shard by").then_some(()))
-    })
 }

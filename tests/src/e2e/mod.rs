@@ -10,6 +10,7 @@
 //! results of another branch or seed to the charts. *Axe* is the axe-core accessibility checker.
 
 mod accessibility;
+mod advisor;
 mod builder;
 mod course;
 mod editing;
@@ -97,7 +98,8 @@ const OTHER_FLOWS: &[Flow] = flows![
     gallery::expands_a_topic_and_opens_a_variant,
     // A path is a learning path: a suggested sequence of scenarios.
     guidance::searches_gallery_and_follows_path,
-    guidance::recommends_shard_key,
+    advisor::pins_exports_and_opens_an_example,
+    advisor::rejects_a_wrong_file_and_shares_without_values,
     gallery::trace_hashes_match_native,
     link::opens_at_linked_time,
     playback::plays_and_pauses,
@@ -166,7 +168,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     robustness::prints_on_one_page,
     robustness::respects_reduced_motion,
     accessibility::start_page_passes_axe_audit,
-    accessibility::key_advisor_passes_axe_audit,
+    accessibility::advisor_passes_axe_audit,
     accessibility::lab_passes_axe_audit,
     accessibility::placement_passes_axe_audit,
     accessibility::history_passes_axe_audit,

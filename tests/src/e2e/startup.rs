@@ -62,9 +62,9 @@ pub(super) fn static_page_matches_the_mounted_one(ctx: &mut TestContext<'_>) -> 
 
 pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open_with_fault("stalled", "wasm", "")?;
-    // Follow the link to the shard key advisor. The loader reports the stall, and once the app has
+    // Follow the link to the advisor. The loader reports the stall, and once the app has
     // loaded, it must open the advisor.
-    ctx.window.click("#shell .site-nav a[href='#choose-key']")?;
+    ctx.window.click("#shell .site-nav a[href='#advisor']")?;
     ctx.wait_for_status("No data received")?;
     ctx.window.find(".advisor").map(drop)
 }

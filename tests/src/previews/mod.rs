@@ -137,8 +137,8 @@ pub fn update(dist: &Path, rerecord_all: bool) -> Result<(), String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
-    // Load the app on a page without a simulation of its own (the shard key advisor).
-    window.navigate(&format!("{}#choose-key", server.address()))?;
+    // Load the app on a page without a simulation of its own (the advisor).
+    window.navigate(&format!("{}#advisor", server.address()))?;
     window.wait_until("window.wasmBindings")?;
 
     let hero = hero()?;

@@ -23,7 +23,6 @@ use shardlab_ui::player::{Player, StageMode, speed};
 use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
-use crate::pages::advisor::ShardKeyAdvisor;
 use crate::pages::gallery::{self, Gallery, GalleryState};
 use crate::pages::lab::{self, Lab};
 use crate::pages::planner::Planner;
@@ -42,6 +41,8 @@ const SLOW_OPEN_MS: f64 = 25.0;
 const SCROLL_RETRIES: u32 = 60;
 /// Wasm memory cannot shrink. Above this size, returning to the start page reloads it.
 const RELOAD_ABOVE_BYTES: u32 = 128 << 20;
+/// Published links to this route must keep opening.
+const FORMER_ADVISOR_ROUTE: &str = "choose-key";
 
 /// A page whose code is not part of the first download.
 pub type LazyPage = fn(ReadSignal<UrlState>) -> AnyView;
@@ -50,7 +51,7 @@ pub type LazyPage = fn(ReadSignal<UrlState>) -> AnyView;
 enum Route {
     Learn,
     Start,
-    ShardKeyAdvisor,
+    Advisor,
     Planner,
     Playground,
     Lab,
@@ -60,10 +61,11 @@ impl Route {
     fn of(url_state: &UrlState) -> Self {
         match url_state.encoded_scenario.as_str() {
             "" | gallery::EXAMPLES_ROUTE => Self::Start,
-            url::CHOOSE_KEY_ROUTE => Self::ShardKeyAdvisor,
             url::PLANNER_ROUTE => Self::Planner,
             url::NEW_ROUTE => Self::Playground,
             link if link.split('/').next() == Some(LEARN_ROUTE) => Self::Learn,
+            link if link.split('/').next() == Some(url::ADVISOR_ROUTE) => Self::Advisor,
+            FORMER_ADVISOR_ROUTE => Self::Advisor,
             _ => Self::Lab,
         }
     }
@@ -78,6 +80,8 @@ pub fn App(
     all_labs: Signal<Option<&'static Labs>>,
     /// The course, which loads with `all_labs`.
     learn_page: Signal<Option<LazyPage>>,
+    /// The advisor, which loads with `all_labs`.
+    advisor_page: Signal<Option<LazyPage>>,
     /// Shown in place of a lab until `all_labs` has loaded.
     #[prop(into)]
     loading: ViewFn,
@@ -109,10 +113,14 @@ pub fn App(
             }
             EitherOf7::A(view! { <Gallery is_return_visit=scroll.is_some() state=gallery_state /> })
         }
-        Route::ShardKeyAdvisor => {
-            document().set_title("Shard key advisor · Shardlab");
+        Route::Advisor => {
+            document().set_title("Advisor · Shardlab");
             scroll_to(0.0, /* retries */ 0);
-            EitherOf7::B(view! { <ShardKeyAdvisor /> })
+            EitherOf7::B(
+                advisor_page
+                    .get()
+                    .map_or_else(|| loading.run(), |page| untrack(|| page(url_state))),
+            )
         }
         Route::Planner => {
             document().set_title("Capacity planner · Shardlab");

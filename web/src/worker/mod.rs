@@ -1,5 +1,6 @@
 //! The jobs that run inside the web worker. See [`shardlab_worker`] for the protocol.
 
+mod advisor;
 mod compare;
 mod dry_run;
 mod grade;
@@ -57,6 +58,8 @@ pub(crate) async fn run_job(request: Request) {
         Request::LoadTest(job) => load_test::run(job).await,
         Request::Compare(job) => compare::run(job),
         Request::DryRun(job) => dry_run::run(&job),
+        Request::Advise(job) => advisor::run(job.decode()).await,
+        Request::ShareAdvice(job) => advisor::share::run(&job.decode()),
         Request::Grade(job) => grade::run(job).await,
         Request::History(job) => history::run(job).await,
         Request::HistorySelection(selection) => history::select(&selection),

@@ -71,8 +71,8 @@ impl UrlState {
 /// The fragment of the Playground page.
 pub const NEW_ROUTE: &str = "new";
 
-/// The fragment of the shard key advisor's page.
-pub const CHOOSE_KEY_ROUTE: &str = "choose-key";
+/// The first segment of the advisor's routes.
+pub const ADVISOR_ROUTE: &str = "advisor";
 
 /// The fragment of the capacity planner, which appends its inputs as parameters.
 pub const PLANNER_ROUTE: &str = "planner";

@@ -51,6 +51,10 @@ pub enum Request {
     Compare(compare::CompareJob),
     /// Previews a slow SQL statement, so that it does not block the page's main thread.
     DryRun(dry_run::DryRunJob),
+    /// Finds a sharding design.
+    Advise(Encoded),
+    /// Encodes the advisor's input as a link.
+    ShareAdvice(Encoded),
     /// Grades an answer to a task of the course.
     Grade(grade::GradeJob),
     /// Checks an imported history.
@@ -67,8 +71,24 @@ pub fn encode(message: &impl Serialize) -> JsValue {
     message.serialize(&serializer).expect("messages contain only plain data")
 }
 
-/// Bytes that are sent as one typed array instead of an array of numbers.
+/// A job that a lazily loaded page defines, so that its types stay out of the first download.
 #[derive(Serialize, Deserialize)]
+pub struct Encoded(#[serde(with = "serde_wasm_bindgen::preserve")] JsValue);
+
+impl Encoded {
+    #[must_use]
+    pub fn new(job: &impl Serialize) -> Self {
+        Self(encode(job))
+    }
+
+    #[must_use]
+    pub fn decode<J: DeserializeOwned>(self) -> J {
+        serde_wasm_bindgen::from_value(self.0).expect("the page and the worker are one build")
+    }
+}
+
+/// Bytes that are sent as one typed array instead of an array of numbers.
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Bytes(#[serde(with = "serde_wasm_bindgen::preserve")] pub Uint8Array);
 
 /// The names and contents of the files from which a scenario loads keys.

@@ -23,7 +23,7 @@ const SPEED_INDEX: usize = 6;
 
 /// Common questions, each with a link to the page that answers it.
 const QUESTIONS: [(&str, &str); 4] = [
-    ("Which of my columns should be the shard key?", "#choose-key"),
+    ("How should I shard my database?", "#advisor"),
     ("How much moves when 8 shards become 9?", "#gallery=paper-eight-to-nine&view=results"),
     ("What does one slow node do to p99?", "#gallery=load-slow-node&view=results"),
     ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),

@@ -1,8 +1,7 @@
-//! The pages: the gallery of example scenarios, the lab that runs one, and the shard key advisor.
+//! The pages: the gallery of example scenarios, the lab that runs one, and the capacity planner.
 //! `hero` is the live demo at the top of the start page. `scenarios` is the gallery's catalog,
 //! `preview` draws its thumbnails, and `shortcuts` handles the lab page's keyboard shortcuts.
 
-pub mod advisor;
 pub mod gallery;
 pub mod hero;
 pub mod lab;

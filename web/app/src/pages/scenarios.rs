@@ -57,7 +57,7 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
             "directory-tenant",
             "sql-own",
         ],
-        own_data_link: Some(("Compare the columns of your table", url::CHOOSE_KEY_ROUTE)),
+        own_data_link: Some(("Find a design for your schema", url::ADVISOR_ROUTE)),
     },
     LearningPath {
         title: "Understand consensus",

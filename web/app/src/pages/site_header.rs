@@ -14,7 +14,7 @@ pub const LEARN_ROUTE: &str = "learn";
 const SECTIONS: [(&str, &str, &str); 5] = [
     ("Learn", LEARN_ROUTE, "learn-link"),
     ("Playground", url::NEW_ROUTE, "playground-link"),
-    ("Advisor", url::CHOOSE_KEY_ROUTE, "advisor-link"),
+    ("Advisor", url::ADVISOR_ROUTE, "advisor-link"),
     ("Planner", url::PLANNER_ROUTE, "planner-link"),
     ("Examples", EXAMPLES_ROUTE, "examples-link"),
 ];

@@ -5,7 +5,6 @@
 use leptos::html;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use std::cell::RefCell;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{DragEvent, Event};
@@ -24,11 +23,6 @@ const CHUNK_BYTES: f64 = 2_097_152.0;
 const HEADER_PROBE_BYTES: f64 = 65_536.0;
 /// Pasted keys become part of the scenario, which is encoded in the URL when it is shared.
 const MAX_PASTED_BYTES: usize = 60_000;
-
-thread_local! {
-    /// The file opened on the shard key advisor's page, kept so that a scenario can reuse it.
-    pub static ADVISOR_FILE: RefCell<Option<File>> = const { RefCell::new(None) };
-}
 
 #[derive(Clone, Copy)]
 struct KeyImport {
@@ -226,7 +220,7 @@ fn attach_file(player: Player, name: &str, bytes: &[u8]) {
 
 /// Whether the start of a file has too many NUL bytes to be UTF-8 text.
 #[must_use]
-pub fn looks_binary(bytes: &[u8]) -> bool {
+fn looks_binary(bytes: &[u8]) -> bool {
     const PREFIX_BYTES: usize = 4_096;
     const MAX_NUL_BYTES: usize = 8;
     bytes.iter().take(PREFIX_BYTES).filter(|byte| **byte == 0).count() > MAX_NUL_BYTES
@@ -387,15 +381,9 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
         player.revision.track();
         player.read(missing_inputs)
     });
-    // Try the advisor's file and browser storage first.
+    // Try browser storage first.
     Effect::new(move || {
         for name in missing.get() {
-            let advisor_file =
-                ADVISOR_FILE.with_borrow(Clone::clone).filter(|file| file.name() == name);
-            if let Some(advisor_file) = advisor_file {
-                import.open_file(advisor_file);
-                continue;
-            }
             spawn_local(async move {
                 if let Some(bytes) = access_stored_file(&name, &JsValue::NULL).await
                     && !player.text.is_disposed()

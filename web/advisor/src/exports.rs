@@ -1,0 +1,56 @@
+//! Previews and downloads the exported files.
+
+use leptos::prelude::*;
+use shardlab_layout::unit;
+use shardlab_ui::export::download_text;
+
+use crate::state::State;
+
+const MAX_PREVIEW_CHARS: f64 = 50_000.0;
+
+pub(crate) fn section(state: State) -> AnyView {
+    let names = move || -> Vec<String> {
+        state.with_answer(|answer| answer.export.files.iter().map(|it| it.name.clone()).collect())
+    };
+    view! {
+        <section class="advisor-section" data-role="advisor-export">
+            <h2 id="advisor-export" tabindex="-1">"Export for "{move || state.with_answer(|it| it.options.target.name())}</h2>
+            <p>{move || state.with_answer(|it| it.export.validation.clone())}</p>
+            <ul class="advisor-exports">
+                <For each=names key=String::clone children=move |name| row(state, name) />
+            </ul>
+            <p>"To fail a CI job when too many queries scatter under this design:"</p>
+            <pre>"shardlab advise FILE... --design design.json --max-scatter 5%"</pre>
+        </section>
+    }
+    .into_any()
+}
+
+fn row(state: State, name: String) -> AnyView {
+    let is_report = name.ends_with(".html");
+    let [preview_label, download_label, region_label] =
+        ["Preview", "Download", "Contents of"].map(|prefix| format!("{prefix} {name}"));
+    let name = StoredValue::new(name);
+    let text = Memo::new(move |_| {
+        state.with_answer(|answer| {
+            let file = answer.export.files.iter().find(|file| file.name == name.get_value());
+            file.map(|file| file.text.clone()).unwrap_or_default()
+        })
+    });
+    let is_open = RwSignal::new(false);
+    view! {
+        <li>
+            <code>{name.get_value()}</code>
+            <span class="muted">{move || unit::bytes(text.read().len() as f64)}</span>
+            <button type="button" class="button small plain" data-role="advisor-preview" hidden=is_report
+                aria-label=preview_label aria-expanded=move || is_open.get().to_string()
+                on:click=move |_| is_open.update(|open| *open = !*open)>"Preview"</button>
+            <button type="button" class="button small" aria-label=download_label disabled=move || state.is_stale()
+                on:click=move |_| download_text(&name.get_value(), "application/octet-stream", &text.get())>"Download"</button>
+            <pre tabindex="0" role="region" aria-label=region_label hidden=move || !is_open.get()>
+                {move || is_open.get().then(|| unit::truncate(text.get(), MAX_PREVIEW_CHARS))}
+            </pre>
+        </li>
+    }
+    .into_any()
+}

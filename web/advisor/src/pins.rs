@@ -1,0 +1,105 @@
+//! The design as a list of tables, each of which can be pinned.
+
+use leptos::prelude::*;
+use shardlab_advisor_model::{Placement, TableDesign};
+use shardlab_layout::unit;
+use shardlab_ui::widgets::button::Button;
+
+use crate::pin_editor::PinEditor;
+use crate::state::State;
+
+const PAGE_ROWS: usize = 20;
+
+pub(crate) fn section(state: State) -> AnyView {
+    let filter = RwSignal::new(String::new());
+    let limit = RwSignal::new(PAGE_ROWS);
+    let matches = Memo::new(move |_| matching_tables(state, &filter.read().trim().to_lowercase()));
+    let visible = move || matches.get().into_iter().take(limit.get());
+    let has_more = move || matches.read().len() > limit.get();
+    let caption = move || {
+        let total = state.with_answer(|answer| answer.tables.len());
+        let routed = state.with_answer(|answer| answer.single_shard_share).map(|share| {
+            format!(" An estimated {} of the calls use one shard.", unit::percent(share))
+        });
+        format!("Showing {} of {total}.{}", visible().len(), routed.unwrap_or_default())
+    };
+    view! {
+        <section class="advisor-section">
+            <h2 id="advisor-pins" tabindex="-1">"Pin your own choices"</h2>
+            <p>"Fix a table’s placement, key or global indexes. The advisor searches again for the rest."</p>
+            <div class="advisor-form">
+                <input class="field" type="search" aria-label="Filter tables" placeholder="Filter by table or key"
+                    data-role="advisor-filter" bind:value=filter />
+                <Button label="Unpin all" disabled=Signal::derive(move || state.options.read().pins.is_empty())
+                    on_press=move |()| state.change_options(|options| options.pins.clear()) />
+            </div>
+            <table class="advisor-table advisor-pins">
+                <caption>{caption}</caption>
+                <thead><tr>
+                    <th scope="col">"Table"</th>
+                    <th scope="col">"Design"</th>
+                    <th scope="col"><span class="visually-hidden">"Actions"</span></th>
+                </tr></thead>
+                <For each=visible key=|position| *position children=move |position| row(state, position) />
+            </table>
+            <Show when=has_more>
+                <Button label="Show more tables" class="small" on_press=move |()| *limit.write() *= 2 />
+            </Show>
+        </section>
+    }
+    .into_any()
+}
+
+/// Positions in `Answer::tables`.
+fn matching_tables(state: State, filter: &str) -> Vec<usize> {
+    let is_match = |design: &TableDesign| {
+        format!("{} {}", design.table, describe(design)).to_lowercase().contains(filter)
+    };
+    state.with_answer(|answer| {
+        (0..answer.tables.len()).filter(|it| is_match(&answer.tables[*it].design)).collect()
+    })
+}
+
+fn describe(design: &TableDesign) -> String {
+    let key = design.key.join(", ");
+    let placement = match design.placement {
+        Placement::Unsharded => "Unsharded".to_owned(),
+        Placement::Reference => "Reference table".to_owned(),
+        Placement::Sharded => format!("Sharded by {key}"),
+        Placement::Backfill => format!("Sharded by {key}, after a backfill"),
+    };
+    match design.global_indexes.as_slice() {
+        [] => placement,
+        [column] => format!("{placement}; global index on {column}"),
+        columns => format!("{placement}; global indexes on {}", columns.join(", ")),
+    }
+}
+
+fn row(state: State, position: usize) -> AnyView {
+    let table = Memo::new(move |_| {
+        state.with_answer(|answer| answer.tables.get(position).cloned().unwrap_or_default())
+    });
+    let editor = PinEditor { state, table };
+    let name = move || table.read().design.table.clone();
+    let is_free = move || state.pin_of(&name()).is_none();
+    let is_open = RwSignal::new(false);
+    view! {
+        <tbody>
+            <tr>
+                <th scope="row"><code>{name}</code></th>
+                <td>{move || describe(&table.read().design)}" "<span class="state moved" hidden=is_free>"Pinned"</span></td>
+                <td>
+                    <button type="button" class="button small plain" data-role="advisor-unpin" hidden=is_free
+                        aria-label=move || format!("Unpin {}", name()) on:click=move |_| editor.unpin()>"Unpin"</button>
+                    <button type="button" class="button small" data-role="advisor-change"
+                        aria-label=move || format!("Change {}", name()) aria-expanded=move || is_open.get().to_string()
+                        on:click=move |_| is_open.update(|open| *open = !*open)>"Change"</button>
+                </td>
+            </tr>
+            <Show when=move || is_open.get()>
+                <tr><td colspan="3" class="advisor-editor">{editor.view()}</td></tr>
+            </Show>
+        </tbody>
+    }
+    .into_any()
+}

@@ -1,0 +1,188 @@
+//! The user's files and choices, and the job that turns them into an answer.
+
+use leptos::prelude::*;
+use shardlab_advisor_model::{Options, Pin, Source};
+use shardlab_ui::url;
+use shardlab_worker::{Bytes, Worker};
+use web_sys::File;
+
+use crate::examples;
+use crate::protocol::{AdviseJob, AdviseResponse, Answer, Failure, FileHandle, Origin, Progress};
+
+thread_local! {
+    /// Has its own reactive owner, so that the answer survives a visit to the playground.
+    static STATE: (State, Owner) = {
+        let owner = Owner::default();
+        (owner.with(State::default), owner)
+    };
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct State {
+    /// The route's second segment: an example, a share link, or empty for the user's own files.
+    pub(crate) path: RwSignal<String>,
+    pub(crate) files: RwSignal<Vec<File>, LocalStorage>,
+    pub(crate) sources: RwSignal<Vec<Source>>,
+    pub(crate) parsed: RwSignal<Option<Bytes>, LocalStorage>,
+    pub(crate) options: RwSignal<Options>,
+    pub(crate) answer: RwSignal<Option<Answer>>,
+    pub(crate) scenario: RwSignal<Option<Result<String, String>>>,
+    pub(crate) failure: RwSignal<Option<Failure>>,
+    /// Remains set if the job stops before its end.
+    pub(crate) progress: RwSignal<Option<Progress>>,
+    pub(crate) worker: Worker,
+}
+
+impl State {
+    pub(crate) fn shared() -> Self {
+        STATE.with(|(state, _)| *state)
+    }
+
+    /// Opens an example or a share link, unless it is open already.
+    pub(crate) fn open(self, path: String) {
+        if self.path.get_untracked() == path {
+            return;
+        }
+        self.clear();
+        self.path.set(path.clone());
+        let Some(example) = examples::find(&path) else { return self.run() };
+        wasm_bindgen_futures::spawn_local(async move {
+            match example.fetch().await {
+                _ if self.path.get_untracked() != path => {}
+                Some(files) => {
+                    self.files.set(files);
+                    self.run();
+                }
+                None => {
+                    self.leave_path();
+                    self.fail("The example could not be downloaded.".to_owned().into());
+                }
+            }
+        });
+    }
+
+    /// Replaces files of the same name. The user's files never mix with an example or a link.
+    pub(crate) fn add_files(self, added: Vec<File>) {
+        if added.is_empty() {
+            return;
+        }
+        if !self.path.read_untracked().is_empty() {
+            self.start_over();
+        }
+        for file in added {
+            self.forget_file(&file.name());
+            self.files.write().push(file);
+        }
+        self.discard_results();
+        self.run();
+    }
+
+    pub(crate) fn remove_file(self, name: &str) {
+        self.forget_file(name);
+        if self.files.read_untracked().is_empty() {
+            return self.start_over();
+        }
+        self.discard_results();
+        self.run();
+    }
+
+    pub(crate) fn start_over(self) {
+        self.clear();
+        self.leave_path();
+    }
+
+    pub(crate) fn change_options(self, change: impl FnOnce(&mut Options)) {
+        self.options.update(change);
+        self.run();
+    }
+
+    pub(crate) fn pin_of(self, table: &str) -> Option<Pin> {
+        self.options.read().pins.iter().find(|pin| pin.table == table).cloned()
+    }
+
+    /// Starts a job in place of the current one.
+    pub(crate) fn run(self) {
+        let Some(origin) = self.origin() else { return };
+        self.failure.set(None);
+        self.progress.set(Some(Progress { label: "Starting".into(), fraction: 0.0 }));
+        let job = AdviseJob { origin, options: self.options.get_untracked() };
+        self.worker.start(job, move |response| self.receive(response));
+    }
+
+    pub(crate) fn has_answer(self) -> bool {
+        self.answer.read().is_some()
+    }
+
+    /// Whether the answer is for other options than the current ones.
+    pub(crate) fn is_stale(self) -> bool {
+        self.with_answer(|answer| answer.options != *self.options.read())
+    }
+
+    pub(crate) fn with_answer<T: Default>(self, read: impl FnOnce(&Answer) -> T) -> T {
+        self.answer.read().as_ref().map(read).unwrap_or_default()
+    }
+
+    fn origin(self) -> Option<Origin> {
+        let (files, path) = (self.files.get_untracked(), self.path.get_untracked());
+        match self.parsed.get_untracked() {
+            Some(input) => Some(Origin::Parsed(input)),
+            None if files.is_empty() => (!path.is_empty()).then_some(Origin::Link(path)),
+            None => Some(Origin::Files(files.into_iter().map(FileHandle).collect())),
+        }
+    }
+
+    fn receive(self, response: AdviseResponse) {
+        match response {
+            AdviseResponse::Progress(progress) => self.progress.set(Some(progress)),
+            AdviseResponse::Parsed { input, sources, options } => {
+                self.parsed.set(Some(input));
+                self.sources.set(sources);
+                self.options.set(options);
+            }
+            AdviseResponse::Answer(answer) => {
+                if untrack(|| self.is_stale()) {
+                    self.scenario.set(None);
+                }
+                self.answer.set(Some(*answer));
+            }
+            AdviseResponse::Scenario(scenario) => self.scenario.set(Some(scenario)),
+            AdviseResponse::Failed(failure) => self.fail(failure),
+            AdviseResponse::Done => self.finish(),
+        }
+    }
+
+    fn fail(self, failure: Failure) {
+        self.finish();
+        self.failure.set(Some(failure));
+    }
+
+    fn finish(self) {
+        self.worker.reset();
+        self.progress.set(None);
+    }
+
+    fn forget_file(self, name: &str) {
+        self.files.write().retain(|file| file.name() != name);
+        self.sources.write().retain(|source| source.name != name);
+    }
+
+    fn discard_results(self) {
+        self.finish();
+        self.parsed.set(None);
+        self.answer.set(None);
+        self.scenario.set(None);
+        self.failure.set(None);
+    }
+
+    fn clear(self) {
+        self.discard_results();
+        self.files.set(Vec::new());
+        self.sources.set(Vec::new());
+        self.options.set(Options::default());
+    }
+
+    fn leave_path(self) {
+        self.path.set(String::new());
+        url::replace(&crate::route(""));
+    }
+}

@@ -1,0 +1,96 @@
+//! The options and actions above the answer.
+
+use leptos::prelude::*;
+use shardlab_advisor_model::Target;
+use shardlab_ui::widgets::button::Button;
+use wasm_bindgen::JsCast;
+use web_sys::{Event, HtmlElement, HtmlInputElement};
+
+use crate::state::State;
+
+pub(crate) fn toolbar(state: State) -> AnyView {
+    let set_shards = move |event: Event| {
+        if let Some(shards) = valid_number(&event) {
+            state.change_options(|options| options.shards = shards as usize);
+        }
+    };
+    let set_growth = move |event: Event| {
+        if let Some(growth) = valid_number(&event) {
+            state.change_options(|options| options.growth = growth);
+        }
+    };
+    view! {
+        <div class="advisor-form advisor-toolbar">
+            {target_field(state)}
+            <label>
+                "Shards"
+                <input class="field" type="number" required min="2" max="256" data-role="advisor-shards"
+                    prop:value=move || state.options.read().shards.to_string() on:change=set_shards />
+            </label>
+            <label title="The expected multiple of the present data and traffic">
+                "Growth (×)"
+                <input class="field" type="number" required min="1" max="10000" step="any" data-role="advisor-growth"
+                    prop:value=move || state.options.read().growth.to_string() on:change=set_growth />
+            </label>
+            <Show when=move || state.has_answer()>{actions(state)}</Show>
+        </div>
+    }
+    .into_any()
+}
+
+/// The browser explains an invalid value beside its field.
+fn valid_number(event: &Event) -> Option<f64> {
+    let input = event_target::<HtmlInputElement>(event);
+    input.report_validity().then(|| input.value_as_number())
+}
+
+fn target_field(state: State) -> AnyView {
+    let on_change = move |event: Event| {
+        let chosen = event_target_value(&event);
+        if let Some((target, ..)) = Target::ALL.into_iter().find(|it| it.1 == chosen) {
+            state.change_options(|options| options.target = target);
+        }
+    };
+    let choices = Target::ALL.map(|(target, keyword, name)| {
+        view! { <option value=keyword prop:selected=move || state.options.read().target == target>{name}</option> }
+    });
+    view! {
+        <label>"Target"<select class="field" data-role="advisor-target" on:change=on_change>{choices}</select></label>
+    }
+    .into_any()
+}
+
+fn actions(state: State) -> AnyView {
+    let link = move || state.scenario.get()?.ok().filter(|_| !state.is_stale());
+    let playground = move || {
+        match link() {
+        Some(link) => view! {
+            <a class="button main" data-role="advisor-playground" href=format!("#{link}")>"Open in playground"</a>
+        }
+        .into_any(),
+        None => view! { <button type="button" class="button" disabled>"Open in playground"</button> }.into_any(),
+    }
+    };
+    let obstacle = move || {
+        let reason = state.scenario.get()?.err()?;
+        Some(view! { <p class="muted">"The playground cannot run this design: "{reason}</p> })
+    };
+    view! {
+        <div class="button-row">
+            <Button label="Pin choices" on_press=|()| go_to("advisor-pins") />
+            <Button label="Export" on_press=|()| go_to("advisor-export") />
+            <Button label="Share" on_press=|()| go_to("advisor-share") />
+            {playground}
+        </div>
+        {obstacle}
+    }
+    .into_any()
+}
+
+/// A link to an anchor would replace the route, which is in the fragment too.
+fn go_to(id: &str) {
+    if let Some(heading) = document().get_element_by_id(id) {
+        heading.scroll_into_view();
+        let _ = heading.unchecked_into::<HtmlElement>().focus();
+    }
+}

@@ -1,0 +1,106 @@
+//! Runs the advisor. The page cancels a job by terminating the worker.
+
+mod read;
+pub(super) mod share;
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use shardlab::session::encode_link;
+use shardlab_advisor::export::{export, report};
+use shardlab_advisor::model::{ExportFile, Input, Options, Report, Schema};
+use shardlab_advisor::{Advisor, simulate};
+use shardlab_advisor_page::protocol::{
+    AdviseJob, AdviseResponse, Answer, Failure, Origin, Progress, TableChoices,
+};
+use shardlab_worker::Bytes;
+
+use super::{respond, yield_now};
+
+pub(super) async fn run(job: AdviseJob) {
+    send(advise(job).await.map_or_else(AdviseResponse::Failed, |()| AdviseResponse::Done));
+}
+
+async fn advise(job: AdviseJob) -> Result<(), Failure> {
+    let (input, options) = load(job).await?;
+    send_progress("Ranking designs".into(), 0.0);
+    let mut advisor = Advisor::new(input, options)?;
+    let finalists = advisor.ranking.candidates.len();
+    let mut linked_design = None;
+    for simulated in 0..=finalists {
+        let report = advisor.report();
+        send(AdviseResponse::Answer(Box::new(answer(&advisor, &report))));
+        let design = &report.candidates[0].design;
+        if linked_design.as_ref() != Some(design) {
+            let scenario = simulate::scenario(&advisor, design);
+            send(AdviseResponse::Scenario(scenario.map(|text| encode_link(&text))));
+            linked_design = Some(design.clone());
+        }
+        if simulated < finalists {
+            let label = format!("Simulating design {} of {finalists}", simulated + 1);
+            send_progress(label, simulated as f64 / finalists as f64);
+            yield_now().await;
+            advisor.simulate_next();
+        }
+    }
+    Ok(())
+}
+
+async fn load(job: AdviseJob) -> Result<(Input, Options), Failure> {
+    let (input, options) = match job.origin {
+        Origin::Parsed(bytes) => return Ok((decode_input(&bytes)?, job.options)),
+        Origin::Files(files) => (read::files(&files).await?, job.options),
+        Origin::Link(link) => share::open(&link)?,
+    };
+    let json = serde_json::to_vec(&input).map_err(|error| error.to_string())?;
+    send(AdviseResponse::Parsed {
+        input: Bytes(json[..].into()),
+        sources: input.sources.clone(),
+        options: options.clone(),
+    });
+    Ok((input, options))
+}
+
+fn decode_input(bytes: &Bytes) -> Result<Input, String> {
+    serde_json::from_slice(&bytes.0.to_vec()).map_err(|error| error.to_string())
+}
+
+fn answer(advisor: &Advisor, report: &Report) -> Answer {
+    let best = &report.candidates[0];
+    let saved_design = json!({ "tables": best.design.tables, "options": advisor.options });
+    let mut export = export(&advisor.input.schema, &best.design, &advisor.options);
+    export.files.extend([
+        ExportFile { name: "report.html".into(), text: report::html(report) },
+        ExportFile { name: "design.json".into(), text: format!("{saved_design:#}\n") },
+    ]);
+    Answer {
+        options: advisor.options.clone(),
+        html: report::body(report),
+        single_shard_share: best.estimated.single_shard_share,
+        tables: table_choices(&advisor.input.schema, report),
+        export,
+    }
+}
+
+fn table_choices(schema: &Schema, report: &Report) -> Vec<TableChoices> {
+    let mut keys = BTreeMap::<_, Vec<_>>::new();
+    for candidate in &report.columns {
+        keys.entry(&candidate.table).or_default().push(candidate.clone());
+    }
+    let tables = schema.tables.iter().zip(&report.candidates[0].design.tables);
+    tables
+        .map(|(table, design)| TableChoices {
+            design: design.clone(),
+            columns: table.columns.iter().map(|column| column.name.clone()).collect(),
+            keys: keys.remove(&table.name).unwrap_or_default(),
+        })
+        .collect()
+}
+
+fn send(response: AdviseResponse) {
+    respond::<AdviseJob>(response);
+}
+
+fn send_progress(label: String, fraction: f64) {
+    send(AdviseResponse::Progress(Progress { label, fraction }));
+}

@@ -1,0 +1,75 @@
+//! Share links: the parsed input and the options as JSON, encoded like a scenario.
+
+use serde_json::{Value, json};
+use shardlab::session::{decode_link, encode_link};
+use shardlab_advisor::input::redact;
+use shardlab_advisor::model::{Input, Options};
+use shardlab_advisor_page::protocol::{ShareJob, ShareLink};
+
+/// Samples are thinned to about this much JSON, which keeps a link short enough to paste.
+const MAX_SAMPLE_BYTES: usize = 200_000;
+/// `decode_link` accepts only a scenario's size, so longer JSON is encoded in parts.
+const PART_BYTES: usize = 250_000;
+const PART_SEPARATOR: &str = "~";
+const MAX_PARTS: usize = 8;
+const TOO_LARGE: &str = "This input is too large for a link. Share report.html instead.";
+const DAMAGED: &str = "This link is incomplete or damaged. Ask the sender for the whole link.";
+
+pub(in crate::worker) fn run(job: &ShareJob) {
+    super::respond::<ShareJob>(create(job));
+}
+
+pub(super) fn open(link: &str) -> Result<(Input, Options), String> {
+    let parts = link.split(PART_SEPARATOR).take(MAX_PARTS).map(decode_link);
+    let json = parts.collect::<Result<String, _>>().map_err(|_| DAMAGED)?;
+    serde_json::from_slice(json.as_bytes()).map_err(|_| DAMAGED.into())
+}
+
+fn create(job: &ShareJob) -> Result<ShareLink, String> {
+    let mut input = super::decode_input(&job.input)?;
+    if !job.includes_values {
+        input = redact(&input);
+    }
+    let is_thinned = thin_samples(&mut input);
+    let mut input = json!(input);
+    omit_defaults(&mut input);
+    let encoded = encode_parts(&json!([input, job.options]).to_string()).ok_or(TOO_LARGE)?;
+    Ok(ShareLink { encoded, is_thinned })
+}
+
+fn encode_parts(mut json: &str) -> Option<String> {
+    let mut parts = Vec::new();
+    while !json.is_empty() && parts.len() < MAX_PARTS {
+        let (part, rest) = json.split_at(json.floor_char_boundary(PART_BYTES));
+        parts.push(encode_link(part));
+        json = rest;
+    }
+    json.is_empty().then(|| parts.join(PART_SEPARATOR))
+}
+
+/// Returns whether the samples were too large.
+fn thin_samples(input: &mut Input) -> bool {
+    let rows: Vec<_> = input.schema.tables.iter().map(|table| &table.sample).collect();
+    let stride = json!([rows, input.workload.sample]).to_string().len().div_ceil(MAX_SAMPLE_BYTES);
+    thin(&mut input.workload.sample, stride);
+    for table in &mut input.schema.tables {
+        thin(&mut table.sample, stride);
+    }
+    stride > 1
+}
+
+fn thin<T>(sample: &mut Vec<T>, stride: usize) {
+    *sample = sample.drain(..).step_by(stride).collect();
+}
+
+/// Drops the fields that `#[serde(default)]` restores, which are most of a schema's JSON.
+fn omit_defaults(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(omit_defaults),
+        Value::Object(fields) => {
+            fields.retain(|_, field| ![Value::Null, json!(false), json!([])].contains(field));
+            fields.values_mut().for_each(omit_defaults);
+        }
+        _ => {}
+    }
+}
