@@ -58,21 +58,39 @@ impl Scan {
 
     /// PostgreSQL skips all partitions if the bounds of any column contradict each other.
     fn has_empty_range(&self) -> bool {
-        use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual};
-        let bounds: Vec<_> = self.conditions.iter().flat_map(comparisons).collect();
-        let mut pairs = bounds.iter().flat_map(|low| bounds.iter().map(move |high| (low, high)));
-        pairs.any(|(low, high)| {
-            low.0 == high.0
-                && match (low.1, high.1) {
-                    (Equal | GreaterEqual, Equal | LessEqual) => low.2 > high.2,
-                    (Equal | GreaterEqual | Greater, Equal | LessEqual | Less) => low.2 >= high.2,
-                    _ => false,
-                }
-        })
+        self.conditions.iter().any(|a| self.conditions.iter().any(|b| contradicts(a, b)))
     }
 }
 
-fn comparisons(condition: &PlanExpr) -> Vec<(&ColumnId, Comparison, &Value)> {
+fn contradicts(left: &PlanExpr, right: &PlanExpr) -> bool {
+    match (left, right) {
+        (Expr::Or(terms), other) | (other, Expr::Or(terms)) => {
+            terms.iter().all(|it| contradicts(it, other))
+        }
+        (Expr::And(terms), other) | (other, Expr::And(terms)) => {
+            terms.iter().any(|it| contradicts(it, other))
+        }
+        _ => {
+            let bounds = [comparisons(left), comparisons(right)].concat();
+            bounds.iter().any(|low| bounds.iter().any(|high| is_empty_range(*low, *high)))
+        }
+    }
+}
+
+type Bound<'a> = (&'a ColumnId, Comparison, &'a Value);
+
+fn is_empty_range(low: Bound<'_>, high: Bound<'_>) -> bool {
+    use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
+    match (low.1, high.1) {
+        _ if low.0 != high.0 => false,
+        (Equal, NotEqual) => low.2 == high.2,
+        (Equal | GreaterEqual, Equal | LessEqual) => low.2 > high.2,
+        (Equal | GreaterEqual | Greater, Equal | LessEqual | Less) => low.2 >= high.2,
+        _ => false,
+    }
+}
+
+fn comparisons(condition: &PlanExpr) -> Vec<Bound<'_>> {
     if let Expr::Between { operands, negated: false } = condition
         && let (Expr::Column(id), Expr::Literal(low), Expr::Literal(high)) = &**operands
     {

@@ -1,9 +1,9 @@
 //! Tests of the advisor and its commands, linked as one binary.
-mod accuracy;
 mod access;
+mod accuracy;
 mod answer;
+mod export;
 mod input;
 mod search;
 mod simulate;
-mod export;
 mod verify;
