@@ -1,4 +1,4 @@
-//! Creates share links. The address bar never receives the user's input.
+//! Creates share links, only on request.
 
 use leptos::prelude::*;
 use shardlab_layout::unit;
