@@ -30,14 +30,19 @@ pub(super) struct Scan {
 impl Scan {
     /// Empty for a reference table.
     pub(super) fn shards(&self, shard_count: usize) -> Result<Shards> {
-        if self.table.sharding.rule.has_key() && self.has_empty_range() {
-            return Ok(Shards::new());
-        }
         let table = Rc::new(Table { indexes: Vec::new(), ..(*self.table).clone() });
         let node = |operation| LogicalPlan { operation, columns: self.columns.clone() };
         let plan =
             node(LogicalOp::Filter(node(LogicalOp::Scan(table)).into(), self.conditions.clone()));
         let plan = optimize(plan, &self.column_info, Dialect::Postgres);
+        // PostgreSQL skips all partitions if the bounds of any column contradict each other.
+        if let LogicalOp::Filter(_, terms) = &plan.operation
+            && self.table.sharding.rule.has_key()
+            && let conjunction = Expr::And(terms.clone())
+            && terms.iter().any(|it| contradicts(it, &conjunction))
+        {
+            return Ok(Shards::new());
+        }
         let no_statistics = (&BTreeMap::new(), &BTreeMap::new());
         let planner = Planner::new(
             shard_count,
@@ -54,11 +59,6 @@ impl Scan {
                 }
             });
         Ok(shards.collect())
-    }
-
-    /// PostgreSQL skips all partitions if the bounds of any column contradict each other.
-    fn has_empty_range(&self) -> bool {
-        self.conditions.iter().any(|a| self.conditions.iter().any(|b| contradicts(a, b)))
     }
 }
 

@@ -199,7 +199,7 @@ impl Predictor<'_> {
             let binding =
                 access.equalities.iter().find(|it| it.0 == *at).map(|it| &shape.classes[it.1]);
             let can_be_volatile = |it: &Column| {
-                matches!(it.kind, Kind::Uuid | Kind::Timestamp | Kind::Date)
+                matches!(it.kind, Kind::Uuid | Kind::Text | Kind::Timestamp | Kind::Date)
                     || it.default.as_ref().is_some_and(|it| it.contains('('))
             };
             binding.is_none_or(|it| *it == Binding::Constant)
