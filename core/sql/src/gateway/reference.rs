@@ -24,8 +24,8 @@ impl Cluster {
     #[must_use]
     pub fn unsharded(catalog: &Catalog) -> Self {
         let (tables, views) = (catalog.tables.clone(), catalog.views.clone());
-        let mut catalog =
-            Catalog { tables, sequences: catalog.sequences.clone(), views, ..Catalog::new(1) };
+        let (sequences, types) = (catalog.sequences.clone(), catalog.types.clone());
+        let mut catalog = Catalog { tables, sequences, types, views, ..Catalog::new(1) };
         let (mut gateway, mut store) =
             (Gateway::new(Settings::default(), 0, 0), ShardStore::default());
         for shared in catalog.tables.values_mut() {
