@@ -134,11 +134,17 @@ impl Statement<'_> {
         })?;
         let [left, right] = pair.map(|it| self.table(it).1);
         let (a, b) = (&left.table, &right.table);
+        // A key that is joined with some other column names a second owner, such as a followee.
+        let has_two_owners = [pair, [pair[1], pair[0]]].iter().any(|[one, other]| {
+            self.key_classes(one).is_some_and(|key| {
+                key.iter().all(|class| other.equalities.iter().any(|it| it.1 == *class))
+            })
+        });
         let change = if pair.iter().any(|it| it.operation == Operation::Insert) {
             "Read the rows first, then insert them with explicit keys.".into()
         } else if a == b {
             format!("Also equate {} on both sides, if the matching rows share it.", list(&left.key))
-        } else if left.group == right.group {
+        } else if left.group == right.group && !has_two_owners {
             let terms: Vec<_> = left
                 .key
                 .iter()

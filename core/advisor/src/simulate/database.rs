@@ -186,6 +186,11 @@ impl Database {
         }]);
         if design.tables.iter().any(|it| !it.global_indexes.is_empty()) {
             notes.push("Global indexes are synchronous and use Shardlab's own hash.".into());
+            if !matches!(target, Target::Vitess | Target::CockroachDb) {
+                notes.push(
+                    "On this target, a query scatters until it reads the index itself.".into(),
+                );
+            }
         }
         if self.refused_definitions > 0 {
             let count = pluralize(self.refused_definitions, "definition");

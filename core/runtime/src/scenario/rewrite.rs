@@ -146,26 +146,6 @@ pub fn with_line(text: &str, line: &str) -> String {
     format!("{before}{separator}{line}\n")
 }
 
-/// A scenario that shards a file by `column`, then resizes from `nodes` to `final_nodes`.
-#[must_use]
-pub fn placement_scenario(file: &str, column: &str, (nodes, final_nodes): (u32, u32)) -> String {
-    let mut text = format!("title    Sharding by {column}\n");
-    if nodes.abs_diff(final_nodes) > 1 {
-        text += "summary  Nodes join or leave one at a time, so a row that moves twice is counted \
-             twice.\n";
-    }
-    text += &format!("place    jump, {nodes} nodes\n");
-    text = apply_edit(&text, &Edit::LoadFile { file, column }, Time::ZERO);
-    for node in nodes + 1..=final_nodes {
-        text += &format!("at 1s    join n{node}\n");
-    }
-    // Jump hash moves the minimum number of keys only if the highest-numbered node is removed.
-    for node in (final_nodes + 1..=nodes).rev() {
-        text += &format!("at 1s    leave n{node}\n");
-    }
-    text
-}
-
 /// The number before `option` in the first matching statement.
 #[must_use]
 pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {

@@ -50,7 +50,7 @@ mod warnings;
 
 pub use crate::scenario::parse::MAX_SOURCE_BYTES;
 pub use crate::scenario::reference::search_reference;
-pub use crate::scenario::rewrite::{placement_scenario, with_line};
+pub use crate::scenario::rewrite::with_line;
 pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, encode_link};
 pub use branch::{TraceDiff, TraceDiffStatus};
 pub use column::{ColumnGroupView, ColumnLayoutView, QueryCostView};

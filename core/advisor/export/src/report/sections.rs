@@ -168,18 +168,16 @@ fn comparison(report: &Report, best: &Candidate) -> Section {
 }
 
 fn model_error(report: &Report) -> String {
-    let errors = report.candidates.iter().filter_map(|it| {
-        Some(
-            (it.measured.as_ref()?.metrics.single_shard_share? - it.estimated.single_shard_share?)
-                .abs(),
-        )
+    let shares = |it: &Metrics| [it.single_shard_share, it.scatter_share, it.cross_shard_share];
+    let pairs = report.candidates.iter().filter_map(|it| {
+        Some(shares(&it.measured.as_ref()?.metrics).into_iter().zip(shares(&it.estimated)))
     });
-    match errors.reduce(f64::max) {
+    match pairs.flatten().filter_map(|(a, b)| Some((a? - b?).abs())).reduce(f64::max) {
         None => "These figures are the cost model's estimates. ".into(),
         Some(error) => format!(
             "Figures with ≈ are the cost model's estimates, and the others were measured on the \
-             simulated database. The model's single-shard share was off by at most {:.1} \
-             percentage points. ",
+             simulated database. The model's shares of calls and transactions were off by at \
+             most {:.1} percentage points. ",
             error * 100.0
         ),
     }
