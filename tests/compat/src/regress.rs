@@ -58,7 +58,7 @@ impl Session {
             Grade::OtherError => _ = self.mirror.run("select 1/0"),
             // The reference may refuse because of an object that the mirror lacks.
             Grade::SameError if ours.as_ref().is_err_and(|it| it.code == "0A000") => {
-                _ = self.mirror.run("select 1/0")
+                _ = self.mirror.run("select 1/0");
             }
             Grade::Right | Grade::SameError => _ = self.mirror.run(sql),
             _ => match Graded::new(sql, &ours, &self.mirror.run(sql)) {

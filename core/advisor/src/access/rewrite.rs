@@ -70,7 +70,7 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
             ")" => clause = outer_clauses.pop().unwrap_or_default(),
             "from" if previous == "distinct" || clause.is_empty() => {}
             "select" | "delete" | "update" | "from" | "set" | "where" | "by" | "returning" => {
-                clause = rest[0]
+                clause = rest[0];
             }
             _ => {}
         }

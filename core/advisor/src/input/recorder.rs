@@ -207,7 +207,7 @@ impl Recorder {
         match statement {
             Statement::Query(query) => self.record_query(query, event, session),
             Statement::Prepare { query, .. } if event.calls.is_some() => {
-                self.record_query(query, event, session)
+                self.record_query(query, event, session);
             }
             _ if event.calls.is_some() => {}
             Statement::Prepare { name, query } if self.prepared.len() < MAX_CACHE_ENTRIES => {
@@ -230,7 +230,7 @@ impl Recorder {
             }
             Statement::Autocommit(is_on) => session.is_autocommit_off = !is_on,
             Statement::Definition if self.logged_ddl.len() < MAX_DDL_BYTES => {
-                self.logged_ddl.extend([sql, "\n;"])
+                self.logged_ddl.extend([sql, "\n;"]);
             }
             _ => {}
         }

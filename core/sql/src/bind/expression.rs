@@ -250,7 +250,7 @@ impl Binder<'_> {
                     // PostgreSQL converts a list of constants to the type that they share with the operand.
                     match (self.infer_type(&value).filter(|_| list.len() > 1), member.literal()) {
                         (Some(Type::Float4), Some(Value::Numeric(_))) => {
-                            self.coerce(&mut member, Type::Float4, span)?
+                            self.coerce(&mut member, Type::Float4, span)?;
                         }
                         (Some(Type::Char(_)), _) => strip_text_cast(&mut member),
                         _ => {}

@@ -90,7 +90,7 @@ pub(super) fn expand_values<'q>(
         for (expr, position) in row.iter_mut().zip(positions).filter(|(it, _)| is_default(it)) {
             match &table.columns[*position] {
                 column if is_discarded(column, overriding) => {
-                    expr.kind = ExprKind::Literal(Value::Null)
+                    expr.kind = ExprKind::Literal(Value::Null);
                 }
                 column => *expr = default_expr(expr, column, settings)?,
             }

@@ -202,7 +202,7 @@ impl Comparison {
             Equal => assert_eq!((predicted_shards, predicted_rows), (shards, rows)),
             FewerRows => assert!(predicted_shards == shards && predicted_rows < rows),
             MoreShards => {
-                assert!(predicted_shards != shards && predicted_shards.is_superset(&shards))
+                assert!(predicted_shards != shards && predicted_shards.is_superset(&shards));
             }
         }
         Ok(())

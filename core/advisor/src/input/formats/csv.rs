@@ -105,7 +105,8 @@ impl Format for Csv {
             Layout::Log => return contents.finish_log(),
             _ if self.records < 2 => return Err("the file has a CSV header but no records".into()),
             _ if contents.ends_mid_line => {
-                contents.warn("The last record has no line break. Check that the file is complete.")
+                contents
+                    .warn("The last record has no line break. Check that the file is complete.");
             }
             _ => {}
         }

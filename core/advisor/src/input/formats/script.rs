@@ -143,10 +143,10 @@ impl Statements {
         self.total += 1;
         match classify(sql, self.syntax) {
             statement if self.is_in_routine => {
-                self.is_in_routine = statement != Some(Statement::End)
+                self.is_in_routine = statement != Some(Statement::End);
             }
             None if sql.starts_with("/*!") && sql.contains(" VIEW ") => {
-                self.keep_ddl(sql, line, contents)?
+                self.keep_ddl(sql, line, contents)?;
             }
             None => {}
             Some(Statement::Definition) => self.read_definition(sql, line, contents)?,
@@ -159,7 +159,7 @@ impl Statements {
                 self.first_unknown_line.get_or_insert(line);
             }
             Some(Statement::Query(_) | Statement::Prepare { .. }) if !self.has_query => {
-                self.read_leading_query(sql, contents)
+                self.read_leading_query(sql, contents);
             }
             Some(_) => self.record(sql, contents),
         }

@@ -75,7 +75,7 @@ fn written_rows(statement: &Statement, shape: Shape) -> Option<Written> {
                 equalities.retain(|name, _| key.iter().any(|it| matches!(&it.kind, ExprKind::Column { name: column, .. } if column.text == *name)));
             }
             Some(ConflictTarget::Constraint(_) | ConflictTarget::AnyUniqueKey(_)) => {
-                equalities.clear()
+                equalities.clear();
             }
         },
         _ if operation == Operation::Delete => {}
