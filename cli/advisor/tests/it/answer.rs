@@ -73,6 +73,14 @@ fn names_the_missing_filter_and_the_calls_not_understood() {
 }
 
 #[test]
+fn reports_a_list_of_shard_keys() {
+    let statements = [(BY_A, 7), ("select * from t where a in ($1, $2, $3)", 3)];
+    let report = report(input(&statements), Some("a"));
+    let [query] = &report.queries[..] else { panic!("{:?}", report.queries) };
+    assert!(query.problem.contains("listed values of t.a"), "{query:?}");
+}
+
+#[test]
 fn email_fails_for_five_reasons() {
     let warnings = report(input(&[]), Some("email")).warnings;
     for reason in ["changes", "domain", "personal", "case", "reused"] {

@@ -70,6 +70,7 @@ impl Statement<'_> {
         let findings =
             writes.chain(self.distributed_join()).chain(unrouted.map(|it| self.missing_key(it)));
         findings
+            .chain(accesses().find_map(|it| self.key_list(it)))
             .filter(|it| problems.insert(it.0.clone()))
             .take(MAX_FINDINGS_PER_STATEMENT)
             .collect()
@@ -156,6 +157,24 @@ impl Statement<'_> {
             format!("Query {a} and {b} separately, or store the needed columns in one of them.")
         };
         Some((format!("Rows of {a} are matched with rows of {b} across shards."), change))
+    }
+
+    fn key_list(&self, access: &Access) -> Option<Finding> {
+        if self.plan.route != Route::MultiShard || access.operation == Operation::Insert {
+            return None;
+        }
+        let is_list = |class: &usize| {
+            matches!(self.shape.classes[*class], Binding::List(_) | Binding::Array(_))
+        };
+        let design = self.table(access).1;
+        let (table, key) = (&design.table, list(&design.key));
+        let change = if access.operation == Operation::Read {
+            "Keep the list short or cache the rows; a long list reaches every shard."
+        } else {
+            "Run it once for each value, so that it commits on one shard."
+        };
+        let problem = format!("The listed values of {table}.{key} can be on different shards.");
+        self.key_classes(access)?.iter().any(is_list).then(|| (problem, change.into()))
     }
 
     fn global_index(&self, access: &Access) -> Option<&String> {

@@ -62,7 +62,7 @@ pub(super) fn largest_excess(
 
 fn weakness(ours: &Evaluation, theirs: &Evaluation) -> String {
     largest_excess(ours, theirs)
-        .map(|(part, _)| format!(" It loses most on {part}."))
+        .map(|(part, _)| format!(" Its main drawback is the cost of {part}."))
         .unwrap_or_default()
 }
 

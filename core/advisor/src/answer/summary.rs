@@ -71,7 +71,7 @@ fn outcome(advisor: &Advisor, best: &Candidate) -> String {
     };
     let comparison = against_baseline(&advisor.ranking, share).unwrap_or_default();
     format!(
-        "By the cost model, {} of the understood calls need one shard.{comparison}",
+        "By the cost model, {} of the understood calls need one shard as written.{comparison}",
         percent(share)
     )
 }
@@ -80,9 +80,18 @@ fn against_baseline(ranking: &Ranking, share: f64) -> Option<String> {
     let position = ranking.candidates.iter().position(|it| it.is_baseline).filter(|it| *it > 0)?;
     let theirs = ranking.candidates[position].estimated.single_shard_share?;
     let excess = largest_excess(&ranking.evaluations[0], ranking.evaluations.get(position)?);
-    let drawback = excess.filter(|_| theirs >= share).map(|it| format!(", but loses on {}", it.0));
+    let drawback =
+        excess.filter(|_| theirs >= share).map(|it| format!(", but costs more in {}", it.0));
+    let tables = &ranking.candidates[position].design.tables;
+    let caveat = match tables.iter().filter(|it| !it.placement.has_key()).count() {
+        0 => String::new(),
+        count => format!(
+            " That design leaves {} without a primary key on one shard.",
+            pluralize(count, "table")
+        ),
+    };
     Some(format!(
-        " The first column of each primary key gives {}{}.",
+        " The first column of each primary key gives {}{}.{caveat}",
         percent(theirs),
         drawback.unwrap_or_default()
     ))

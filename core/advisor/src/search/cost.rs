@@ -194,7 +194,7 @@ impl<'a> CostModel<'a> {
         // Without statements, the assumed calls carry the base cost of 1.
         let base = f64::from(self.space.profile.calls == 0.0);
         [
-            ("statements", statements),
+            ("cross-shard queries", statements),
             ("cross-shard transactions", transactions),
             ("assumed lookups and joins", base + joins + tables(|it| it.assumed)),
             ("skew", tables(|it| it.skew)),

@@ -67,10 +67,10 @@ impl CostModel<'_> {
         let large =
             sizes.iter().take(MAX_NAMED_GROUPS).filter(|it| it.1 >= MIN_NAMED_SIZE * sizes[0].1);
         let names: Vec<&str> = large.map(|it| it.0).collect();
-        if names.is_empty() {
-            "No sharded tables".into()
-        } else {
-            format!("By {}", names.join(", "))
+        match &names[..] {
+            [] => "No sharded tables".into(),
+            [name] => format!("By {name}"),
+            [others @ .., last] => format!("By {} and by {last}", others.join(", by ")),
         }
     }
 
@@ -109,6 +109,14 @@ impl CostModel<'_> {
             risks: self.space.hazards(key).iter().map(|it| it.0.into()).collect(),
         });
         candidates.collect()
+    }
+}
+
+/// Counts the tables without a primary key, whose calls inflate the single-shard share.
+pub(super) fn baseline_name(design: &Design) -> String {
+    match design.tables.iter().filter(|it| !it.placement.has_key()).count() {
+        0 => "By primary key".into(),
+        count => format!("By primary key ({count} unsharded)"),
     }
 }
 

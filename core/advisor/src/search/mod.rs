@@ -48,7 +48,7 @@ pub fn rank(input: &Input, analysis: &Analysis, options: &Options) -> Result<Ran
         let (mut candidate, evaluation) = model.describe(state);
         candidate.is_baseline = *state == baseline;
         if candidate.is_baseline && !ranking.candidates.is_empty() {
-            candidate.name = "By primary key".into();
+            candidate.name = describe::baseline_name(&candidate.design);
         } else if let Some(namesake) =
             ranking.candidates.iter().find(|it| it.name == candidate.name)
         {

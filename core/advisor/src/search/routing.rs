@@ -3,7 +3,9 @@
 use super::cost::CostModel;
 use super::ranking::{Plan, Route};
 use super::statements::{Fanout, Implied, Statement, gives_column, writes_index};
-use super::weights::{DISTRIBUTED_JOIN, INDEX_LOOKUP, INDEX_WRITE, REPLICATED_WRITE};
+use super::weights::{
+    DISTRIBUTED_JOIN, INDEX_LOOKUP, INDEX_WRITE, REPAIR_DISCOUNT, REPLICATED_WRITE,
+};
 use crate::access::Operation;
 use crate::model::Placement;
 use alloc::vec::Vec;
@@ -73,7 +75,11 @@ impl CostModel<'_> {
             let site = self.site(statement, at, state)?;
             let repair = implied(at).filter(|it| site.is_scatter() && it.1 != Implied::No);
             let Some((group, _)) = repair else { return Some(site) };
-            discount = discount.min(self.repair_discounts[group]);
+            discount = discount.min(if self.joins_routed_parent(statement, at, state) {
+                REPAIR_DISCOUNT
+            } else {
+                self.repair_discounts[group]
+            });
             let is_known = known.contains(&(group, Implied::ByValue));
             Some(if is_known {
                 Site::Keyed { group, fanout }
@@ -82,6 +88,20 @@ impl CostModel<'_> {
             })
         }));
         (sites, discount)
+    }
+
+    /// Whether a backfilled table is joined to its parent, whose key the statement already gives.
+    fn joins_routed_parent(&self, statement: &Statement<'_>, at: usize, state: &[usize]) -> bool {
+        let accesses = &statement.shape.accesses;
+        let Some(backfill) = self.key(state, accesses[at].table).and_then(|it| it.backfill) else {
+            return false;
+        };
+        let is_routed_parent = |other: usize| {
+            accesses[other].table == backfill.parent
+                && statement.routings[other][backfill.parent_key].fanout.is_some()
+        };
+        let mut pairs = statement.shape.joins.iter().flat_map(|[a, b]| [(a.0, b.0), (b.0, a.0)]);
+        pairs.any(|(own, other)| own == at && is_routed_parent(other))
     }
 
     fn fanout(&self, sites: &[Site]) -> Fanout {

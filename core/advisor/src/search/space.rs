@@ -8,7 +8,7 @@ use super::roles::{self, Role};
 use crate::model::{Kind, Pin, Placement, Target};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
-use alloc::{vec, vec::Vec};
+use alloc::{format, vec, vec::Vec};
 
 const MAX_COLUMN_KEYS: usize = 8;
 const MAX_COMPOSITE_KEYS: usize = 3;
@@ -172,7 +172,10 @@ impl<'a> Space<'a> {
             None => names::is_lookup(name(id)),
         };
         let group = Group {
-            name: ids.iter().map(name).collect::<Vec<_>>().join(" and "),
+            name: match ids {
+                [id] => name(id).into(),
+                _ => format!("({})", ids.iter().map(name).collect::<Vec<_>>().join(", ")),
+            },
             owner: owner(ids[0]).filter(|_| ids.len() == 1),
             is_lookup: ids.iter().all(is_lookup),
             is_actor: ids.iter().map(name).any(names::is_actor),

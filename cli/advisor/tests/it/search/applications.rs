@@ -42,6 +42,22 @@ fn a_saas_is_sharded_by_tenant() {
 }
 
 #[test]
+fn order_items_follow_the_customer() {
+    let schema = "
+        create table customers (id serial primary key, name text);
+        create table orders (id serial primary key, customer_id int not null);
+        create table order_items (id serial primary key, order_id int not null, quantity int);";
+    let statements = [
+        (300, "select * from customers where id = $1"),
+        (300, "select * from orders o, order_items where o.id = order_id and customer_id = $1"),
+        (100, "insert into orders (customer_id) values ($1)"),
+        (100, "insert into order_items (order_id, quantity) values ($1, $2)"),
+    ];
+    let expected = "customers=id orders=customer_id order_items=+customer_id";
+    assert_advice(&advise(input(schema, &statements)), expected);
+}
+
+#[test]
 fn a_forum_has_two_groups() {
     let schema = "
         create table categories (id serial primary key, name text);
