@@ -38,7 +38,8 @@ pub(super) fn measure(advisor: &Advisor, design: &Design) -> Result<Latency, Str
     let conditions = format!(
         "p99 comes from a separate run of {count} autocommit statements at {} per second, on small \
          tables without replicas. It compares round trips and does not predict your latency; small \
-         differences are noise.",
+         differences are noise. At this light load a scatter adds little delay; shards per call \
+         shows its cost in capacity.",
         1_000 / INTERVAL_MS
     );
     Ok(Latency {
