@@ -71,7 +71,7 @@ impl Registry {
 /// Accepts connections until the receiver of `accepted` is gone.
 pub(crate) fn accept(listener: &TcpListener, accepted: &Sender<Transport>, engine: &Thread) {
     let registry = Arc::new(Registry::default());
-    // Session 0 belongs to whoever set up the cluster.
+    // Session 0 is reserved for the setup scripts.
     for (id, socket) in (1..).zip(listener.incoming()) {
         match socket
             .and_then(|socket| open(socket, id, &registry, engine))

@@ -61,7 +61,7 @@ pub(crate) fn links() -> AnyView {
     };
     view! {
         <div class="advisor-examples">
-            <h2>"Or try an example"</h2>
+            <h2>"Or try a synthetic example"</h2>
             {EXAMPLES.iter().map(link).collect_view()}
         </div>
     }

@@ -114,7 +114,9 @@ impl Runner<'_> {
             Part::Clippy => self.clippy(),
             Part::NoStd => {
                 tools::install_target(NO_STD_TARGET)?;
-                shell::run(cargo("check --package shardlab --target").arg(NO_STD_TARGET))
+                shell::run(
+                    cargo("check -p shardlab -p shardlab-advisor --target").arg(NO_STD_TARGET),
+                )
             }
             Part::Native => self.native(),
             Part::Wasm => self.wasm(),

@@ -1,6 +1,7 @@
 //! Converts the columns of an imported schema.
 
-use super::scanner::{Class, Syntax, quote, scan};
+use super::scanner::{Class, Syntax, scan};
+use crate::export::quote;
 use crate::model::{Column, Kind};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -125,7 +126,7 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
     };
     let default = draft.default.as_ref().map(|tokens| match &tokens[..] {
         // MySQL allows double quotes around strings.
-        [text] if text.kind == TokenKind::QuotedIdent => quote(&text.text),
+        [text] if text.kind == TokenKind::QuotedIdent => quote::literal(&text.text),
         _ => definitions.translate_default(tokens),
     });
     let default = default.and_then(|it| portable_default(it, kind));

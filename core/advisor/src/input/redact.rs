@@ -2,9 +2,10 @@
 
 use super::pseudonym::Pseudonyms;
 use super::sampler::Sampler;
-use super::scanner::{Class, Syntax, quote, scan};
+use super::scanner::{Class, Syntax, scan};
 use super::statistics::quantiles;
 use super::template::{expects_sequence, rewrite};
+use crate::export::quote;
 use crate::model::{ColumnStats, Input, Table, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -158,11 +159,11 @@ fn replace_literals(sql: &mut String, replace: Replace<'_>) {
         let replacement = match token.class {
             Class::Text if expects_sequence(&sql[..token.start]) => None,
             Class::Text | Class::Unterminated => {
-                Some(quote(&replace(&token.value(Syntax::Postgres))))
+                Some(quote::literal(&replace(&token.value(Syntax::Postgres))))
             }
             Class::Number if context.keeps_number() => None,
             Class::Number => Some(replace(token.text))
-                .map(|it| if it.parse::<f64>().is_ok() { it } else { quote(&it) }),
+                .map(|it| if it.parse::<f64>().is_ok() { it } else { quote::literal(&it) }),
             _ => None,
         };
         context.advance(token.text);

@@ -49,10 +49,6 @@ pub(super) fn scan(sql: &str) -> Scanner<'_> {
     Syntax::Postgres.scan(sql)
 }
 
-pub(super) fn quote(value: &str) -> String {
-    format!("'{}'", value.replace('\'', "''"))
-}
-
 /// Expands the backslash escapes that MySQL, `E'…'` and COPY share.
 pub(super) fn unescape(text: &str, quote: Option<char>) -> String {
     let (mut output, mut chars) = (String::new(), text.chars());

@@ -1,6 +1,7 @@
 //! Separates a statement into a template and its values, and joins them again.
 
-use super::scanner::{Class, Scanner, Syntax, Token, quote, scan};
+use super::scanner::{Class, Scanner, Syntax, Token, scan};
+use crate::export::quote;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -128,7 +129,7 @@ impl Builder {
             (Class::Text, _) if self.context.previous() == "as" || expects_sequence(&self.sql) => {
                 return None;
             }
-            (Class::Text, _) => Slot::Literal(quote(&token.value(self.syntax))),
+            (Class::Text, _) => Slot::Literal(quote::literal(&token.value(self.syntax))),
             (Class::Number, _) if !self.context.keeps_number() => Slot::Literal(token.text.into()),
             (Class::Parameter, _) => Slot::Placeholder(token.text.into()),
             (Class::Unterminated, _) => anonymous(),

@@ -7,7 +7,7 @@ use crate::model::{Call, Input};
 use alloc::{collections::BTreeMap, collections::BTreeSet, vec, vec::Vec};
 
 const MIN_OBSERVATIONS: usize = 30;
-/// Random values are in order by chance if they change less often.
+/// Value changes needed to call a column monotonic; shorter random runs are often sorted too.
 const MIN_CHANGES: usize = 3;
 /// Inserts are compared at this distance, because concurrent sessions log slightly out of order.
 const TREND_LAG: usize = 8;

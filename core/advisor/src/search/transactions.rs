@@ -16,7 +16,7 @@ type Footprint = u128;
 const FIRST_SHARD: Footprint = 1;
 const INDEX_SHARD: Footprint = 2;
 const RESERVED_BITS: usize = 2;
-/// So many values are practically never on one shard.
+/// Cap on the distinct key values counted; this many almost always span several shards.
 const MAX_COUNTED_VALUES: u32 = 10;
 
 /// The sampled transactions that have the same footprints.

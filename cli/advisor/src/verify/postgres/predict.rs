@@ -92,7 +92,7 @@ impl Predictor<'_> {
             rows.iter().flat_map(|row| lookups.iter().map(|at| (*at, row[*at].clone()))).collect()
         };
         if !changed.is_empty() && prediction.shards.len() < self.shard_count() {
-            // The simulator hashes index entries differently, so its count would differ by chance.
+            // The simulator hashes index entries differently, so its count is not comparable.
             prediction.simulator_shards = None;
         }
         for (column, value) in changed.into_iter().filter(|it| !it.1.is_null()) {

@@ -1,9 +1,10 @@
 //! The tab-separated query log of Vitess's VTGate.
 
 use super::{Contents, Detected, Format, quantity, starts_with_date};
+use crate::export::quote;
 use crate::input::Result;
 use crate::input::recorder::Event;
-use crate::input::scanner::{Syntax, quote, unescape};
+use crate::input::scanner::{Syntax, unescape};
 use crate::input::template::{Bindings, rewrite};
 use alloc::boxed::Box;
 use alloc::format;
@@ -34,7 +35,7 @@ fn bindings(json: &str) -> Bindings {
     let literal = |variable: &Value| match &variable["value"] {
         _ if variable["type"] == "NULL_TYPE" => Some("NULL".into()),
         // The log has only the length of a tuple.
-        Value::String(text) if variable["type"] != "TUPLE" => Some(quote(text)),
+        Value::String(text) if variable["type"] != "TUPLE" => Some(quote::literal(text)),
         Value::Number(number) => Some(number.to_string()),
         _ => None,
     };
