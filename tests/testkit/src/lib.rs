@@ -4,6 +4,7 @@
 //! never builds another.
 
 pub mod bugs;
+pub mod evidence;
 pub mod files;
 
 use shardlab_runtime::lab::Registry;
