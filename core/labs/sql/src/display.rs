@@ -57,7 +57,7 @@ pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
         ShardRequest::Release => "release",
         ShardRequest::Prepare => "prepare",
         ShardRequest::Commit { .. } | ShardRequest::Finish(Outcome::Committed(_)) => "commit",
-        ShardRequest::Finish(Outcome::Aborted) => "abort",
+        ShardRequest::Finish(Outcome::Aborted) | ShardRequest::AbortUnprepared => "abort",
         ShardRequest::Fence(_) => "fence",
         ShardRequest::Import(_) => "import",
         ShardRequest::StageSchema { .. } => "stage schema",
@@ -125,6 +125,7 @@ pub(crate) fn metadata_request(request: &MetadataRequest) -> &'static str {
         MetadataRequest::CancelSchemaChange => "cancel resharding",
         MetadataRequest::AdvanceFeed { .. } => "get or advance a change feed cursor",
         MetadataRequest::Heartbeat(_) => "gateway heartbeat",
+        MetadataRequest::Survey(_) => "wait for the reports of all gateways",
         MetadataRequest::Retention => "get the GC horizon",
     }
 }

@@ -16,7 +16,7 @@ use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::{HEADER_BYTES, ShardingMessage, ShardingTimer};
 use shardlab_sql::Value;
-use shardlab_sql::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
+use shardlab_sql::metadata::{CallIdentity, MetadataReply, MetadataRequest, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse, WireSize};
 use shardlab_sql::txn::{Timestamp, TxnContext, TxnRef};
 use shardlab_workload::TrafficSpec;
@@ -78,6 +78,8 @@ tagged!(Message {
 
 #[derive(Clone, Debug, Hash)]
 pub struct StatementRequest {
+    /// When the sender booted. It numbers its connections anew after each restart.
+    pub booted_at: Time,
     /// The gateway's epoch when the connection was opened.
     pub epoch: u64,
     pub connection: u32,
@@ -152,7 +154,10 @@ impl Hash for ShardReply {
 
 #[derive(Clone, Debug)]
 pub struct MetadataCall {
+    /// Matches the reply to the call. `slot` counts how often the call was renewed as outdated.
     pub id: CallId,
+    /// `None` for a storage node's request, which may safely be executed any number of times.
+    pub identity: Option<CallIdentity>,
     pub requests: Rc<[MetadataRequest]>,
 }
 

@@ -3,15 +3,20 @@
 //! A transaction commits when its primary shard applies `Commit`. If it wrote to other shards too,
 //! all prepare first, and the oracle issues the commit timestamp afterwards. The other participants
 //! learn the outcome in the background, from this gateway or from any that reads the record.
+//!
+//! A participant that has write intents but has not prepared them needs no record to abort, because
+//! the transaction cannot commit without its vote. One that holds only locks is never asked to vote,
+//! so it must keep them until it learns the outcome.
 
 use super::state::{JobState, ShardRequests};
 use super::transaction::{Transaction, TxnStatus};
 use super::{CommitInfo, Gateway, Job, Responses};
-use crate::SqlResult;
-use crate::metadata::{MetadataRequest, MetadataResponse, Participants, PreparedTxn};
+use crate::metadata::{DecidedTxn, MetadataRequest, MetadataResponse, Participants, PreparedTxn};
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnRef, protocol_error};
+use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
@@ -28,13 +33,15 @@ pub(super) enum CommitPhase {
     /// The session is done with the transaction, and no shard needs to be told.
     Detach,
     /// COMMIT PREPARED or ROLLBACK PREPARED awaits the transaction's state.
-    Attach {
-        commit: bool,
-    },
+    Attach,
+    /// Carries out the decision on a prepared transaction.
+    Finish(DecidedTxn),
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cleanup {
+    /// Awaiting the result of `ShardRequest::AbortUnprepared`.
+    AbortingUnprepared,
     /// Awaiting the outcome from the record.
     Resolving,
     /// All participants have applied a two-phase commit, so its record can go.
@@ -45,6 +52,18 @@ pub(super) enum Cleanup {
 fn finish_requests(txn: &Transaction, outcome: Outcome, except: Option<usize>) -> ShardRequests {
     let shards = txn.participants.all.iter().filter(|shard| Some(**shard) != except);
     shards.map(|shard| (*shard, ShardRequest::Finish(outcome))).collect()
+}
+
+impl Transaction {
+    /// Once COMMIT PREPARED has recorded its decision, no error may claim that the transaction was
+    /// aborted. It commits regardless, and often the cause is that another gateway has finished it.
+    pub(super) fn error_for_client(&self, error: SqlError) -> SqlError {
+        if self.status != TxnStatus::Decided || self.id.is_none() {
+            return error;
+        }
+        let message = format!("the commit was decided but could not be confirmed: {error}");
+        SqlError::new(SqlState::StatementCompletionUnknown, message)
+    }
 }
 
 impl Gateway {
@@ -112,21 +131,18 @@ impl Gateway {
                     then(CommitPhase::Detach, next),
                 )
             }
-            (CommitPhase::Attach { commit }, _) => {
-                let Some(MetadataResponse::Prepared(prepared)) = input.answer() else {
+            (CommitPhase::Attach, _) => {
+                let Some(MetadataResponse::Decided(decided)) = input.answer() else {
                     return Err(protocol_error());
                 };
-                self.finish_prepared(prepared, commit, next)
+                self.finish_prepared(decided, next)
             }
+            (CommitPhase::Finish(decided), _) => self.finish_prepared(&decided, next),
         })
     }
 
-    fn finish_prepared(
-        &mut self,
-        prepared: &PreparedTxn,
-        commit: bool,
-        next: JobState,
-    ) -> JobState {
+    fn finish_prepared(&mut self, decided: &DecidedTxn, next: JobState) -> JobState {
+        let (prepared, commit) = (&decided.txn, decided.commit);
         let context = &prepared.context;
         self.session.txn = Transaction {
             id: Some(context.txn.id),
@@ -195,7 +211,22 @@ impl Gateway {
             participants: Participants { all: [shard].into(), ..Participants::default() },
             ..Transaction::default()
         };
-        Job::background(Rc::clone(&txn.client), resolve(&stub), stub)
+        let mut state = resolve(&stub);
+        // The record may be unavailable, so a secondary first tries to do without it.
+        if stub.primary.is_some_and(|primary| primary != shard) {
+            let next = JobState::Cleanup(Cleanup::AbortingUnprepared);
+            state = JobState::send(vec![(shard, ShardRequest::AbortUnprepared)], next);
+        }
+        Job::background(Rc::clone(&txn.client), state, stub)
+    }
+
+    /// A background job that finishes a prepared transaction in place of the gateway that decided it.
+    /// The job does not use the transaction's name, which may belong to another one by now.
+    #[must_use]
+    pub fn finisher(&self, decided: &DecidedTxn) -> Job {
+        let state =
+            JobState::Commit(CommitPhase::Finish(decided.clone()), Box::new(JobState::Exit));
+        Job::background(Rc::clone(&decided.txn.context.txn.client), state, Transaction::default())
     }
 
     pub(super) fn advance_cleanup(
@@ -205,6 +236,10 @@ impl Gateway {
     ) -> SqlResult<JobState> {
         let txn = &self.session.txn;
         match cleanup {
+            Cleanup::AbortingUnprepared => {
+                let has_ended = input.shards.first().and_then(ShardResponse::outcome).is_some();
+                Ok(if has_ended { JobState::Exit } else { resolve(txn) })
+            }
             Cleanup::Resolving => {
                 let outcome = match (txn.primary, input.answer()) {
                     (None, Some(MetadataResponse::Outcome(outcome))) => Some(*outcome),

@@ -86,7 +86,7 @@ impl Gateway {
             &Control::FinishPrepared { ref gid, commit } => {
                 txn.status = TxnStatus::Decided;
                 let next = then(
-                    CommitPhase::Attach { commit },
+                    CommitPhase::Attach,
                     if commit { "COMMIT PREPARED" } else { "ROLLBACK PREPARED" },
                 );
                 return Ok(JobState::ask(

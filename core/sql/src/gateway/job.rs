@@ -30,6 +30,8 @@ pub struct Job {
     stale_retry: Option<Rc<Statement>>,
     /// The destination of each outstanding shard request.
     awaited_shards: SmallVec<[usize; 2]>,
+    /// The outstanding round is CANCEL RESHARDING, which takes effect without a transaction.
+    awaits_cancellation: bool,
     /// Checks and cascades still to run.
     foreign_key_actions: Vec<ForeignKeyAction>,
     /// The row count that the running foreign key check must return, and the error if it does not.
@@ -71,6 +73,8 @@ pub struct Round {
     pub shards: Vec<(usize, ShardRequest)>,
     /// To be handled in order.
     pub metadata: Vec<MetadataRequest>,
+    /// The latest timestamp that the gateway has received.
+    pub sent_after: Timestamp,
 }
 
 /// One response for each request of a round, in the same order.
@@ -121,6 +125,7 @@ impl Job {
             owner,
             stale_retry: None,
             awaited_shards: SmallVec::new(),
+            awaits_cancellation: false,
             foreign_key_actions: Vec::new(),
             row_count_check: None,
             pending_reply: None,
@@ -189,7 +194,7 @@ impl Job {
                 *txn = Transaction::default();
             }
             gateway.fail_statement();
-            is_in_doubt || self.trace.commit.is_some()
+            is_in_doubt || self.awaits_cancellation || self.trace.commit.is_some()
         })
     }
 
@@ -218,7 +223,8 @@ impl Job {
         let mut step = self
             .absorb(gateway, &responses)
             .and_then(|()| gateway.check_schema_version())
-            .and_then(|()| self.advance(gateway, responses));
+            .and_then(|()| self.advance(gateway, responses))
+            .map_err(|error| gateway.session.txn.error_for_client(error));
         if let Err(error) = &step {
             let is_too_stale =
                 gateway.session.txn.is_stale_read && error.state == SqlState::SerializationFailure;
@@ -291,6 +297,7 @@ impl Job {
                 JobState::Snapshot(phase, next) => {
                     gateway.advance_snapshot(phase, *next, &input)?
                 }
+                JobState::Survey(phase, next) => gateway.advance_survey(phase, next, &input)?,
                 JobState::Plan(statement) => self.plan_statement(gateway, &statement)?,
                 JobState::Read(read, next) => self.advance_read(gateway, read, next, input)?,
                 JobState::Insert(insert) => insert.advance(gateway, &input)?,
@@ -353,9 +360,12 @@ impl Job {
         gateway.session.footprint.record(&shards);
         let metadata = core::mem::take(&mut txn.notifications);
         self.state = next;
+        self.awaits_cancellation =
+            matches!(metadata[..], [.., MetadataRequest::CancelSchemaChange]);
         self.awaited_shards = shards.iter().map(|(shard, _)| *shard).collect();
         self.traffic.record_requests(&shards);
-        JobStep::Send(Round { context: gateway.txn_context(), shards, metadata })
+        let (context, sent_after) = (gateway.txn_context(), gateway.now);
+        JobStep::Send(Round { context, shards, metadata, sent_after })
     }
 
     fn plan_statement(
@@ -385,8 +395,8 @@ impl Job {
             self.traffic.scatters |= gateway.check_scatter(&read)?;
             self.plan =
                 gateway.settings.keep_explain_trees.then(|| Rc::new(read.explain_tree().clone()));
-            gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
         }
+        gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
         Ok(gateway.push_down_or_lock(read, next))
     }
 

@@ -48,6 +48,7 @@ mod show;
 mod snapshot;
 mod state;
 mod substatements;
+mod survey;
 mod time_partitions;
 mod transaction;
 mod type_change;
@@ -97,6 +98,9 @@ pub struct Gateway {
     random_seeds_issued: u64,
     /// The latest timestamp received from the oracle.
     now: Timestamp,
+    /// The timestamp of the latest reply of the metadata service, and the `setval` times in it.
+    informed_at: Timestamp,
+    setval_times: Rc<BTreeMap<SequenceId, Timestamp>>,
     committed_catalog: Rc<Catalog>,
     /// A copy of `committed_catalog` that planning may modify within one step.
     catalog: Catalog,
@@ -153,9 +157,10 @@ impl Gateway {
     /// Learns the time and the catalog from a reply of the metadata service.
     pub fn observe(&mut self, reply: &MetadataReply) {
         self.observe_timestamp(reply.now);
-        self.sequence_blocks.retain(|id, block| {
-            reply.setval_times.get(id).is_none_or(|at| *at < block.reserved_at)
-        });
+        if reply.now > self.informed_at {
+            (self.informed_at, self.setval_times) = (reply.now, Rc::clone(&reply.setval_times));
+            self.discard_reservations_before_setval();
+        }
         if reply.catalog.version > self.catalog.version {
             Rc::make_mut(&mut self.estimates).change_catalog(&self.catalog, &reply.catalog);
             self.committed_catalog = Rc::clone(&reply.catalog);
@@ -216,6 +221,7 @@ impl Gateway {
         GatewayReport {
             gateway: self.index,
             seq: self.report_seq,
+            informed_at: self.informed_at,
             live,
             stale_snapshot,
             serializable_commits: core::mem::take(&mut self.serializable_commits),

@@ -11,7 +11,7 @@ use super::schema_change::{SchemaOps, SchemaPhase};
 use super::state::{JobState, ShardRequests};
 use super::{Gateway, Responses};
 use crate::bind::Binder;
-use crate::catalog::{Catalog, Table};
+use crate::catalog::{Catalog, Index, Table};
 use crate::metadata::MetadataRequest;
 use crate::parse::ast::{Expr, Ident};
 use crate::parse::statement::{IndexScope, ReshardAction, ShardBy};
@@ -171,17 +171,15 @@ impl Gateway {
         }
         let new = Rc::new(new);
         catalog.tables.insert(new.name.clone(), Rc::clone(&new));
-        let relocation = |target, index| Relocation {
-            source: Rc::clone(&old),
+        let mut relocations = index_relocations(&old, shards, &new, shards);
+        relocations.push(Relocation {
+            source: old,
             source_shards: shards,
-            target,
+            target: new,
             target_shards: shards,
-            index,
-        };
-        let indexes = new.indexes.iter().filter_map(|it| {
-            Some(relocation(it.backing_table.clone()?, Some((Rc::clone(&new), it.clone()))))
+            index: None,
         });
-        Ok(indexes.chain([relocation(Rc::clone(&new), None)]).collect())
+        Ok(relocations)
     }
 }
 
@@ -206,14 +204,50 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
             sharding.rule = catalog.layout.apply(&sharding.rule);
         }
     }
-    let relocation = |(source, target)| Relocation {
-        source,
-        source_shards: shards,
-        target,
-        target_shards: shards + 1,
-        index: None,
+    let mut relocations = Vec::new();
+    if shards == 1 {
+        relocations.extend(sources.iter().flat_map(|source| add_index_tables(catalog, source)));
+    }
+    for source in sources {
+        let target = catalog.stored_tables().find(|target| target.name == source.name).cloned();
+        relocations.extend(target.map(|target| Relocation {
+            source,
+            source_shards: shards,
+            target,
+            target_shards: shards + 1,
+            index: None,
+        }));
+    }
+    Ok(relocations)
+}
+
+/// Builds the global indexes of a table, which had no backing tables while there was only one shard.
+fn add_index_tables(catalog: &mut Catalog, source: &Rc<Table>) -> Vec<Relocation> {
+    let Some(table) = catalog.tables.get_mut(&source.name) else { return Vec::new() };
+    for position in 0..table.indexes.len() {
+        let backing_table = global_index_table(&catalog.layout, table, &table.indexes[position]);
+        Rc::make_mut(table).indexes[position].backing_table = backing_table;
+    }
+    index_relocations(source, 1, table, catalog.layout.shard_count())
+}
+
+/// Derives the entries of all global indexes of `target` from the rows of `source`.
+fn index_relocations(
+    source: &Rc<Table>,
+    source_shards: usize,
+    target: &Rc<Table>,
+    target_shards: usize,
+) -> Vec<Relocation> {
+    let relocation = |index: &Index| {
+        Some(Relocation {
+            source: Rc::clone(source),
+            source_shards,
+            target: index.backing_table.clone()?,
+            target_shards,
+            index: Some((Rc::clone(target), index.clone())),
+        })
     };
-    Ok(sources.into_iter().zip(catalog.stored_tables().cloned()).map(relocation).collect())
+    target.indexes.iter().filter_map(relocation).collect()
 }
 
 impl Reshard {

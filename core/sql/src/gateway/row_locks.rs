@@ -3,6 +3,9 @@
 //! If a row changed after the snapshot, READ COMMITTED reruns the query against its latest version,
 //! like PostgreSQL's EvalPlanQual. Stricter levels raise a serialization failure (first updater
 //! wins).
+//!
+//! A client learns that its transaction has ended before all shards have released its locks. NOWAIT
+//! and SKIP LOCKED therefore give up on a row only if its holder is known to be running.
 
 use super::Gateway;
 use super::dml::{Continuation, as_row_id};
@@ -13,9 +16,10 @@ use crate::SqlState;
 use crate::bind::RowLockTarget;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
+use crate::metadata::MetadataRequest;
 use crate::parse::ast::{LockMode, LockWaitPolicy};
 use crate::shard::{ConcurrentChange, LockStatus, LockTarget, ShardResponse};
-use crate::txn::RecheckRows;
+use crate::txn::{LiveTxns, RecheckRows, TxnRef};
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -23,6 +27,10 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+
+/// NOWAIT and SKIP LOCKED poll this often for the release of an ended transaction's locks, which takes
+/// about a second. Locks that remain longer are stuck behind an unavailable shard, and count as held.
+const MAX_RELEASE_POLLS: u32 = 45;
 
 type RowLock = BatchedLock<(usize, usize)>;
 
@@ -34,6 +42,9 @@ pub(super) struct RowLocker {
     recheck_query: Box<QueryExecution>,
     targets: Vec<RowLockTarget>,
     wait_policy: LockWaitPolicy,
+    /// The transactions that were running during the statement; `None` until a conflict needs them.
+    running: Option<LiveTxns>,
+    release_polls: u32,
     /// The outstanding locks, each with the index of its row and of its target.
     batch: LockBatch<(usize, usize)>,
     /// The index of the first row after the batch.
@@ -92,6 +103,8 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
         recheck_query: read.clone(),
         targets,
         wait_policy: select.map_or(LockWaitPolicy::Wait, |it| it.wait_policy),
+        running: None,
+        release_polls: 0,
         limit: select.and_then(|it| Some(it.limit?.saturating_add(it.offset))),
         sort_by_row_id: select.is_none_or(|it| it.sort_by_row_id),
         continuation,
@@ -165,6 +178,9 @@ impl RowLocker {
         gateway: &mut Gateway,
         responses: Vec<ShardResponse>,
     ) -> SqlResult<JobState> {
+        if self.release_polls > 0 && self.running.is_none() {
+            self.running = gateway.session.txn.surveyed.take();
+        }
         if let Some((lock, status)) = self.accept_locks(gateway, responses)? {
             self.batch_end = self.next;
             if let Some(ConcurrentChange::Moved(shard)) =
@@ -175,6 +191,9 @@ impl RowLocker {
                 return Ok(JobState::LockRows(self));
             }
             gateway.roll_back_after(lock.request.seq);
+            if self.wait_policy != LockWaitPolicy::Wait {
+                return Ok(self.await_release());
+            }
             return Ok(gateway.wait_for_lock(
                 lock.shard,
                 status.blockers,
@@ -206,6 +225,24 @@ impl RowLocker {
             self.batch.requests(self.wait_policy == LockWaitPolicy::Wait),
             JobState::LockRows(self),
         ))
+    }
+
+    /// Whether a lock is worth requesting again, because all of its holders may have ended.
+    fn expects_release(&self, gateway: &Gateway, blockers: &[TxnRef]) -> bool {
+        let is_running = |blocker: &TxnRef| {
+            gateway.is_running(blocker.id)
+                || self.running.as_ref().is_some_and(|running| running.contains(blocker.id))
+        };
+        self.release_polls < MAX_RELEASE_POLLS && !blockers.iter().any(is_running)
+    }
+
+    /// Resumes locking after finding out which transactions are running, or else after a pause.
+    fn await_release(mut self: Box<Self>) -> JobState {
+        self.release_polls += 1;
+        if self.running.is_some() {
+            return JobState::Sleep(Box::new(JobState::LockRows(self)));
+        }
+        JobState::ask(MetadataRequest::Timestamp, JobState::survey(JobState::LockRows(self)))
     }
 
     /// Restarts locking if an UPDATE changes the key of a row only in its latest version.
@@ -276,6 +313,11 @@ impl RowLocker {
                     _ if is_skipped => gateway.roll_back([lock.request.seq]),
                     (Some(change), _) if !gateway.session.txn.is_read_committed() => {
                         return Err(change.error());
+                    }
+                    (_, LockWaitPolicy::SkipLocked | LockWaitPolicy::NoWait)
+                        if is_blocked && self.expects_release(gateway, &status.blockers) =>
+                    {
+                        return Ok(Some((lock, status)));
                     }
                     (_, LockWaitPolicy::SkipLocked) if is_blocked => is_skipped = true,
                     (_, LockWaitPolicy::NoWait) if is_blocked => {

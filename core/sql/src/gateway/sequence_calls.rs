@@ -1,7 +1,8 @@
 //! Performs `nextval`, `currval`, `lastval` and `setval`.
 //!
 //! A gateway reserves CACHE values at a time. Its sessions share them, so values are consecutive on
-//! one gateway, and unique but unordered across gateways.
+//! one gateway, and unique but unordered across gateways. `setval` returns once all gateways have
+//! discarded their reservations.
 
 use super::dml::Continuation;
 use super::state::JobState;
@@ -24,7 +25,7 @@ pub(super) struct SequenceBlock {
     sequence: Rc<Sequence>,
     position: Position,
     remaining: i64,
-    pub(super) reserved_at: Timestamp,
+    reserved_at: Timestamp,
 }
 
 /// The state behind `currval` and `lastval`.
@@ -45,25 +46,16 @@ pub(super) struct SequenceRequest(Rc<Sequence>, SequenceUpdate);
 
 impl SequenceRequest {
     pub(super) fn send(self, next: JobState) -> JobState {
-        let request = match self.1 {
-            // `setval` first needs a timestamp that orders it after all earlier calls.
-            SequenceUpdate::Set { at: Timestamp::ZERO, .. } => MetadataRequest::Timestamp,
-            update => MetadataRequest::UpdateSequence(Rc::clone(&self.0), update),
-        };
+        let request = MetadataRequest::UpdateSequence(Rc::clone(&self.0), self.1);
         JobState::ask(request, JobState::AwaitSequence(self, Box::new(next)))
     }
 
     pub(super) fn advance(
-        mut self,
+        self,
         gateway: &mut Gateway,
         next: JobState,
         input: &Responses,
     ) -> JobState {
-        if let (SequenceUpdate::Set { at, .. }, Ok(now)) = (&mut self.1, input.timestamp()) {
-            *at = now;
-            return self.send(next);
-        }
-
         let Self(sequence, update) = self;
         let old = gateway.sequence_blocks.remove(&sequence.id);
         if let (
@@ -77,8 +69,10 @@ impl SequenceRequest {
                 adjacent.unwrap_or(SequenceBlock { sequence, position, remaining: 0, reserved_at });
             block.remaining = block.remaining.saturating_add(count);
             gateway.sequence_blocks.insert(block.sequence.id.clone(), block);
+            // The reply may have been overtaken by the news of a later `setval`.
+            gateway.discard_reservations_before_setval();
         }
-        next
+        if matches!(update, SequenceUpdate::Set(_)) { JobState::survey(next) } else { next }
     }
 }
 
@@ -248,10 +242,13 @@ impl Gateway {
         if position.is_called {
             self.session.sequences.values.insert(sequence.id.clone(), position.value);
         }
-        Ok(CallStep::Request(SequenceRequest(
-            sequence,
-            SequenceUpdate::Set { position, expected: None, at: Timestamp::ZERO },
-        )))
+        Ok(CallStep::Request(SequenceRequest(sequence, SequenceUpdate::Set(position))))
+    }
+
+    pub(super) fn discard_reservations_before_setval(&mut self) {
+        self.sequence_blocks.retain(|id, block| {
+            self.setval_times.get(id).is_none_or(|set_at| *set_at < block.reserved_at)
+        });
     }
 
     /// The request to send, if any, before `nextval` can be called `demand` times.
@@ -283,10 +280,9 @@ impl Gateway {
             .extract_if(.., |_, block| catalog.sequences.values().all(|it| *it != block.sequence));
         stale
             .map(|(_, SequenceBlock { sequence, position, remaining, .. })| {
-                let update = SequenceUpdate::Set {
-                    position,
-                    expected: Some(sequence.skip(position, remaining)),
-                    at: self.now,
+                let update = SequenceUpdate::Release {
+                    used_until: position,
+                    reserved_until: sequence.skip(position, remaining),
                 };
                 MetadataRequest::UpdateSequence(sequence, update)
             })

@@ -13,6 +13,7 @@ use super::row_locks::RowLocker;
 use super::schema_change::SchemaPhase;
 use super::sequence_calls::{SequenceCalls, SequenceRequest};
 use super::snapshot::SnapshotPhase;
+use super::survey::SurveyPhase;
 use super::write::WriteExecution;
 use super::{Gateway, Reply};
 use crate::metadata::MetadataRequest;
@@ -38,6 +39,7 @@ pub(super) enum JobState {
 
     Start(Rc<Statement>),
     Snapshot(SnapshotPhase, Box<Self>),
+    Survey(SurveyPhase, Box<Self>),
     Plan(Rc<Statement>),
     /// A running query, and the consumer of its rows.
     Read(Box<QueryExecution>, Continuation),

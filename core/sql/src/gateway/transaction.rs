@@ -13,7 +13,7 @@ use super::{Footprint, Gateway, PreparedStatements};
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
 use crate::parse::statement::{IsolationLevel, TransactionModes};
 use crate::shard::{ShardRequest, TableColumn};
-use crate::txn::{RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
+use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
 use crate::value::Row;
 use crate::variables::Variables;
 use crate::{SqlError, SqlResult, SqlState};
@@ -123,6 +123,8 @@ pub(super) struct Transaction {
     /// Each savepoint's name and the `last_seq` at its creation.
     pub(super) savepoints: Vec<(String, u32)>,
     pub(super) cursors: Cursors,
+    /// The live transactions according to the survey that has just finished.
+    pub(super) surveyed: Option<LiveTxns>,
     /// Requests to send along with the next round. Only their errors matter.
     pub(super) notifications: Vec<MetadataRequest>,
 }
@@ -254,6 +256,11 @@ impl Gateway {
         let result = action(self);
         core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
         result
+    }
+
+    /// Whether one of this gateway's other sessions is running the transaction.
+    pub(super) fn is_running(&self, txn: TxnId) -> bool {
+        self.sessions.values().any(|session| session.txn.id == Some(txn))
     }
 
     pub(super) fn is_serializable(&self) -> bool {

@@ -4,7 +4,7 @@
 
 use super::{GatewayReport, MetadataResponse, MetadataService};
 use crate::statistics::Estimates;
-use crate::txn::LiveTxns;
+use crate::txn::{LiveTxns, Timestamp};
 use alloc::rc::Rc;
 use shardlab_base::Time;
 
@@ -30,6 +30,14 @@ impl MetadataService {
             decided: self.decided_prepared(),
             is_worker: self.current_reports(now).next().is_some_and(|it| Rc::ptr_eq(it, report)),
         }
+    }
+
+    pub(super) fn survey(&mut self, since: Timestamp, now: Time) -> MetadataResponse {
+        if self.current_reports(now).any(|report| report.informed_at < since) {
+            return MetadataResponse::RetryLater;
+        }
+        self.expire_txns(now);
+        MetadataResponse::Live(self.live.clone())
     }
 
     /// The reports of the gateways whose lease has not expired.

@@ -4,6 +4,7 @@
 //! rebuilt after a failover or fails safe: gateways report their transactions and lock waits again,
 //! and serializable transactions that the new leader does not know are aborted.
 
+mod calls;
 mod liveness;
 mod prepared;
 mod schema_lock;
@@ -11,12 +12,13 @@ mod sequences;
 mod ssi;
 mod wire;
 
+pub use calls::{CallIdentity, Caller};
 pub use sequences::SequenceUpdate;
 pub(crate) use ssi::predicate_locks;
 pub use ssi::{PredicateLock, WrittenRow};
 pub use wire::{
-    GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, Participants, PreparedTxn,
-    SequenceId, SerializableMode,
+    DecidedTxn, GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, Participants,
+    PreparedTxn, SequenceId, SerializableMode,
 };
 
 use crate::catalog::Catalog;
@@ -45,6 +47,8 @@ pub struct Metadata {
     feed_cursors: BTreeMap<String, Timestamp>,
     prepared: BTreeMap<String, prepared::Registration>,
     schema_lock: schema_lock::SchemaLock,
+    /// The recent calls that changed this state.
+    calls: calls::CallLog,
 }
 
 impl Metadata {
@@ -80,6 +84,8 @@ pub struct ServiceConfig {
 pub struct MetadataService {
     config: ServiceConfig,
     durable: Rc<Metadata>,
+    /// All recent calls, including those in `durable`.
+    calls: calls::CallLog,
     /// The latest timestamp issued.
     clock: Timestamp,
     /// No transaction has a higher ID.
@@ -101,6 +107,7 @@ impl MetadataService {
         let clock = Timestamp { term, ..Timestamp::ZERO };
         Self {
             config,
+            calls: durable.calls.clone(),
             durable,
             clock,
             last_txn: clock,
@@ -131,9 +138,14 @@ impl MetadataService {
         durable
     }
 
+    /// Executes a request. One that a network may have duplicated or delayed needs `handle_call`.
     pub fn handle(&mut self, request: &MetadataRequest, now: Time) -> MetadataReply {
         self.clock.tick = self.clock.tick.saturating_add(1);
         let response = self.dispatch(request, now);
+        self.reply(response)
+    }
+
+    fn reply(&self, response: SqlResult<MetadataResponse>) -> MetadataReply {
         MetadataReply {
             now: self.clock,
             catalog: Rc::clone(&self.durable.catalog),
@@ -182,7 +194,7 @@ impl MetadataService {
             }
             Request::RegisterPrepared { name, txn } => self.register_prepared(name, txn).map(done),
             Request::DecidePrepared { name, commit } => {
-                self.decide_prepared(name, *commit).map(Response::Prepared)
+                self.decide_prepared(name, *commit).map(Response::Decided)
             }
             Request::ForgetPrepared(txn) => {
                 self.forget_prepared(*txn);
@@ -199,6 +211,7 @@ impl MetadataService {
                 self.advance_feed(name, *acknowledged).map(Response::Timestamp)
             }
             Request::Heartbeat(report) => Ok(self.heartbeat(report, now)),
+            Request::Survey(since) => Ok(self.survey(*since, now)),
             Request::Retention => {
                 self.expire_txns(now);
                 Ok(Response::Retention { live: self.live.clone(), horizon: self.gc_horizon(now) })

@@ -1,7 +1,7 @@
 //! The registry of PREPARE TRANSACTION. A registered transaction stays live without a gateway.
 
-use super::{Metadata, MetadataService, PreparedTxn};
-use crate::txn::{TxnId, restart_error};
+use super::{DecidedTxn, Metadata, MetadataService, PreparedTxn};
+use crate::txn::{Timestamp, TxnId, restart_error};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
 use alloc::rc::Rc;
@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub(super) struct Registration {
     txn: Rc<PreparedTxn>,
+    prepared_at: Timestamp,
     /// Whether the transaction commits, once a client has decided.
     decision: Option<bool>,
 }
@@ -45,19 +46,19 @@ impl MetadataService {
             .any(|it| it.txn.is_serializable && it.id().term != self.clock.term)
     }
 
-    pub(super) fn decided_prepared(&self) -> Vec<(String, bool)> {
-        self.durable
-            .prepared
-            .iter()
-            .filter_map(|(name, it)| Some((name.clone(), it.decision?)))
-            .collect()
+    pub(super) fn prepared_at(&self, name: &str) -> Option<Timestamp> {
+        self.durable.prepared.get(name).map(|registration| registration.prepared_at)
+    }
+
+    pub(super) fn decided_prepared(&self) -> Vec<DecidedTxn> {
+        let decided = |registration: &Registration| {
+            Some(DecidedTxn { txn: Rc::clone(&registration.txn), commit: registration.decision? })
+        };
+        self.durable.prepared.values().filter_map(decided).collect()
     }
 
     pub(super) fn register_prepared(&mut self, name: &str, txn: &Rc<PreparedTxn>) -> SqlResult<()> {
         let id = txn.context.txn.id;
-        if self.is_prepared(id) {
-            return Ok(());
-        }
         if self.durable.prepared.contains_key(name) {
             let message = format!("transaction identifier \"{name}\" is already in use");
             return Err(SqlError::new(SqlState::DuplicateObject, message));
@@ -69,24 +70,20 @@ impl MetadataService {
         if txn.is_serializable {
             self.ssi.prepare(id)?;
         }
-        self.durable_mut()
-            .prepared
-            .insert(name.into(), Registration { txn: Rc::clone(txn), decision: None });
+        let registration =
+            Registration { txn: Rc::clone(txn), prepared_at: self.clock, decision: None };
+        self.durable_mut().prepared.insert(name.into(), registration);
         Ok(())
     }
 
-    pub(super) fn decide_prepared(
-        &mut self,
-        name: &str,
-        commit: bool,
-    ) -> SqlResult<Rc<PreparedTxn>> {
+    pub(super) fn decide_prepared(&mut self, name: &str, commit: bool) -> SqlResult<DecidedTxn> {
         let registration = self.durable_mut().prepared.get_mut(name);
         let Some(registration) = registration.filter(|it| it.decision != Some(!commit)) else {
             let message = format!("prepared transaction with identifier \"{name}\" does not exist");
             return Err(SqlError::new(SqlState::UndefinedObject, message));
         };
         registration.decision = Some(commit);
-        Ok(Rc::clone(&registration.txn))
+        Ok(DecidedTxn { txn: Rc::clone(&registration.txn), commit })
     }
 
     pub(super) fn forget_prepared(&mut self, txn: TxnId) {

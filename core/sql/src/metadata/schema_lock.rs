@@ -15,14 +15,19 @@ use shardlab_base::Time;
 pub(super) struct SchemaLock {
     /// The latest holder. Holders have increasing IDs, so a delayed request cannot regain the lock.
     latest: TxnId,
-    is_held: bool,
+    /// When the latest holder acquired the lock; `None` once it has released it.
+    held_since: Option<Timestamp>,
     /// The transaction that produced the current catalog.
     last_committed: TxnId,
 }
 
 impl SchemaLock {
     pub(super) fn holder(self) -> Option<TxnId> {
-        self.is_held.then_some(self.latest)
+        self.held_since.map(|_| self.latest)
+    }
+
+    pub(super) fn held_since(self) -> Option<Timestamp> {
+        self.held_since
     }
 }
 
@@ -41,9 +46,10 @@ pub(super) enum Drain {
 impl MetadataService {
     pub(super) fn lock_schema(&mut self, txn: TxnId) -> MetadataResponse {
         let lock = self.durable.schema_lock;
-        if !lock.is_held && txn > lock.latest {
+        if lock.holder().is_none() && txn > lock.latest {
             self.postponed_drains = 0;
-            self.durable_mut().schema_lock = SchemaLock { latest: txn, is_held: true, ..lock };
+            let held_since = Some(self.clock);
+            self.durable_mut().schema_lock = SchemaLock { latest: txn, held_since, ..lock };
         }
         self.check_schema_lock(txn)
             .map_or(MetadataResponse::RetryLater, |()| MetadataResponse::Done)
@@ -105,13 +111,6 @@ impl MetadataService {
     }
 
     pub(super) fn commit_schema(&mut self, txn: TxnId, catalog: &Rc<Catalog>) -> SqlResult<()> {
-        if self.durable.schema_lock.last_committed == txn {
-            return Ok(());
-        }
-        if self.durable.schema_lock.last_committed > txn {
-            let message = "the outcome is unknown because a later schema change has committed";
-            return Err(SqlError::new(SqlState::StatementCompletionUnknown, message));
-        }
         self.check_schema_lock(txn)?;
         if !matches!(self.drain, Drain::Complete(drained) if drained <= catalog.version) {
             return Err(restart_error("the controller failed over during the schema change"));
@@ -119,7 +118,7 @@ impl MetadataService {
         self.drain = Drain::Off;
         let durable = self.durable_mut();
         durable.catalog = Rc::clone(catalog);
-        durable.schema_lock = SchemaLock { latest: txn, is_held: false, last_committed: txn };
+        durable.schema_lock = SchemaLock { latest: txn, held_since: None, last_committed: txn };
         durable.sequence_states.retain(|id, _| catalog.sequences.values().any(|it| it.id == *id));
         Rc::make_mut(&mut durable.setval_times)
             .retain(|id, _| durable.sequence_states.contains_key(id));
@@ -134,7 +133,7 @@ impl MetadataService {
     /// predecessor has ended on all shards.
     pub(super) fn abort_schema_change(&mut self, txn: TxnId) -> Outcome {
         if self.durable.schema_lock.holder() == Some(txn) {
-            self.durable_mut().schema_lock.is_held = false;
+            self.durable_mut().schema_lock.held_since = None;
             self.drain = Drain::Off;
         }
         match self.durable.schema_lock.last_committed == txn {

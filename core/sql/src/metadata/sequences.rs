@@ -3,27 +3,23 @@
 use super::{MetadataResponse, MetadataService};
 use crate::SqlResult;
 use crate::sequence::{Position, Sequence};
-use crate::txn::{Timestamp, restart_error};
+use crate::txn::restart_error;
 use alloc::rc::Rc;
 
 #[derive(Clone, Copy, Debug)]
 pub enum SequenceUpdate {
-    /// Reserves this many values. A retransmission leaves a gap.
+    /// Reserves this many values.
     Reserve(i64),
-    Set {
-        position: Position,
-        /// If present, the update applies only at this position.
-        expected: Option<Position>,
-        /// Orders the updates, so that a delayed duplicate cannot rewind the sequence.
-        at: Timestamp,
-    },
+    /// `setval`.
+    Set(Position),
+    /// Gives back the unused end of a reservation, unless later values have been reserved.
+    Release { used_until: Position, reserved_until: Position },
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SequenceState {
     position: Position,
     restart_count: u64,
-    set_at: Timestamp,
 }
 
 impl MetadataService {
@@ -34,8 +30,7 @@ impl MetadataService {
         update: SequenceUpdate,
     ) -> SqlResult<MetadataResponse> {
         if !self.durable.catalog.sequences.values().any(|it| **it == *sequence) {
-            let is_conditional = matches!(update, SequenceUpdate::Set { expected: Some(_), .. });
-            return if is_conditional {
+            return if matches!(update, SequenceUpdate::Release { .. }) {
                 Ok(MetadataResponse::Done)
             } else {
                 Err(restart_error("the sequence was altered"))
@@ -48,17 +43,16 @@ impl MetadataService {
         let before = state.position;
         match update {
             SequenceUpdate::Reserve(count) => state.position = sequence.skip(before, count),
-            SequenceUpdate::Set { position, expected, at } if at > state.set_at => {
-                state.set_at = at;
-                state.position =
-                    if expected.is_none_or(|it| it == before) { position } else { before };
-                if expected.is_none() {
-                    let now = self.clock;
-                    Rc::make_mut(&mut self.durable_mut().setval_times)
-                        .insert(sequence.id.clone(), now);
+            SequenceUpdate::Set(position) => {
+                state.position = position;
+                let now = self.clock;
+                Rc::make_mut(&mut self.durable_mut().setval_times).insert(sequence.id.clone(), now);
+            }
+            SequenceUpdate::Release { used_until, reserved_until } => {
+                if before == reserved_until {
+                    state.position = used_until;
                 }
             }
-            SequenceUpdate::Set { .. } => {}
         }
         Ok(MetadataResponse::SequencePosition(before))
     }

@@ -1,4 +1,4 @@
-//! Requests to the metadata service. All are safe to retransmit.
+//! Requests to the metadata service. `calls` makes them safe to duplicate and delay.
 
 use super::{PredicateLock, SequenceUpdate, WrittenRow};
 use crate::SqlResult;
@@ -79,6 +79,9 @@ pub enum MetadataRequest {
         acknowledged: Timestamp,
     },
     Heartbeat(Rc<GatewayReport>),
+    /// Returns the live transactions, once every gateway has reported after receiving a reply with
+    /// at least this timestamp.
+    Survey(Timestamp),
     /// Asks which transactions and versions the shards still have to keep.
     Retention,
 }
@@ -109,11 +112,27 @@ pub struct PreparedTxn {
     pub(crate) is_serializable: bool,
 }
 
+/// A prepared transaction whose outcome a client has chosen, but which is not finished yet.
+#[derive(Clone, Debug)]
+pub struct DecidedTxn {
+    pub(crate) txn: Rc<PreparedTxn>,
+    pub(crate) commit: bool,
+}
+
+impl DecidedTxn {
+    #[must_use]
+    pub fn id(&self) -> TxnId {
+        self.txn.context.txn.id
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct GatewayReport {
     pub gateway: usize,
     /// Orders the gateway's reports: its boot time, then a counter.
     pub(crate) seq: (u64, u64),
+    /// The timestamp of the latest reply that the gateway has received.
+    pub(crate) informed_at: Timestamp,
     pub(crate) live: LiveTxns,
     pub(crate) wants_grant: bool,
     /// Serializable commits since the last report, which may overtake their `CommitSerializable`.
@@ -128,15 +147,17 @@ pub enum MetadataResponse {
     Done,
     /// The request cannot complete until another transaction ends.
     RetryLater,
+    /// No request of the call was executed, because the target of one may be newer than the call.
+    Outdated,
     Timestamp(Timestamp),
     Outcome(Outcome),
     Block(Range<i64>),
     SequencePosition(Position),
-    Prepared(Rc<PreparedTxn>),
+    Decided(DecidedTxn),
+    Live(LiveTxns),
     Gossip {
         estimates: Rc<Estimates>,
-        /// Prepared transactions that are decided but unfinished, and whether each commits.
-        decided: Vec<(String, bool)>,
+        decided: Vec<DecidedTxn>,
         /// The gateway is the first live one, which does the cluster's background work.
         is_worker: bool,
         /// The gateway may derive the IDs of local transactions from the reply's timestamp.

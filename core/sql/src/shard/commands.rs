@@ -49,7 +49,7 @@ impl ShardStore {
         effects: &mut Effects,
     ) -> SqlResult<ShardResponse> {
         let id = context.txn.id;
-        let is_finish = matches!(request, ShardRequest::Finish(_));
+        let is_finish = matches!(request, ShardRequest::Finish(_) | ShardRequest::AbortUnprepared);
         if let Some(record) = self.state.records.get(&id)
             && (is_finish || record.receipt.outcome != Some(Outcome::Aborted))
         {
@@ -57,6 +57,12 @@ impl ShardStore {
         }
         if let ShardRequest::Finish(outcome) = request {
             return Ok(self.finish(id, *outcome, Receipt::default(), effects));
+        }
+        if matches!(request, ShardRequest::AbortUnprepared) {
+            if !self.state.active.get(&id).is_some_and(ShardTxn::has_yet_to_vote) {
+                return Ok(ShardResponse::Done);
+            }
+            return Ok(self.finish(id, Outcome::Aborted, Receipt::default(), effects));
         }
         let is_known = self.state.active.contains_key(&id) || self.state.records.contains_key(&id);
         if request.commits_in_one_phase() && !is_known && id < self.state.oldest_txn {

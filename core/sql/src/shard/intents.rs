@@ -98,6 +98,11 @@ impl ShardTxn {
         self.intents.keys()
     }
 
+    /// Whether the transaction cannot commit on another shard before it has prepared on this one.
+    pub(super) fn has_yet_to_vote(&self) -> bool {
+        !self.intents.is_empty() && self.prepared_at.is_none()
+    }
+
     pub(super) fn has_written(&self, table: &str, row_id: i64) -> bool {
         self.intents.get(table).is_some_and(|chains| chains.contains_key(&row_id))
     }

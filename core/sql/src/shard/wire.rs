@@ -63,6 +63,8 @@ pub enum ShardRequest {
     },
     /// Ends the transaction with this outcome unless it already has one, and returns the actual one.
     Finish(Outcome),
+    /// Aborts the transaction if it has written here and not prepared. Returns its outcome, if any.
+    AbortUnprepared,
     /// Waits for all other transactions to end, then rejects those that began before the timestamp.
     Fence(Timestamp),
     /// Stores copied rows out of sight, until the schema change commits.

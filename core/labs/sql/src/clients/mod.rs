@@ -22,10 +22,9 @@ use shardlab_base::Time;
 use shardlab_base::machine::Input;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_workload::ADMIN_CLIENT;
 use shardlab_workload::{Action, Traffic, TrafficSpec};
-use status::ClientStatus;
+use status::{BlockEffect, ClientStatus};
 
 #[derive(Clone, Debug)]
 pub struct Clients {
@@ -51,9 +50,7 @@ struct QueuedStatement {
     text: Rc<str>,
     /// The time of the `run` command; `None` unless the statement is its first.
     submitted_at: Option<Time>,
-    /// The script has an open BEGIN block.
-    in_block: bool,
-    is_rollback: bool,
+    effect: BlockEffect,
 }
 
 impl Clients {
@@ -179,13 +176,8 @@ impl Clients {
                     .unwrap_or_default()
                     .into(),
                 submitted_at: (position == 0).then_some(ctx.now),
-                in_block: script.status.in_txn_block,
-                is_rollback: matches!(
-                    statement,
-                    Statement::Transaction(TransactionControl::Rollback)
-                ),
+                effect: BlockEffect::of(statement),
             });
-            script.status.record_sent(statement);
         }
         self.start_next(&command.client, ctx);
     }
@@ -196,11 +188,13 @@ impl Clients {
         };
         let Some(next) = script.queue.pop_front() else { return };
         script.is_running = true;
+        let expects_block = script.status.in_txn_block;
+        script.status.record_attempted(next.effect);
         let (client, since) =
             (ClientId::Scripted(Rc::clone(name)), next.submitted_at.unwrap_or(ctx.now));
         ctx.trace(SqlEvent::Started { client: Rc::clone(name), text: Rc::clone(&next.text) });
-        let refusal = match (next.in_block, self.pool.in_block(&client)) {
-            (true, false) if !next.is_rollback => {
+        let refusal = match (expects_block, self.pool.in_block(&client)) {
+            (true, false) if next.effect != BlockEffect::Rollback => {
                 Some(StatementResult::Error(status::transaction_lost()))
             }
             (false, false) if ctx.now.since(since) > self.config.statement_timeout() => {
@@ -224,7 +218,10 @@ impl Clients {
         let Some(script) = self.scripts.get_mut(name) else { return };
         script.is_running = false;
         if outcome.result.reply().is_none() {
-            while script.queue.pop_front_if(|it| it.submitted_at.is_none()).is_some() {}
+            while let Some(skipped) = script.queue.pop_front_if(|next| next.submitted_at.is_none())
+            {
+                script.status.record_skipped(skipped.effect);
+            }
         }
         ctx.trace(SqlEvent::Completed(Rc::new(outcome)));
         self.start_next(name, ctx);

@@ -216,6 +216,7 @@ impl Pool {
         let is_limited = !is_scripted && *client != ClientId::Workload(ADMIN_CLIENT);
         let request = StatementRequest {
             limits: is_limited.then(|| Rc::clone(&self.limits)),
+            booted_at: self.booted_at,
             epoch,
             connection: id,
             seq: statement.seq,

@@ -12,44 +12,61 @@ use shardlab_sql::{SqlError, SqlState};
 pub const TRANSACTION_LOST: &str =
     "current transaction was lost, commands ignored until end of transaction block";
 
-/// A session's transaction status, as implied by the statements that its client has sent.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct ClientStatus {
-    /// The client has sent BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
-    pub(super) in_txn_block: bool,
-    /// The client has set a savepoint in this or an earlier block. The flag is never cleared: an
-    /// error skips the rest of its request, so a COMMIT that was sent may not have run, leaving the
-    /// savepoint's block open. A later ROLLBACK TO is therefore assumed to resume that block.
-    has_savepoint: bool,
+/// The effect of a statement on its transaction block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum BlockEffect {
+    Begin,
+    Savepoint,
+    RollbackToSavepoint,
+    Rollback,
+    /// COMMIT or PREPARE TRANSACTION, which end the block even if they fail.
+    Commit,
+    None,
 }
 
-impl ClientStatus {
-    /// Accounts for one more statement sent.
-    pub(super) fn record_sent(&mut self, statement: &Statement) {
-        match statement {
-            Statement::Transaction(TransactionControl::Begin(_)) => self.in_txn_block = true,
-            Statement::Transaction(TransactionControl::Savepoint(_)) => {
-                self.has_savepoint |= self.in_txn_block;
-            }
-            Statement::Transaction(TransactionControl::RollbackTo(_)) => {
-                self.in_txn_block |= self.has_savepoint;
-            }
-            _ if ends_txn_block(statement) => self.in_txn_block = false,
-            _ => {}
+impl BlockEffect {
+    pub(super) fn of(statement: &Statement) -> Self {
+        let Statement::Transaction(control) = statement else { return Self::None };
+        match control {
+            TransactionControl::Begin(_) => Self::Begin,
+            TransactionControl::Savepoint(_) => Self::Savepoint,
+            TransactionControl::RollbackTo(_) => Self::RollbackToSavepoint,
+            TransactionControl::Rollback => Self::Rollback,
+            TransactionControl::Commit | TransactionControl::Prepare(_) => Self::Commit,
+            _ => Self::None,
         }
     }
 }
 
-/// Whether a statement ends its transaction block, even if it fails.
-fn ends_txn_block(statement: &Statement) -> bool {
-    matches!(
-        statement,
-        Statement::Transaction(
-            TransactionControl::Commit
-                | TransactionControl::Rollback
-                | TransactionControl::Prepare(_)
-        )
-    )
+/// Whether a script means its next statement to be part of a transaction block.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct ClientStatus {
+    /// The script has passed BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
+    pub(super) in_txn_block: bool,
+    /// The latest block has a savepoint, and no statement that ends the block has been attempted.
+    /// If an error has skipped the block's COMMIT, a later ROLLBACK TO therefore resumes the block.
+    has_savepoint: bool,
+}
+
+impl ClientStatus {
+    /// Accounts for a statement that the script is about to run.
+    pub(super) fn record_attempted(&mut self, effect: BlockEffect) {
+        self.record_skipped(effect);
+        if matches!(effect, BlockEffect::Commit | BlockEffect::Rollback) {
+            self.has_savepoint = false;
+        }
+    }
+
+    /// Accounts for a statement that follows an error in the same `run`.
+    pub(super) fn record_skipped(&mut self, effect: BlockEffect) {
+        match effect {
+            BlockEffect::Begin => self.in_txn_block = true,
+            BlockEffect::Savepoint => self.has_savepoint |= self.in_txn_block,
+            BlockEffect::RollbackToSavepoint => self.in_txn_block |= self.has_savepoint,
+            BlockEffect::Commit | BlockEffect::Rollback => self.in_txn_block = false,
+            BlockEffect::None => {}
+        }
+    }
 }
 
 /// Whether the statement may have committed something if its connection broke.

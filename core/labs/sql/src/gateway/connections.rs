@@ -83,6 +83,10 @@ impl Gateway {
         if request.epoch != peer.epoch || peer.last_ping.has_closed(id) {
             return ctx.send(from, Message::Pong(peer.epoch));
         }
+        // Until a restarted node's keep-alive arrives, its connection IDs may name old sessions.
+        if request.booted_at != peer.last_ping.booted_at {
+            return;
+        }
         peer.last_heard = ctx.now;
         match connections.open.get(&id) {
             Some(Connection { request: last, outcome: Some(outcome) })

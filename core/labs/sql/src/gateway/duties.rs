@@ -1,7 +1,7 @@
 //! Heartbeats, and the work that a gateway does for the cluster rather than for a client.
 //!
-//! The metadata service names one live gateway as the *worker*. Its duties are ordinary statements,
-//! which remain safe if two gateways briefly both act as the worker.
+//! The metadata service names one live gateway as the *worker*. Most of its duties are ordinary
+//! statements. All remain safe if two gateways briefly both act as the worker.
 
 use super::Gateway;
 use super::connections::new_job;
@@ -9,7 +9,7 @@ use super::task::Origin;
 use crate::SqlEvent;
 use crate::event::{SYSTEM_CLIENT, StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
-use crate::message::{CallId, MetadataCall, StatementRequest};
+use crate::message::{CallId, StatementRequest};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
@@ -17,8 +17,8 @@ use alloc::string::String;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::SqlState;
-use shardlab_sql::metadata::{MetadataReply, MetadataResponse};
-use shardlab_sql::txn::{Timestamp, TxnRef};
+use shardlab_sql::metadata::{DecidedTxn, MetadataReply, MetadataResponse};
+use shardlab_sql::txn::{Timestamp, TxnId, TxnRef};
 
 /// Followers learn a closed timestamp within about this many ticks.
 const CLOSED_LAG_TICKS: u64 = 3;
@@ -33,6 +33,8 @@ pub(super) struct Duties {
     timestamps: VecDeque<(Time, Timestamp)>,
     /// When to run each statement that the cluster currently needs.
     due: BTreeMap<String, Time>,
+    /// When to finish each prepared transaction that is decided but still registered.
+    finish_at: BTreeMap<TxnId, Time>,
     /// The number of groups when a user cancelled the automatic ADD SHARD.
     cancelled_at_groups: usize,
     started: u32,
@@ -50,10 +52,10 @@ impl Gateway {
             heartbeats.pop_front();
         }
         heartbeats.push_back((id.task, ctx.now));
-        self.router.send_metadata(
-            &[MetadataCall { id, requests: [self.engine.heartbeat()].into() }].into(),
-            ctx,
-        );
+        // A heartbeat has no task, so this also gives up on the previous one.
+        self.router.calls.retain_tasks(|task| self.tasks.contains_key(&task));
+        let call = self.router.calls.open(id, [self.engine.heartbeat()].into(), Timestamp::ZERO);
+        self.router.send_metadata(&[call].into(), ctx);
     }
 
     pub(super) fn on_heartbeat_reply(
@@ -78,7 +80,8 @@ impl Gateway {
         self.duties.heartbeats.retain(|(task, _)| *task > id.task);
         self.duties.timestamps.extend(self.config.spec.max_staleness.map(|_| (sent_at, reply.now)));
         self.engine.observe(reply);
-        let needed = if *is_worker { self.needed_statements(decided) } else { BTreeMap::new() };
+        self.finish_decided(if *is_worker { decided } else { &[] }, sent_at, ctx);
+        let needed = if *is_worker { self.needed_statements() } else { BTreeMap::new() };
         self.duties.due.retain(|text, _| needed.contains_key(text));
         for (text, interval) in needed {
             let is_running = self
@@ -90,6 +93,20 @@ impl Gateway {
                 *due = sent_at + interval;
                 self.start_duty(&text, ctx);
             }
+        }
+    }
+
+    /// Finishes the prepared transactions whose own gateways have failed to do so in time.
+    fn finish_decided(&mut self, decided: &[DecidedTxn], now: Time, ctx: &mut ProcessContext<'_>) {
+        let previous = core::mem::take(&mut self.duties.finish_at);
+        let next_attempt = now + self.config.statement_timeout();
+        for txn in decided {
+            let mut due = previous.get(&txn.id()).copied().unwrap_or(next_attempt);
+            if due <= now {
+                due = next_attempt;
+                self.start_task(self.engine.finisher(txn), Origin::Background, ctx);
+            }
+            self.duties.finish_at.insert(txn.id(), due);
         }
     }
 
@@ -107,20 +124,12 @@ impl Gateway {
     }
 
     /// The statements that the cluster needs, each with the delay before and between attempts.
-    fn needed_statements(&self, decided: &[(String, bool)]) -> BTreeMap<String, Duration> {
+    fn needed_statements(&self) -> BTreeMap<String, Duration> {
         let (catalog, mut needed) = (self.engine.catalog(), BTreeMap::new());
         for (name, _) in catalog.feeds.iter().filter(|(_, feed)| feed.is_for_index) {
             needed.insert(
                 format!("refresh index \"{}\"", name.replace('"', "\"\"")),
                 self.config.spec.index_refresh,
-            );
-        }
-        // The gateway that received the decision has this long to finish by itself.
-        for (name, commit) in decided {
-            let verb = if *commit { "commit" } else { "rollback" };
-            needed.insert(
-                format!("{verb} prepared '{}'", name.replace('\'', "''")),
-                self.config.statement_timeout(),
             );
         }
         // A new group would stay empty if there were no logical shard to spare.
@@ -141,6 +150,7 @@ impl Gateway {
         self.duties.started += 1;
         let connection = u32::MAX - self.duties.started;
         let request = StatementRequest {
+            booted_at: Time::ZERO,
             epoch: 0,
             connection,
             seq: 0,

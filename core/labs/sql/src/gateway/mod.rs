@@ -1,6 +1,7 @@
 //! A gateway node: runs the engine's jobs over the network. It never writes to its disk.
 
 mod admission;
+mod calls;
 mod connections;
 mod duties;
 mod round;
@@ -20,6 +21,7 @@ use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Input;
 use shardlab_sql::gateway::{Gateway as Engine, ReshardProgress};
+use shardlab_sql::metadata::Caller;
 use task::{Origin, Task};
 
 #[derive(Clone, Debug)]
@@ -45,15 +47,17 @@ impl Gateway {
     ) -> Self {
         // The monotonic clock keeps running across restarts.
         let incarnation = ctx.now.0 + 1;
+        let nonce = ctx.rng.next_u64();
+        let caller = Caller { gateway: index, booted_at: ctx.now, nonce };
         let mut gateway = Self {
             config: Rc::clone(config),
             engine: Engine::new(config.settings(), index, incarnation),
-            router: router::Router::new(config),
+            router: router::Router::new(config, caller),
             connections: connections::Connections::default(),
             duties: duties::Duties::default(),
             admission: admission::Admission::new(ctx.now),
             tasks: BTreeMap::new(),
-            last_task_id: ctx.rng.next_u64() / 2,
+            last_task_id: nonce / 2,
             work: WorkQueue::new(config.spec.time_per_row),
         };
         config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
@@ -117,7 +121,9 @@ impl Gateway {
         self.router.on_metadata_replies(from, batch);
         for (id, replies) in &batch.replies {
             self.on_heartbeat_reply(*id, replies, ctx);
-            self.update_round(*id, ctx, |round, _, _| round.on_metadata(replies));
+            self.update_round(*id, ctx, |round, router, ctx| {
+                round.on_metadata(*id, replies, router, ctx);
+            });
         }
     }
 

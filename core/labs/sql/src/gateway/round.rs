@@ -12,8 +12,9 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
 use shardlab_sql::gateway::{Responses, Round};
-use shardlab_sql::metadata::MetadataReply;
+use shardlab_sql::metadata::{MetadataReply, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::txn::TxnId;
 
 /// Added to the delay with each further rejection of a request.
 const REDIRECT_BACKOFF: Duration = Duration::millis(2);
@@ -147,7 +148,7 @@ impl PendingRound {
         };
         let slots = round.shards.into_iter().enumerate().map(start_slot).collect();
         let call = (!round.metadata.is_empty())
-            .then(|| MetadataCall { id, requests: round.metadata.into() });
+            .then(|| router.calls.open(id, round.metadata.into(), round.sent_after));
         router.queued_metadata.extend(call.clone());
         let metadata_call = call.map(|call| (call, ctx.now + router.config.retransmit_timeout()));
         Self { started_at: ctx.now, slots, metadata_call, metadata_replies: Vec::new() }
@@ -231,10 +232,31 @@ impl PendingRound {
         slot.redirect(Attempt::Leader, router, ctx.now);
     }
 
-    pub(super) fn on_metadata(&mut self, replies: &[MetadataReply]) {
-        if self.metadata_call.take().is_some() {
+    pub(super) fn on_metadata(
+        &mut self,
+        id: CallId,
+        replies: &[MetadataReply],
+        router: &mut Router,
+        ctx: &ProcessContext<'_>,
+    ) {
+        let is_answer = |(call, _): &mut (MetadataCall, Time)| call.id == id && !replies.is_empty();
+        let Some((call, _)) = self.metadata_call.take_if(is_answer) else { return };
+        if let [MetadataReply { now, response: Ok(MetadataResponse::Outdated), .. }] = replies {
+            let renewed =
+                router.calls.open(CallId { slot: id.slot + 1, ..id }, call.requests, *now);
+            router.queued_metadata.push(renewed.clone());
+            self.metadata_call = Some((renewed, ctx.now + router.config.retransmit_timeout()));
+        } else {
             self.metadata_replies = replies.to_vec();
         }
+    }
+
+    /// Whether the round waits for a lock that this transaction holds.
+    pub(super) fn is_blocked_by(&self, txn: TxnId) -> bool {
+        self.slots.iter().any(|slot| match &slot.call.request {
+            ShardRequest::AwaitLock(blockers) => blockers.iter().any(|blocker| blocker.id == txn),
+            _ => false,
+        })
     }
 
     pub(super) fn unresponsive(&self) -> Vec<Peer> {

@@ -1,5 +1,6 @@
 //! A gateway's cached knowledge of where shards and leaders are, and its batches of metadata calls.
 
+use super::calls::Calls;
 use crate::Message;
 use crate::config::ClusterConfig;
 use crate::machine::ProcessContext;
@@ -12,6 +13,7 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::metric::Histogram;
 use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
+use shardlab_sql::metadata::Caller;
 
 /// Further calls wait and share a message, so the oracle's load grows with the number of gateways
 /// rather than with the number of clients.
@@ -29,6 +31,7 @@ pub(super) struct Router {
     holders: BTreeMap<ShardId, GroupId>,
     leaders: BTreeMap<GroupId, NodeId>,
     controller_leader: Option<NodeId>,
+    pub(super) calls: Calls,
     pub(super) queued_metadata: Vec<MetadataCall>,
     /// The first call and the send time of each unanswered batch.
     batches: Vec<(CallId, Time)>,
@@ -36,7 +39,7 @@ pub(super) struct Router {
 }
 
 impl Router {
-    pub(super) fn new(config: &Rc<ClusterConfig>) -> Self {
+    pub(super) fn new(config: &Rc<ClusterConfig>, caller: Caller) -> Self {
         let configuration = Rc::clone(&config.layout.initial_config);
         Self {
             config: Rc::clone(config),
@@ -45,6 +48,7 @@ impl Router {
             holders: BTreeMap::new(),
             leaders: BTreeMap::new(),
             controller_leader: None,
+            calls: Calls::new(caller),
             queued_metadata: Vec::new(),
             batches: Vec::new(),
             read_latencies: Histogram::default(),
@@ -145,6 +149,7 @@ impl Router {
 
     pub(super) fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies) {
         self.controller_leader = Some(from);
+        batch.replies.iter().for_each(|(id, _)| self.calls.on_answered(*id));
         self.batches.retain(|(first, _)| batch.replies.first().is_none_or(|(id, _)| id != first));
         if batch.configuration.epoch > self.configuration.epoch {
             self.configuration = Rc::clone(&batch.configuration);

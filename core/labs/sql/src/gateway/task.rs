@@ -1,6 +1,7 @@
 //! Drives one job: sends its rounds, charges its computation and enforces its timeout.
 //!
 //! Waiting for a lock or a schema change restarts the timeout, which only detects silent nodes.
+//! A lock wait does time out if the lock is abandoned, and a silent node prevents its release.
 
 use super::Gateway;
 use super::admission::{self, Decision};
@@ -309,12 +310,33 @@ impl Gateway {
             task.deadline = ctx.now + self.config.statement_timeout();
             return self.step_task(task, Some(round), ctx);
         }
+        if let Origin::Resolver((_, txn)) = task.origin {
+            self.time_out_waiters(txn, &unresponsive, ctx);
+        }
         task.record_round(&round, ctx.now);
+        self.give_up(*task, unresponsive, ctx);
+    }
+
+    /// Ends the statements that wait for an abandoned transaction whose outcome is unavailable.
+    fn time_out_waiters(
+        &mut self,
+        txn: TxnId,
+        unresponsive: &[Peer],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let is_waiter = |_: &u64, task: &mut Box<Task>| matches!(&task.state, State::Awaiting(round) if round.is_blocked_by(txn));
+        let waiters: Vec<_> = self.tasks.extract_if(.., is_waiter).collect();
+        for (_, waiter) in waiters {
+            self.give_up(*waiter, unresponsive.to_vec(), ctx);
+        }
+    }
+
+    fn give_up(&mut self, mut task: Task, unresponsive: Vec<Peer>, ctx: &mut ProcessContext<'_>) {
         let result = match task.job.cancel(&mut self.engine) {
             true => StatementResult::Unknown(unresponsive),
             false => StatementResult::TimedOut(unresponsive),
         };
-        self.finish_task(*task, result, ctx);
+        self.finish_task(task, result, ctx);
     }
 
     fn finish_task(&mut self, task: Task, result: StatementResult, ctx: &mut ProcessContext<'_>) {

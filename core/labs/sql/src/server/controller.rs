@@ -16,7 +16,9 @@ use shardlab_raft::Term;
 use shardlab_sharding::cause::MoveCause;
 use shardlab_sharding::configuration::{CONTROLLER, Configuration, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
-use shardlab_sql::metadata::{Metadata, MetadataRequest, MetadataService};
+use shardlab_sql::metadata::{
+    Metadata, MetadataReply, MetadataRequest, MetadataResponse, MetadataService,
+};
 
 #[derive(Clone, Debug)]
 pub(super) struct MetadataLeader {
@@ -82,23 +84,38 @@ pub(super) fn serve(
         MetadataLeader { term, service, proposed_revision, held: VecDeque::new() }
     });
     let handle = |call: &MetadataCall| {
-        (call.id, call.requests.iter().map(|it| service.handle(it, ctx.now)).collect())
+        let replies = match &call.identity {
+            Some(identity) => service.handle_call(identity, &call.requests, ctx.now),
+            None => call.requests.iter().map(|request| service.handle(request, ctx.now)).collect(),
+        };
+        (call.id, replies)
     };
     let replies =
         Rc::new(MetadataReplies { replies: calls.iter().map(handle).collect(), configuration });
+    let mut answered = calls.iter().zip(&replies.replies);
+    let needs_reports = answered.any(|(call, (_, replies))| awaits_reports(service, call, replies));
     held.push_back((service.durable().revision, from, replies));
-    if service.awaits_reports()
-        && calls
-            .iter()
-            .flat_map(|it| &*it.requests)
-            .any(|it| matches!(it, MetadataRequest::Drain(_)))
-    {
+    if needs_reports {
         config
             .gateways
             .iter()
             .for_each(|gateway| ctx.send(*gateway, Message::ReportNow(service.clock())));
     }
     replicate(server, ctx);
+}
+
+/// Whether a call could not complete for want of the gateways' next heartbeats.
+fn awaits_reports(
+    service: &MetadataService,
+    call: &MetadataCall,
+    replies: &[MetadataReply],
+) -> bool {
+    let response = replies.last().and_then(|reply| reply.response.as_ref().ok());
+    match call.requests.last() {
+        Some(MetadataRequest::Drain(_)) => service.awaits_reports(),
+        Some(MetadataRequest::Survey(_)) => matches!(response, Some(MetadataResponse::RetryLater)),
+        _ => false,
+    }
 }
 
 /// Proposes the latest revision, and sends the replies whose revisions are committed.

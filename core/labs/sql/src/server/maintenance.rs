@@ -79,7 +79,7 @@ pub(super) fn request_retention(server: &mut SqlServer, ctx: &mut ProcessContext
 
 fn send(server: &SqlServer, id: CallId, ctx: &mut ProcessContext<'_>) {
     let message = Message::Metadata(
-        [MetadataCall { id, requests: [MetadataRequest::Retention].into() }].into(),
+        [MetadataCall { id, identity: None, requests: [MetadataRequest::Retention].into() }].into(),
     );
     let leader = server.handler.maintenance.controller_leader;
     for controller in server

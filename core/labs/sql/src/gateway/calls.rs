@@ -1,0 +1,50 @@
+//! Gives each of a gateway's calls to the metadata service an identity.
+//!
+//! The service executes a call at most once, and never after the gateway has said that it stopped
+//! waiting for it. The module `calls` of [`shardlab_sql::metadata`] explains how.
+
+use crate::message::{CallId, MetadataCall};
+use alloc::collections::VecDeque;
+use alloc::rc::Rc;
+use shardlab_sql::metadata::{CallIdentity, Caller, MetadataRequest};
+use shardlab_sql::txn::Timestamp;
+
+/// The calls that a gateway has made since it booted.
+#[derive(Clone, Debug)]
+pub(super) struct Calls {
+    caller: Caller,
+    last_number: u64,
+    /// The calls that are still awaited, each with its number, in ascending order.
+    pending: VecDeque<(u64, CallId)>,
+}
+
+impl Calls {
+    pub(super) fn new(caller: Caller) -> Self {
+        Self { caller, last_number: 0, pending: VecDeque::new() }
+    }
+
+    pub(super) fn open(
+        &mut self,
+        id: CallId,
+        requests: Rc<[MetadataRequest]>,
+        sent_after: Timestamp,
+    ) -> MetadataCall {
+        self.last_number += 1;
+        let (caller, number) = (self.caller, self.last_number);
+        let first_pending = self.pending.front().map_or(number, |(first, _)| *first);
+        self.pending.push_back((number, id));
+        let identity = Some(CallIdentity { caller, number, first_pending, sent_after });
+        MetadataCall { id, identity, requests }
+    }
+
+    pub(super) fn on_answered(&mut self, id: CallId) {
+        if let Some(position) = self.pending.iter().position(|(_, pending)| *pending == id) {
+            self.pending.remove(position);
+        }
+    }
+
+    /// Stops waiting for the calls of the tasks that have ended without an answer.
+    pub(super) fn retain_tasks(&mut self, is_running: impl Fn(u64) -> bool) {
+        self.pending.retain(|(_, id)| is_running(id.task));
+    }
+}
