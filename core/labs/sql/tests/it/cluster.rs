@@ -34,7 +34,7 @@ use shardlab_testkit_sql::concurrent;
 use crate::LABS;
 
 pub(crate) fn completed_statements(session: &Session) -> Vec<CompletedStatement> {
-    let view = session.lab_views::<Process>().next().expect("a SQL cluster");
+    let view = session.final_lab_views::<Process>().next().expect("a SQL cluster");
     view.lab_metrics().expect("SQL metrics").completed.clone()
 }
 
