@@ -75,5 +75,6 @@ mod tests;
 pub use dialect::Dialect;
 pub use error::{SqlError, SqlResult};
 pub use gateway::{Cluster, DefaultSharding, Progress, Reply, Settings};
+pub use parse::{quote_identifier, quote_literal};
 pub use sqlstate::SqlState;
 pub use value::Value;

@@ -12,7 +12,6 @@ mod recorder;
 mod redact;
 mod rows;
 mod sampler;
-mod scanner;
 mod schema;
 mod statement;
 mod statistics;
@@ -26,6 +25,7 @@ use core::mem::take;
 use file::OpenFile;
 use formats::Contents;
 pub use redact::redact;
+use shardlab_sql::parse::scanner;
 pub use template::instantiate;
 
 type Result<T> = core::result::Result<T, String>;

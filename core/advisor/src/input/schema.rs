@@ -22,8 +22,8 @@ const MAX_LISTED: usize = 10;
 const MAX_WARNINGS: usize = 20;
 const MAX_PARTITION_DEPTH: usize = 8;
 /// The beginnings of the importer's warnings that do not affect a design.
-const IRRELEVANT_WARNINGS: [&str; 4] =
-    ["partition bounds", "ownership", "AUTO_INCREMENT", "COLLATE"];
+const IRRELEVANT_WARNINGS: [&str; 6] =
+    ["partition bounds", "ownership", "AUTO_INCREMENT", "COLLATE", "schemas", "index on a single"];
 
 #[derive(Default)]
 pub(super) struct Catalog {

@@ -190,7 +190,8 @@ pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings
 pub(super) fn fingerprint(sql: &str) -> String {
     let is_significant = |it: &Token<'_>| match it.class {
         Class::Word => !it.is_any(&["null", "true", "false", "as"]),
-        class => class == Class::QuotedName || it.is_any(&["=", "<", ">", "+", "-", "*"]),
+        Class::Symbol => it.text.contains(['=', '<', '>', '+', '-', '*']),
+        class => class == Class::QuotedName,
     };
     scan(sql)
         .filter(is_significant)

@@ -10,7 +10,7 @@ use crate::parse::relation_name;
 use crate::plan::{
     ColumnId, ColumnSet, Expr, ExprRewriter, Function, LogicalOp, LogicalPlan, PlanExpr,
 };
-use crate::schema_import::quote_identifier;
+use crate::quote_identifier;
 use crate::sequence::{SequenceFunction, has_call};
 use crate::value::Type;
 use crate::{SqlError, SqlResult, SqlState, Value};

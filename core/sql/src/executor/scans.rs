@@ -7,16 +7,38 @@ use crate::{Dialect, Value, limits};
 /// Receives a table name and conditions that all rows read from it satisfy.
 type ScanVisitor<'v> = &'v mut dyn FnMut(&str, &[PhysicalExpr]);
 
+/// The nodes of a plan that a traversal reports.
+enum PlanPart<'p> {
+    /// A table, and the conditions that all rows read from it satisfy.
+    Scan(&'p str, &'p [PhysicalExpr]),
+    Expr(&'p PhysicalExpr),
+}
+
+type PlanVisitor<'v> = &'v mut dyn FnMut(PlanPart<'_>);
+
 impl PhysicalPlan {
     /// Visits every table scan, including those in subqueries.
     pub(crate) fn for_each_scan(&self, visit: ScanVisitor<'_>) {
-        self.visit_scans(&[], visit);
+        self.visit_parts(&[], &mut |part| {
+            if let PlanPart::Scan(table, filter) = part {
+                visit(table, filter);
+            }
+        });
     }
 
-    fn visit_scans(&self, filter: &[PhysicalExpr], visit: ScanVisitor<'_>) {
+    /// Visits every expression and subexpression, including those in subqueries.
+    pub(crate) fn for_each_expr(&self, visit: &mut dyn FnMut(&PhysicalExpr)) {
+        self.visit_parts(&[], &mut |part| {
+            if let PlanPart::Expr(expr) = part {
+                visit(expr);
+            }
+        });
+    }
+
+    fn visit_parts(&self, filter: &[PhysicalExpr], visit: PlanVisitor<'_>) {
         match self {
             Self::Scan(table, access, _) => {
-                visit(table, filter);
+                visit(PlanPart::Scan(table, filter));
                 if let AccessPath::Index { ranges, .. } = access {
                     visit_exprs(
                         ranges.iter().flat_map(|it| [&it.prefix, &it.low, &it.high]).flatten(),
@@ -27,25 +49,25 @@ impl PhysicalPlan {
             Self::StageOutput(_) => {}
             Self::Values(rows) => visit_exprs(rows.iter().flatten(), visit),
             Self::FunctionScan { calls, .. } => visit_exprs(calls, visit),
-            Self::Probe(probe) => probe.input.for_each_scan(visit),
+            Self::Probe(probe) => probe.input.visit_parts(&[], visit),
             Self::Filter(input, conditions) => {
-                input.visit_scans(conditions, visit);
+                input.visit_parts(conditions, visit);
                 visit_exprs(conditions, visit);
             }
             Self::Project(input, exprs) => {
-                input.for_each_scan(visit);
+                input.visit_parts(&[], visit);
                 visit_exprs(exprs, visit);
             }
             Self::Join(join) => {
-                join.left.for_each_scan(visit);
-                join.right.for_each_scan(visit);
+                join.left.visit_parts(&[], visit);
+                join.right.visit_parts(&[], visit);
                 visit_exprs(
                     join.keys.iter().flat_map(|(left, right)| [left, right]).chain(&join.residual),
                     visit,
                 );
             }
             Self::Aggregate(aggregate) => {
-                aggregate.input.for_each_scan(visit);
+                aggregate.input.visit_parts(&[], visit);
                 visit_exprs(
                     aggregate
                         .calls
@@ -56,7 +78,7 @@ impl PhysicalPlan {
                 );
             }
             Self::Window(input, windows) => {
-                input.for_each_scan(visit);
+                input.visit_parts(&[], visit);
                 for window in windows {
                     visit_exprs(
                         window
@@ -73,20 +95,21 @@ impl PhysicalPlan {
                 }
             }
             Self::Lateral { input, subquery, .. } => {
-                input.for_each_scan(visit);
+                input.visit_parts(&[], visit);
                 visit_subquery(subquery, visit);
             }
             Self::Sort { input, .. }
             | Self::Limit { input, .. }
             | Self::Distinct(input)
-            | Self::DistinctOn(input, _) => input.for_each_scan(visit),
-            Self::Set(_, inputs) => inputs.iter().for_each(|input| input.for_each_scan(visit)),
+            | Self::DistinctOn(input, _) => input.visit_parts(&[], visit),
+            Self::Set(_, inputs) => inputs.iter().for_each(|input| input.visit_parts(&[], visit)),
         }
     }
 }
 
-fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: ScanVisitor<'_>) {
+fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: PlanVisitor<'_>) {
     for expr in exprs {
+        visit(PlanPart::Expr(expr));
         if let Some(subquery) = expr.subquery() {
             visit_subquery(subquery, visit);
         }
@@ -94,9 +117,9 @@ fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: Sca
     }
 }
 
-fn visit_subquery(subquery: &SubPlan, visit: ScanVisitor<'_>) {
+fn visit_subquery(subquery: &SubPlan, visit: PlanVisitor<'_>) {
     if let SubPlan::Correlated { plan, .. } = subquery {
-        plan.for_each_scan(visit);
+        plan.visit_parts(&[], visit);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::Param::Any;
 use super::args::Args;
-use super::names::is_keyword;
+use super::names::is_postgres_keyword;
 use super::{Builtin, INT, TEXT, check_length, count, invalid_parameter, text};
 use crate::value::{Type, Value, cast};
 use crate::{Dialect, SqlError, SqlResult, SqlState};
@@ -35,10 +35,11 @@ fn concat_ws(args: &[Value]) -> SqlResult<Value> {
     text(&result)
 }
 
+/// The SQL function must return exactly PostgreSQL's text, so it cannot be `quote_identifier`.
 fn quote_ident(name: &str) -> String {
     let is_plain = name.starts_with(|it: char| !it.is_ascii_digit())
         && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'));
-    if is_plain && !is_keyword(name) {
+    if is_plain && !is_postgres_keyword(name) {
         name.into()
     } else {
         format!("\"{}\"", name.replace('"', "\"\""))

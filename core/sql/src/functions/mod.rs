@@ -22,7 +22,7 @@ mod series;
 mod string;
 
 pub(crate) use binary::valid_text;
-pub(crate) use names::is_postgres_function;
+pub(crate) use names::{is_postgres_function, is_postgres_keyword};
 pub use regex::RegexCache;
 pub(crate) use resolve::resolve;
 pub(crate) use string::{to_lower, to_upper};

@@ -79,7 +79,7 @@ const FUNCTIONS: &str = "\
     tsvector_to_array unistr unnest upper upper_inc upper_inf var_pop var_samp varbit varchar \
     variance version websearch_to_tsquery width width_bucket xid xpath xpath_exists";
 
-pub(super) fn is_keyword(name: &str) -> bool {
+pub(crate) fn is_postgres_keyword(name: &str) -> bool {
     KEYWORDS.split(' ').any(|it| it == name)
 }
 

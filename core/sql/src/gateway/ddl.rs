@@ -17,7 +17,7 @@ use crate::executor::{ColumnSlot, PhysicalExpr};
 use crate::functions::unsupported;
 use crate::limits;
 use crate::parse::ast::{Expr, Ident};
-use crate::parse::quote_ident;
+use crate::parse::quote_identifier;
 use crate::parse::statement::{CreateIndex, CreateView, IndexScope, Statement};
 use crate::partial_index::IndexPredicate;
 use crate::partitions::Bound;
@@ -206,7 +206,7 @@ impl Gateway {
         check_partitioned_index(&new_table, &index)?;
         let name = index.name.clone();
         let keys: Vec<String> =
-            index.columns.iter().map(|it| quote_ident(&table.columns[*it].name)).collect();
+            index.columns.iter().map(|it| quote_identifier(&table.columns[*it].name)).collect();
         if create.scope != IndexScope::Local {
             let global_indexes = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
             if global_indexes.count() >= limits::MAX_GLOBAL_INDEXES {
@@ -239,7 +239,7 @@ impl Gateway {
         let text = format!(
             "SELECT {0} FROM {1} WHERE {2} GROUP BY {0} HAVING count(*) > 1 LIMIT 1",
             keys.join(", "),
-            quote_ident(&table.name),
+            quote_identifier(&table.name),
             not_null.join(" AND "),
         );
         let statements = crate::parse::parse(&text, self.settings.dialect)?;

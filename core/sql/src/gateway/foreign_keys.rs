@@ -16,7 +16,7 @@ use crate::parse::ast::{
 };
 use crate::parse::schema::Deferral;
 use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
-use crate::parse::{parse_expression, quote_ident};
+use crate::parse::{parse_expression, quote_identifier};
 use crate::value::{Row, Value};
 use alloc::format;
 use alloc::rc::Rc;
@@ -210,14 +210,14 @@ impl Link<'_> {
     fn check_orphans(&self, keys: &[Vec<Value>], error: SqlError) -> Vec<ForeignKeyAction> {
         let [parent, child, alias] =
             [&self.parent.name, &self.child.name, &format!("_{}", self.child.name)]
-                .map(|it| quote_ident(it));
+                .map(|it| quote_identifier(it));
         let pairs = self.key.columns.iter().zip(&self.key.referenced_columns);
         let equalities: Vec<_> = pairs
             .map(|(a, b)| {
                 format!(
                     "{child}.{} = {alias}.{}",
-                    quote_ident(&self.child.columns[*a].name),
-                    quote_ident(&self.parent.columns[*b].name)
+                    quote_identifier(&self.child.columns[*a].name),
+                    quote_identifier(&self.parent.columns[*b].name)
                 )
             })
             .collect();

@@ -11,7 +11,7 @@ use super::state::JobState;
 use crate::catalog::Table;
 use crate::functions::unsupported;
 use crate::parse::schema::{Maintenance, Truncate};
-use crate::parse::{parse, quote_ident, quote_regclass};
+use crate::parse::{parse, quote_identifier, quote_regclass};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
 
@@ -29,7 +29,7 @@ impl Gateway {
     pub(super) fn plan_truncate(&mut self, truncate: &Truncate) -> SqlResult<JobState> {
         let tables = self.truncated_tables(truncate)?;
         let mut script: Vec<String> =
-            tables.keys().map(|it| format!("DELETE FROM {}", quote_ident(it))).collect();
+            tables.keys().map(|it| format!("DELETE FROM {}", quote_identifier(it))).collect();
         for (name, sequence) in self.catalog.sequences.iter().filter(|_| truncate.restart_identity)
         {
             let owner = sequence.owner.as_ref().map(|(table, _)| *table);

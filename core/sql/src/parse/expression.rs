@@ -5,7 +5,8 @@
 
 use super::Parser;
 use super::ast::{Expr, ExprKind, FunctionCall, Ident, LikeOptions, QuantifiedOperator};
-use super::lexer::{POSTGRES_OPERATORS, TokenKind};
+use super::lexer::TokenKind;
+use super::scanner::POSTGRES_OPERATORS;
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;

@@ -1,6 +1,8 @@
 //! SQL parser: recursive descent for statements, top-down operator precedence for expressions
 //! (Pratt, 1973).
 //!
+//! The [`scanner`] finds the tokens, and `lexer` decodes and validates them.
+//!
 //! `at_*` tests the next token, `eat_*` consumes it if it matches, and `expect_*` fails if it does
 //! not. Nesting is bounded, so no input overflows the stack.
 
@@ -15,7 +17,6 @@ pub mod cursor;
 mod datetime;
 mod ddl;
 mod dml;
-mod escapes;
 mod expression;
 mod from_clause;
 mod group_by;
@@ -27,8 +28,10 @@ mod parameter;
 mod partitions;
 mod primary;
 mod query;
+mod quote;
 mod requote;
 mod reshard;
+pub mod scanner;
 pub mod schema;
 mod sequence;
 mod session;
@@ -39,6 +42,7 @@ mod transaction;
 pub mod type_ddl;
 mod type_name;
 mod utility;
+mod walk;
 mod window;
 
 use super::dialect::Dialect;
@@ -53,11 +57,14 @@ pub use lexer::lexemes;
 use lexer::{Token, TokenKind};
 pub use normalize::{LiteralContext, normalize};
 pub(crate) use parameter::parse_with_parameters;
-pub use requote::{find_identifier, without_double_quotes};
-pub(crate) use requote::{quote_ident, quote_regclass, relation_name};
+pub(crate) use quote::quote_regclass;
+pub use quote::{is_bare_name, quote_identifier, quote_literal};
+pub(crate) use requote::relation_name;
+pub use requote::{find_identifier, prepend_ctes, replace_tokens, without_double_quotes};
 use shardlab_base::text::nearest;
 use statement::Statement;
 pub use type_name::TypeName;
+pub use walk::{Node, walk};
 
 /// Syntax errors truncate the offending token to this length.
 const MAX_EXCERPT_CHARS: usize = 40;

@@ -1,6 +1,6 @@
 //! Token-level rewriting of SQL text.
 
-use super::lexer::{TokenKind, tokenize};
+use super::scanner::{Class, Syntax, Token, scan};
 use crate::dialect::Dialect;
 use alloc::format;
 use alloc::string::String;
@@ -10,53 +10,65 @@ use core::ops::Range;
 /// The byte ranges at which `name` occurs as an identifier, and not in a string or comment.
 #[must_use]
 pub fn find_identifier(text: &str, name: &str) -> Vec<Range<usize>> {
-    let tokens = tokenize(text, Dialect::Postgres).unwrap_or_default();
-    let matches = tokens.iter().filter_map(|token| {
-        let range = token.span.start as usize..token.span.end as usize;
-        let is_match = match &token.kind {
-            TokenKind::Word => text[range.clone()].eq_ignore_ascii_case(name),
-            TokenKind::QuotedIdent(quoted) => quoted == name,
-            _ => false,
-        };
-        is_match.then_some(range)
-    });
-    matches.collect()
+    let is_match = |token: &Token<'_>| match token.class {
+        Class::Word => token.is(name),
+        Class::QuotedName => token.value(Syntax::Postgres) == name,
+        _ => false,
+    };
+    scan(text).filter(is_match).map(|token| token.start..token.end()).collect()
 }
 
-/// Replaces double quotes with backticks around identifiers and with `\x22` in strings. Input that
-/// does not tokenize is returned unchanged.
+/// Replaces each token or comment for which `replace` returns a text, and copies everything else.
+pub fn replace_tokens<'t>(
+    text: &'t str,
+    mut replace: impl FnMut(Token<'t>) -> Option<String>,
+) -> String {
+    let (mut rewritten, mut copied) = (String::with_capacity(text.len()), 0);
+    for token in scan(text).with_comments() {
+        if let Some(replacement) = replace(token) {
+            rewritten.extend([&text[copied..token.start], &replacement]);
+            copied = token.end();
+        }
+    }
+    rewritten + &text[copied..]
+}
+
+/// Adds common table expressions, such as `a as (select 1)`, to the front of a statement's WITH.
+#[must_use]
+pub fn prepend_ctes(ctes: &str, sql: &str) -> String {
+    let mut tokens = scan(sql);
+    if !tokens.eat("with") {
+        return format!("with {ctes} {sql}");
+    }
+    let keywords = if tokens.eat("recursive") { "with recursive" } else { "with" };
+    format!("{keywords} {ctes}, {}", tokens.rest().trim_start())
+}
+
+/// Rewrites SQL so that a scenario can embed it as one double-quoted string for each trimmed,
+/// non-empty line. Identifiers get backticks, and strings that would be damaged get escapes.
 #[must_use]
 pub fn without_double_quotes(text: &str) -> String {
-    let Ok(tokens) = tokenize(text, Dialect::Postgres) else { return text.into() };
-    let mut rewritten = String::with_capacity(text.len());
-    let mut pos = 0;
-    for token in tokens {
-        let (from, to) = (token.span.start as usize, token.span.end as usize);
-        // Only whitespace and comments separate tokens.
-        rewritten += &text[pos..from].replace('"', "");
-        let lexeme = &text[from..to];
-        rewritten += &match &token.kind {
-            TokenKind::QuotedIdent(name) if lexeme.contains('"') => {
-                format!("`{}`", name.replace('`', "``"))
+    let would_be_trimmed = |lexeme: &str| {
+        let mut lines = lexeme.split('\n');
+        lines.any(|line| line.is_empty() || line.ends_with(char::is_whitespace))
+    };
+    replace_tokens(text, |token| {
+        let has_double_quote = token.text.contains('"');
+        match token.class {
+            Class::Comment if has_double_quote => Some(token.text.replace('"', " ")),
+            Class::QuotedName if has_double_quote => {
+                Some(format!("`{}`", token.decode(Syntax::Postgres).ok()?.replace('`', "``")))
             }
-            TokenKind::StringLiteral(value) if lexeme.contains('"') => {
-                let value = value.replace('\\', "\\\\").replace('\'', "''");
-                format!("e'{}'", value.replace('"', "\\x22"))
+            Class::Text if has_double_quote || would_be_trimmed(token.text) => {
+                let literal = super::quote_literal(&token.decode(Syntax::Postgres).ok()?);
+                let escaped = literal.trim_start_matches('E').replace('"', "\\x22");
+                // The new prefix must not merge with a word before it, as in `date'…'`.
+                let is_after_word = text[..token.start].ends_with(char::is_alphanumeric);
+                Some(format!("{}e{escaped}", if is_after_word { " " } else { "" }))
             }
-            _ => lexeme.into(),
-        };
-        pos = to;
-    }
-    rewritten + &text[pos..].replace('"', "")
-}
-
-/// The identifier as a string literal, as `nextval` takes it.
-pub(crate) fn quote_regclass(name: &str) -> String {
-    format!("'{}'", quote_ident(name).replace('\'', "''"))
-}
-
-pub(crate) fn quote_ident(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
+            _ => None,
+        }
+    })
 }
 
 /// The relation that a string such as `public."Orders"` names.

@@ -57,11 +57,6 @@ pub enum DomainChange {
     RenameCheck { old: Ident, new: Ident },
 }
 
-/// The value of a string constant.
-pub(crate) fn decode_string(sql: &str) -> SqlResult<String> {
-    Parser::new(sql, crate::Dialect::Postgres)?.parse_string_constant()
-}
-
 impl Parser<'_> {
     pub(super) fn at_type_statement(&self) -> bool {
         !self.dialect.is_sqlite()

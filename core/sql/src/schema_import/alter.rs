@@ -6,20 +6,37 @@
 
 use super::draft::{TableDistribution, TableDraft};
 use super::reader::{TokenReader, split_commas};
-use super::{IGNORED_REASON, SchemaImporter};
+use super::{IGNORED_REASON, MISSING_NAME_REASON, SchemaImporter};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
+
+/// Reads the comma-separated names after REGION or REGIONS.
+fn read_region_names(reader: &mut TokenReader<'_>) -> Vec<String> {
+    reader.eat(&["if", "not", "exists"]);
+    reader.eat(&["if", "exists"]);
+    reader.eat(&["="]);
+    let mut names = Vec::new();
+    while let Some(name) = reader.next() {
+        names.push(name.text.clone());
+        if !reader.eat(&[","]) {
+            break;
+        }
+    }
+    names
+}
 
 impl SchemaImporter {
     pub(super) fn read_alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
         if reader.eat(&["database"]) {
-            self.read_regions(reader);
-            return;
+            return self.read_database(reader, line);
         }
         if let Some(kind) = reader.eat_any(&["type", "domain", "sequence"]) {
             let name = reader.qualified_name().unwrap_or_default().name;
             self.read_sequence_owner(&name, &mut reader, line);
-            if reader.peek().is_some() && !reader.at(&["owner"]) {
+            if reader.at(&["owner"]) {
+                self.warn(line, &name, IGNORED_REASON);
+            } else if reader.peek().is_some() {
                 let sql = format!(
                     "alter {kind} {} {}",
                     super::quote_identifier(&name),
@@ -30,12 +47,17 @@ impl SchemaImporter {
             return;
         }
         if !reader.eat(&["table"]) {
-            // Ignore ALTER INDEX and similar statements.
-            return;
+            return self.skip_alter(reader, line);
         }
         reader.eat(&["if", "exists"]);
         reader.eat(&["only"]);
-        let Some(table_name) = reader.qualified_name() else { return };
+        let Some(table_name) = reader.qualified_name() else {
+            return self.warn(line, "ALTER TABLE", MISSING_NAME_REASON);
+        };
+        // Dumps also use ALTER TABLE … OWNER for views and sequences.
+        if reader.at(&["owner"]) && reader.tokens.len() <= 3 {
+            return self.warn(line, &table_name.name, IGNORED_REASON);
+        }
         if reader.eat(&["attach", "partition"]) {
             if let Some(partition) = reader.qualified_name().and_then(|it| self.find_draft_mut(&it))
             {
@@ -45,11 +67,7 @@ impl SchemaImporter {
             return;
         }
         let Some(index) = self.draft_index(&table_name) else {
-            // Dumps also use ALTER TABLE … OWNER for views and sequences.
-            if !reader.at(&["owner"]) {
-                self.warn(line, &table_name.name, "ALTER TABLE skipped: table does not exist");
-            }
-            return;
+            return self.warn(line, &table_name.name, "ALTER TABLE skipped: table does not exist");
         };
         // Take the draft out so that `self` can be borrowed mutably; it is put back below.
         let mut draft = core::mem::take(&mut self.drafts[index]);
@@ -65,6 +83,8 @@ impl SchemaImporter {
             }
         } else if reader.skip_to(&["foreign", "check"]) {
             self.warn(line, &draft.name, "foreign key or CHECK on a single partition skipped");
+        } else {
+            self.warn(line, &draft.name, "ALTER TABLE of a single partition skipped");
         }
         self.drafts[index] = draft;
     }
@@ -98,7 +118,10 @@ impl SchemaImporter {
                 // MySQL's CHANGE names the old column before the new definition; MODIFY does not.
                 reader.next();
             }
-            let Some(position) = draft.columns.iter().position(|it| it.name == old_name) else {
+            // The names of MySQL's columns are not case-sensitive, even in backticks.
+            let is_old = |name: &str| name.to_lowercase() == old_name.to_lowercase();
+            let Some(position) = draft.columns.iter().position(|column| is_old(&column.name))
+            else {
                 self.warn(line, &format!("{}.{old_name}", draft.name), "column does not exist");
                 return;
             };
@@ -106,7 +129,13 @@ impl SchemaImporter {
             let column_count = draft.columns.len();
             self.read_column(draft, reader);
             if draft.columns.len() > column_count {
-                draft.columns.swap_remove(position);
+                let old = draft.columns.swap_remove(position);
+                let new_name = draft.columns[position].name.clone();
+                if is_old(&new_name) {
+                    draft.columns[position].name = old.name;
+                } else {
+                    self.rename_column(draft, &old.name, &new_name);
+                }
             }
         } else if reader.eat(&["alter"]) {
             reader.eat(&["column"]);
@@ -133,12 +162,15 @@ impl SchemaImporter {
                     &format!("{}.{name}", draft.name),
                     "ALTER COLUMN TYPE skipped; the original type is kept",
                 );
+            } else {
+                let is_setting = reader.at(&["set"]) || reader.at(&["reset"]);
+                let reason = if is_setting { IGNORED_REASON } else { "ALTER COLUMN skipped" };
+                self.warn(line, &format!("{}.{name}", draft.name), reason);
             }
-        } else if !action_start.at(&["owner"]) {
-            // OWNER is skipped silently. Any other action gets a warning that
-            // names it by its first three words.
+        } else {
+            // The warning names the action by its first three words.
             let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
-            let keywords: alloc::vec::Vec<String> = keywords.collect();
+            let keywords: Vec<String> = keywords.collect();
             let is_drop_or_rename = action_start.at(&["drop"]) || action_start.at(&["rename"]);
             let reason = if is_drop_or_rename {
                 "DROP or RENAME skipped; the original definition is kept"
@@ -149,27 +181,52 @@ impl SchemaImporter {
         }
     }
 
-    /// Reads CockroachDB's PRIMARY REGION, REGIONS and ADD REGION clauses. A new primary
-    /// region goes first.
-    pub(super) fn read_regions(&mut self, mut reader: TokenReader<'_>) {
-        while let Some(token) = reader.next() {
-            let is_primary = token.text == "primary";
-            if !is_primary && token.text != "region" && token.text != "regions" {
+    /// Warns about the ALTER of an object that the importer does not track, such as an index.
+    fn skip_alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        let kind = reader.next().map_or_else(String::new, |token| token.text.to_uppercase());
+        let name = reader.clone().qualified_name().unwrap_or_default().name;
+        if kind == "DEFAULT" || reader.skip_to(&["owner"]) {
+            self.warn(line, &format!("ALTER {kind}"), IGNORED_REASON);
+        } else {
+            self.warn(line, &name, &format!("ALTER {kind} is not supported"));
+        }
+    }
+
+    /// Reads CREATE DATABASE or ALTER DATABASE, of which only CockroachDB's regions are imported.
+    pub(super) fn read_database(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "not", "exists"]);
+        let database = reader.name().unwrap_or_default();
+        let mut has_regions = false;
+        while reader.peek().is_some() {
+            if reader.eat(&["primary", "region"]) {
+                for region in read_region_names(&mut reader) {
+                    self.regions.retain(|other| *other != region);
+                    self.regions.insert(0, region);
+                }
+            } else if reader.eat(&["drop", "region"]) {
+                let dropped = read_region_names(&mut reader);
+                self.regions.retain(|region| !dropped.contains(region));
+            } else if reader.eat_any(&["region", "regions"]).is_some() {
+                for region in read_region_names(&mut reader) {
+                    if !self.regions.contains(&region) {
+                        self.regions.push(region);
+                    }
+                }
+            } else {
+                // SURVIVE REGION FAILURE and similar clauses name no new region.
+                if reader.eat_any(&["survive", "super", "secondary"]).is_some() {
+                    reader.eat(&["region"]);
+                } else {
+                    reader.next();
+                }
                 continue;
             }
-            reader.eat_any(&["region", "regions"]);
-            reader.eat(&["="]);
-            // Read comma-separated names, stopping if a REGIONS clause begins.
-            while let Some(region) = reader.peek().filter(|it| it.text != "regions") {
-                reader.next();
-                if !self.regions.contains(&region.text) {
-                    let position = if is_primary { 0 } else { self.regions.len() };
-                    self.regions.insert(position, region.text.clone());
-                }
-                if !reader.eat(&[","]) {
-                    break;
-                }
-            }
+            has_regions = true;
+        }
+        if has_regions {
+            self.update_region_partitions();
+        } else {
+            self.warn(line, &database, IGNORED_REASON);
         }
     }
 
@@ -177,5 +234,6 @@ impl SchemaImporter {
     pub(super) fn set_distribution(&mut self, draft_index: usize, distribution: TableDistribution) {
         self.drafts[draft_index].distribution = distribution;
         self.drafts[draft_index].partitions.clear();
+        self.regional_tables.retain(|table| *table != self.drafts[draft_index].source_name);
     }
 }

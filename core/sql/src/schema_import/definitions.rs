@@ -1,9 +1,9 @@
 //! Reads a schema without running it, so that definitions that the engine lacks are kept.
 
 use super::draft::TableDraft;
-use super::lexer::{Token, tokenize};
+use super::lexer::Token;
 use super::reader::{QualifiedName, TokenReader};
-use super::{ImportWarning, SchemaImporter, detect, for_each_statement};
+use super::{ImportWarning, SchemaImporter, detect, dump};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -14,10 +14,12 @@ pub struct Definitions(SchemaImporter);
 impl Definitions {
     /// Applies the DDL in `text`, and ignores other statements.
     pub fn read(&mut self, text: &str) -> Vec<ImportWarning> {
-        let (importer, tokens) = (&mut self.0, tokenize(text));
-        importer.is_mysql = detect::is_mysql(&tokens);
+        let (importer, entries) = (&mut self.0, dump::split(text, 1));
+        importer.is_mysql = detect::is_mysql(&entries);
         importer.is_drafting_only = true;
-        for_each_statement(&tokens, |statement| {
+        for entry in &entries {
+            importer.check_entry(entry);
+            let Some(statement) = entry.statement() else { continue };
             let mut reader = TokenReader::new(statement);
             let line = statement.first().map_or(1, |it| it.line);
             match reader.eat_any(&["create", "alter", "drop"]) {
@@ -26,7 +28,7 @@ impl Definitions {
                 Some("drop") => importer.read_drop(reader),
                 _ => {}
             }
-        });
+        }
         core::mem::take(&mut importer.warnings)
     }
 

@@ -1,7 +1,7 @@
 //! Tells the schemas of other databases from SQL that runs as written.
 
-use super::for_each_statement;
-use super::lexer::{Token, TokenKind, tokenize};
+use super::dump::{Entry, split};
+use super::lexer::{Token, TokenKind};
 use super::reader::{TokenReader, split_commas};
 use super::table::at_index_or_family_definition;
 use super::types::is_foreign_type;
@@ -9,8 +9,8 @@ use crate::Dialect;
 use crate::parse::parse;
 use alloc::vec::Vec;
 
-/// Beginnings of statements that mark a dump. The brace starts a Vitess VSchema.
-const DUMP_PREFIXES: [&[&str]; 9] = [
+/// Beginnings of statements that mark a dump.
+const DUMP_PREFIXES: [&[&str]; 8] = [
     &["comment", "on"],
     &["lock", "tables"],
     &["create", "schema"],
@@ -19,7 +19,6 @@ const DUMP_PREFIXES: [&[&str]; 9] = [
     &["alter", "table", "only"],
     &["select", "pg_catalog"],
     &["use"],
-    &["{"],
 ];
 
 /// Beginnings of statements that mark a dump if some DDL does not parse.
@@ -47,13 +46,15 @@ const FOREIGN_LEXEMES: [&str; 14] = [
 /// Guesses whether `text` is a foreign schema that must be imported before it can run.
 #[must_use]
 pub fn needs_import(text: &str) -> bool {
-    let (tokens, mut statements) = (tokenize(text), Vec::new());
-    for_each_statement(&tokens, |it| statements.push(TokenReader::new(it)));
+    let entries = split(text, 1);
+    let statements: Vec<_> =
+        entries.iter().filter_map(Entry::statement).map(TokenReader::new).collect();
     let has = |prefixes: &[&[&str]]| {
         statements.iter().any(|it| prefixes.iter().any(|words| it.at(words)))
     };
     let is_declared = |name: &str| has(&[&["create", "type", name], &["create", "domain", name]]);
     if has(&DUMP_PREFIXES)
+        || entries.iter().any(|entry| matches!(entry, Entry::VSchema { .. }))
         || statements.iter().any(|it| is_citus_call(*it) || has_foreign_options(*it))
     {
         return true;
@@ -64,7 +65,7 @@ pub fn needs_import(text: &str) -> bool {
 }
 
 /// Whether a table definition has a type or an option that only MySQL has.
-pub(super) fn is_mysql(tokens: &[Token]) -> bool {
+pub(super) fn is_mysql(entries: &[Entry<'_>]) -> bool {
     const PHRASES: [&[&str]; 10] = [
         &["auto_increment"],
         &["tinyint"],
@@ -77,13 +78,11 @@ pub(super) fn is_mysql(tokens: &[Token]) -> bool {
         &["unique", "key"],
         &["on", "update", "current_timestamp"],
     ];
-    let mut found = false;
-    for_each_statement(tokens, |statement| {
+    entries.iter().filter_map(Entry::statement).any(|statement| {
         let mut suffixes = (0..statement.len()).map(|it| TokenReader::new(&statement[it..]));
-        found |= TokenReader::new(statement).at(&["create", "table"])
-            && suffixes.any(|it| PHRASES.iter().any(|words| it.at(words)));
-    });
-    found
+        TokenReader::new(statement).at(&["create", "table"])
+            && suffixes.any(|it| PHRASES.iter().any(|words| it.at(words)))
+    })
 }
 
 fn is_citus_call(mut statement: TokenReader<'_>) -> bool {
@@ -113,8 +112,8 @@ fn has_foreign_options(mut statement: TokenReader<'_>) -> bool {
             "as",
         ])
         && !statement.at(&["as"])
-// EVERY marks our own time partitions.
-&& !statement.skip_to(&["every"])
+        // EVERY marks our own time partitions.
+        && !statement.skip_to(&["every"])
 }
 
 /// Whether CREATE TABLE or ALTER TABLE has a foreign type, an inline index or a MySQL column option.
@@ -158,10 +157,9 @@ fn fails_on_foreign_syntax(text: &str, resembles_dump: bool) -> bool {
     let Some(span) = parse(text, Dialect::Postgres).err().and_then(|it| it.span) else {
         return false;
     };
-    let mut is_in_ddl = false;
-    for_each_statement(&tokenize(text.get(..span.end as usize).unwrap_or_default()), |statement| {
-        is_in_ddl = TokenReader::new(statement).eat_any(&["alter", "create"]).is_some();
-    });
+    let before_error = split(text.get(..span.end as usize).unwrap_or_default(), 1);
+    let failed_statement = before_error.iter().rev().find_map(Entry::statement).unwrap_or_default();
+    let is_in_ddl = TokenReader::new(failed_statement).eat_any(&["alter", "create"]).is_some();
     let lexeme = text.get(span.start as usize..span.end as usize).unwrap_or_default();
     resembles_dump && is_in_ddl || FOREIGN_LEXEMES.iter().any(|it| it.eq_ignore_ascii_case(lexeme))
 }

@@ -7,11 +7,11 @@
 
 use super::draft::{PartitionBound, TableDistribution, TableDraft};
 use super::emit_table::Clause;
-use super::expression::quote_identifier;
 use super::script::Script;
 use super::{DeferredStatement, ImportedSchema, SchemaImporter};
 
-use crate::Value;
+use crate::parse::scanner::scan;
+use crate::{Value, quote_identifier};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -211,7 +211,7 @@ impl SchemaImporter {
     fn emit_deferred(&mut self, statement: &DeferredStatement, script: &mut Script) {
         let text = self.translate(&statement.tokens);
         // Validate queries with EXPLAIN instead of running them.
-        let is_query = text.starts_with("select") && !text.starts_with("select setval");
+        let is_query = scan(&text).at(&["select"]) && !scan(&text).at(&["select", "setval"]);
         let probe = if is_query { format!("explain {text}") } else { text.clone() };
         if let Err(error) = script.push_if_valid(&text, &probe) {
             let object: String =

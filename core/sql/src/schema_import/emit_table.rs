@@ -3,8 +3,10 @@
 
 use super::SchemaImporter;
 use super::draft::{ColumnDraft, ForeignKeyDraft, IndexDraft, TableDraft, UniqueKeyDraft};
-use super::expression::{identifier_list, quote_identifier, quote_string, strip_parens};
+use super::expression::{identifier_list, strip_parens};
 use super::script::Script;
+use crate::parse::scanner::has_phrase;
+use crate::{quote_identifier, quote_literal};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -173,9 +175,9 @@ impl SchemaImporter {
     fn value_clause(&mut self, draft: &TableDraft, position: usize) -> Option<Clause> {
         let column = &draft.columns[position];
         let clause = |kind, sql: String| Clause {
-            fallback: ["as identity", "nextval(", "unique_rowid("]
+            fallback: [["as", "identity"], ["nextval", "("], ["unique_rowid", "("]]
                 .iter()
-                .any(|it| sql.contains(it))
+                .any(|phrase| has_phrase(&sql, phrase))
                 .then(|| DEFAULT_IDENTITY.into()),
             ..Clause::new(Place::Column(position), kind, sql, column.line)
         };
@@ -213,7 +215,7 @@ impl SchemaImporter {
         let enums =
             draft.columns.iter().filter(|it| !it.data_type.enum_values.is_empty()).map(|column| {
                 let labels: Vec<_> =
-                    column.data_type.enum_values.iter().map(|it| quote_string(it)).collect();
+                    column.data_type.enum_values.iter().map(|it| quote_literal(it)).collect();
                 (
                     format!(
                         "check ({} in ({}))",

@@ -4,10 +4,7 @@
 use super::SchemaImporter;
 use super::lexer::{Token, TokenKind};
 use super::reader::TokenReader;
-use crate::dialect::Dialect;
-use crate::parse::ast::{ExprKind, QueryTerm, SelectItem};
-use crate::parse::parse;
-use crate::parse::statement::Statement;
+use crate::parse::{quote_identifier, quote_literal, quote_regclass};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,30 +21,11 @@ const SPACED_KEYWORDS: [&str; 26] = [
 /// Bounds how many levels of parentheses are stripped.
 const MAX_UNWRAP_DEPTH: usize = 20;
 
-/// Quotes an identifier unless `select <name>` parses as a reference to that very column.
-pub(crate) fn quote_identifier(name: &str) -> String {
-    let is_column = |statement: &Statement| {
-        let Statement::Query(query) = statement else { return false };
-        let QueryTerm::Select(select) = &query.first else { return false };
-        let [SelectItem::Expr(expr, None)] = &*select.items else { return false };
-        matches!(&expr.kind, ExprKind::Column { table: None, name: column } if column.text == name)
-    };
-    let is_simple = name.bytes().all(|it| it == b'_' || it.is_ascii_alphanumeric());
-    let parsed = if is_simple {
-        parse(&format!("select {name}"), Dialect::Postgres)
-    } else {
-        Ok(Vec::new())
-    };
-    match parsed {
-        Ok(statements) if statements.first().is_some_and(|(statement, _)| is_column(statement)) => {
-            name.into()
-        }
-        _ => format!("\"{}\"", name.replace('"', "\"\"")),
-    }
-}
-
-pub(super) fn quote_string(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
+/// `pg_dump` quotes the names of functions such as `"substring"`, which the parser expects bare.
+fn translate_name(name: &str, rest: &TokenReader<'_>) -> String {
+    let is_function =
+        ["substring", "position", "overlay", "extract", "left", "right"].contains(&name);
+    if is_function && rest.at(&["("]) { name.into() } else { quote_identifier(name) }
 }
 
 pub(super) fn identifier_list(items: &[String]) -> String {
@@ -126,9 +104,9 @@ impl SchemaImporter {
             // The name of a sequence, as in `nextval('public.s'::regclass)`.
             TokenKind::StringLiteral if reader.eat(&["::", "regclass"]) => {
                 let path = TokenReader::new(&super::lexer::tokenize(&token.text)).qualified_name();
-                quote_string(&quote_identifier(&path.unwrap_or_default().name))
+                quote_regclass(&path.unwrap_or_default().name)
             }
-            TokenKind::StringLiteral => quote_string(&token.text),
+            TokenKind::StringLiteral => quote_literal(&token.text),
             TokenKind::Number => token.text.clone(),
             TokenKind::Symbol => match token.text.as_str() {
                 // PostgreSQL's operator spellings of LIKE and ILIKE.
@@ -166,11 +144,11 @@ impl SchemaImporter {
                         *reader = lookahead;
                         let imported_name =
                             self.draft_index(&qualified).map(|i| &self.drafts[i].name);
-                        return quote_identifier(imported_name.unwrap_or(&qualified.name));
+                        return translate_name(imported_name.unwrap_or(&qualified.name), reader);
                     }
                 }
                 if token.kind == TokenKind::QuotedIdent {
-                    quote_identifier(&token.text)
+                    translate_name(&token.text, reader)
                 } else {
                     token.text.clone()
                 }

@@ -97,7 +97,7 @@ impl SchemaImporter {
             .for_each(|it| it.referenced_table.name = new.into());
     }
 
-    fn rename_column(&mut self, draft: &mut TableDraft, old: &str, new: &str) {
+    pub(super) fn rename_column(&mut self, draft: &mut TableDraft, old: &str, new: &str) {
         let rename = |name: &mut String| {
             if *name == old {
                 *name = new.into();

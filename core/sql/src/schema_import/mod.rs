@@ -3,13 +3,14 @@
 //!
 //! A dump describes a table across many statements, so all input is collected into `TableDraft`s
 //! before `emit` generates SQL and validates it on a scratch cluster. Import never fails:
-//! unsupported input is skipped with a warning.
+//! unsupported input is skipped with a warning. No statement is dropped without one.
 
 mod alter;
 mod constraints;
 mod definitions;
 mod detect;
 pub mod draft;
+mod dump;
 mod emit;
 mod emit_table;
 mod expression;
@@ -25,14 +26,14 @@ mod types;
 mod vschema;
 
 use super::dialect::Dialect;
-use super::parse::parse;
+use super::parse::{parse, quote_identifier};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 pub use definitions::Definitions;
 pub use detect::needs_import;
 use draft::TableDraft;
-pub(crate) use expression::quote_identifier;
+use dump::Entry;
 use lexer::{Token, TokenKind};
 use reader::{QualifiedName, TokenReader};
 use script::Script;
@@ -97,15 +98,19 @@ struct SchemaImporter {
     deferred: Vec<DeferredStatement>,
     /// CockroachDB's regions, the primary one first.
     regions: Vec<String>,
+    /// The tables that are REGIONAL BY ROW, whose partitions follow `regions`.
+    regional_tables: Vec<QualifiedName>,
     warnings: Vec<ImportWarning>,
 }
 
 const IGNORED_REASON: &str = "ownership, privileges, comments and settings are ignored";
+const SCHEMA_REASON: &str = "schemas are not imported; their objects are created in public";
+const MISSING_NAME_REASON: &str = "statement skipped: expected a name";
 
-/// First tokens of statements that do not affect the schema. A backslash starts a psql command.
-const IGNORED_KEYWORDS: [&str; 12] = [
+/// First tokens of statements that do not affect the schema.
+const IGNORED_KEYWORDS: [&str; 11] = [
     "set", "select", "comment", "grant", "revoke", "lock", "unlock", "use", "drop", "security",
-    "analyze", "\\",
+    "analyze",
 ];
 
 /// Whether the statement runs as written, once the tables exist.
@@ -119,20 +124,39 @@ fn is_passthrough(statement: &[Token]) -> bool {
             .contains(&word(1)),
         // DROP … IF EXISTS is a dump's cleanup before CREATE, and must not run after it.
         "drop" => word(2) != "if",
-        // COPY in CSV format is the user's; a dump's table data is in text format and is skipped.
-        "copy" => statement.iter().any(|it| it.text == "csv"),
+        // COPY with inline CSV is the user's, whereas the table data of a dump is skipped.
+        "copy" => statement.windows(2).any(|pair| TokenReader::new(pair).at(&["from", "csv"])),
         "truncate" => true,
         "prepare" => word(1) == "transaction",
         word => super::parse::STATEMENT_KEYWORDS.contains(&word),
     }
 }
 
+/// Imports one file.
 #[must_use]
 pub fn import_schema(text: &str) -> ImportedSchema {
-    let tokens = lexer::tokenize(text);
+    import_files(&[text])
+}
+
+/// Imports files that describe one schema together, such as a dump and its VSchema. Each may have
+/// its own syntax. Warnings number the lines as if the files were concatenated.
+#[must_use]
+pub fn import_files(files: &[&str]) -> ImportedSchema {
+    let (mut entries, mut first_line) = (Vec::new(), 1);
+    for text in files {
+        entries.extend(dump::split(text, first_line));
+        first_line += text.lines().count() as u32;
+    }
     let mut importer =
-        SchemaImporter { is_mysql: detect::is_mysql(&tokens), ..SchemaImporter::default() };
-    for_each_statement(&tokens, |statement| importer.read_statement(statement));
+        SchemaImporter { is_mysql: detect::is_mysql(&entries), ..SchemaImporter::default() };
+    for entry in &entries {
+        importer.check_entry(entry);
+        match entry {
+            Entry::Statement(statement) => importer.read_statement(statement),
+            Entry::VSchema { json, line } => importer.read_vschema(json, *line),
+            Entry::Unreadable { .. } => {}
+        }
+    }
     importer.emit()
 }
 
@@ -142,25 +166,6 @@ fn split_alter_table(statement: &[Token]) -> Option<(String, TokenReader<'_>)> {
     reader.eat(&["alter", "table"]).then_some(())?;
     reader.eat(&["only"]);
     Some((reader.qualified_name()?.name, reader))
-}
-
-/// Splits at semicolons. A JSON object (a VSchema) is a statement without one.
-fn for_each_statement<'t>(tokens: &'t [Token], mut visit: impl FnMut(&'t [Token])) {
-    let mut reader = TokenReader::new(tokens);
-    while reader.peek().is_some() {
-        let remaining = reader.tokens;
-        if reader.at(&["{"]) {
-            reader.bracketed();
-            visit(&remaining[..remaining.len() - reader.tokens.len()]);
-            continue;
-        }
-        let length = remaining.iter().position(|it| it.kind == TokenKind::Symbol && it.text == ";");
-        let length = length.unwrap_or(remaining.len());
-        if length > 0 {
-            visit(&remaining[..length]);
-        }
-        reader.tokens = remaining.get(length + 1..).unwrap_or_default();
-    }
 }
 
 impl SchemaImporter {
@@ -219,9 +224,7 @@ impl SchemaImporter {
     fn read_statement(&mut self, statement: &[Token]) {
         let mut reader = TokenReader::new(statement);
         let line = statement.first().map_or(1, |it| it.line);
-        if reader.at(&["{"]) {
-            self.read_vschema(statement);
-        } else if self.must_keep_order(statement) {
+        if self.must_keep_order(statement) {
             self.deferred.push(DeferredStatement {
                 view_name: None,
                 line,
@@ -340,11 +343,11 @@ impl SchemaImporter {
                 "type" => return self.create_type(reader, line),
                 "domain" => return self.create_domain(reader, line),
                 "sequence" => return self.create_sequence(reader, line),
-                "database" => {
-                    self.read_regions(reader);
-                    return;
+                "database" => return self.read_database(reader, line),
+                "schema" => {
+                    reader.eat(&["if", "not", "exists"]);
+                    return self.warn(line, &reader.name().unwrap_or_default(), SCHEMA_REASON);
                 }
-                "schema" => return,
                 "function" | "procedure" | "trigger" | "extension" | "rule" | "policy"
                 | "event" | "aggregate" | "statistics" | "publication" | "role" | "user"
                 | "cast" | "operator" | "collation" => {
@@ -367,7 +370,9 @@ impl SchemaImporter {
         let word = |text: &str| Token { kind: TokenKind::Word, text: text.into(), line };
         let mut tokens = alloc::vec![word("create"), word("view")];
         let mut rest = reader;
-        let Some(view_name) = rest.qualified_name() else { return };
+        let Some(view_name) = rest.qualified_name() else {
+            return self.warn(line, "CREATE VIEW", MISSING_NAME_REASON);
+        };
         // Strip a trailing WITH NO DATA or WITH CHECK OPTION.
         while rest.skip_to(&["with"]) && !rest.at(&["with", "no"]) && !rest.at(&["with", "check"]) {
             rest.next();

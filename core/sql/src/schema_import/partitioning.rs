@@ -79,6 +79,7 @@ impl SchemaImporter {
                 draft.distribution = TableDistribution::Reference;
             } else if reader.eat(&["regional", "by", "row"]) {
                 let column = if reader.eat(&["as"]) { reader.name() } else { None };
+                self.regional_tables.push(draft.source_name.clone());
                 self.partition_by_region(draft, column);
             } else if reader.eat(&["regional"]) {
                 self.warn(
@@ -90,6 +91,23 @@ impl SchemaImporter {
             } else {
                 reader.next();
             }
+        }
+    }
+
+    /// Partitions the existing REGIONAL BY ROW tables anew, after a region was added or dropped.
+    pub(super) fn update_region_partitions(&mut self) {
+        for table in self.regional_tables.clone() {
+            let Some(index) = self.draft_index(&table) else { continue };
+            let mut draft = core::mem::take(&mut self.drafts[index]);
+            let column = match &draft.distribution {
+                TableDistribution::List(column) => Some(column.clone()),
+                TableDistribution::Hash(columns) => columns.first().cloned(),
+                _ => None,
+            };
+            if column.is_some() {
+                self.partition_by_region(&mut draft, column);
+            }
+            self.drafts[index] = draft;
         }
     }
 
@@ -137,13 +155,17 @@ impl SchemaImporter {
         line: u32,
     ) {
         reader.eat(&["linear"]);
-        let Some(method) = reader.eat_any(&["hash", "key", "range", "list"]) else { return };
+        let Some(method) = reader.eat_any(&["hash", "key", "range", "list"]) else {
+            return self.warn(line, &draft.name, "PARTITION BY skipped: unknown method");
+        };
         reader.eat(&["columns"]);
         let key_exprs = reader.bracketed().map(split_commas).unwrap_or_default();
         let mut columns: Vec<String> = key_exprs.iter().map_while(|it| column_name(it)).collect();
         if key_exprs.is_empty() {
             // MySQL's `KEY ()` means the primary key.
-            let Some(key) = draft.unique_keys.iter().find(|it| it.primary) else { return };
+            let Some(key) = draft.unique_keys.iter().find(|it| it.primary) else {
+                return self.warn(line, &draft.name, "PARTITION BY KEY skipped: no primary key");
+            };
             columns.clone_from(&key.columns);
         }
         let Some(column) = columns.first().cloned() else {
@@ -174,7 +196,12 @@ impl SchemaImporter {
         }
         if reader.at(&["subpartition"]) {
             self.warn(line, &draft.name, "SUBPARTITION is ignored");
+            // The first parentheses hold the key of the subpartitions, and the next the partitions.
             reader.skip_to(&["("]);
+            reader.bracketed();
+            if reader.eat(&["subpartitions"]) {
+                reader.next();
+            }
         }
         let mut lower = None;
         for partition in reader.bracketed().map(split_commas).unwrap_or_default() {

@@ -6,12 +6,12 @@
 //! On a `TokenReader`, `at` tests for a sequence of words, `eat` consumes it, and `bracketed`
 //! consumes a parenthesized group. A call whose result is discarded skips unneeded syntax.
 
-use super::SchemaImporter;
 use super::constraints::read_nulls;
 use super::draft::{ColumnDraft, IndexDraft, TableDraft};
 use super::expression::{identifier_list, strip_parens};
 use super::lexer::{Token, TokenKind};
 use super::reader::{QualifiedName, TokenReader, split_commas};
+use super::{MISSING_NAME_REASON, SchemaImporter};
 use alloc::format;
 use alloc::string::String;
 
@@ -32,6 +32,30 @@ const COLUMN_OPTION_KEYWORDS: [&str; 14] = [
     "key",
     "family",
 ];
+
+/// Consumes a DEFAULT expression. It ends at the next column option, but NOT and NULL belong to the
+/// expression inside CASE and after an operator, as in `'a' || null`.
+fn take_default<'t>(reader: &mut TokenReader<'t>) -> &'t [Token] {
+    let start = reader.tokens;
+    let (mut open_cases, mut expects_operand) = (0_u32, true);
+    while let Some(token) = reader.peek() {
+        if open_cases == 0 && !expects_operand && token.is_word(&COLUMN_OPTION_KEYWORDS) {
+            break;
+        }
+        if token.is_word(&["case"]) {
+            open_cases += 1;
+        } else if token.is_word(&["end"]) {
+            open_cases = open_cases.saturating_sub(1);
+        }
+        let is_group = reader.bracketed().is_some();
+        if !is_group {
+            reader.next();
+        }
+        expects_operand =
+            !is_group && (token.kind == TokenKind::Symbol || token.is_word(&["is", "not", "from"]));
+    }
+    &start[..start.len() - reader.tokens.len()]
+}
 
 /// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a
 /// column named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a
@@ -83,7 +107,9 @@ impl SchemaImporter {
         if reader.eat(&["partition", "of"]) {
             draft.is_partition = true;
             self.drafts.push(draft);
-            let Some(parent) = reader.qualified_name() else { return };
+            let Some(parent) = reader.qualified_name() else {
+                return self.warn(line, "PARTITION OF", MISSING_NAME_REASON);
+            };
             reader.bracketed();
             self.attach_partition(&parent, reader, line);
             return;
@@ -94,6 +120,9 @@ impl SchemaImporter {
         };
         for element in split_commas(elements) {
             self.read_table_element(&mut draft, TokenReader::new(element));
+        }
+        if reader.clone().skip_to(&["select"]) {
+            self.warn(line, &draft.name, "the query that fills the table is skipped");
         }
         self.read_table_options(&mut draft, reader);
         self.drafts.push(draft);
@@ -161,7 +190,7 @@ impl SchemaImporter {
             if reader.eat(&["not", "null"]) {
                 column.not_null = true;
             } else if reader.eat(&["default"]) {
-                column.default = Some(reader.take_until(&COLUMN_OPTION_KEYWORDS).into());
+                column.default = Some(take_default(&mut reader).into());
             } else if reader.eat(&["auto_increment"]) {
                 column.auto_increments = true;
                 let reason = "AUTO_INCREMENT imported as a sequence: NULL and 0 do not generate a \
@@ -228,7 +257,9 @@ impl SchemaImporter {
             return;
         };
         let mut draft = core::mem::take(&mut self.drafts[position]);
-        if !draft.is_partition {
+        if draft.is_partition {
+            self.warn(line, &name.unwrap_or_default(), "index on a single partition skipped");
+        } else {
             self.read_index(&mut draft, reader, name.as_deref(), unique, line);
         }
         self.drafts[position] = draft;

@@ -438,7 +438,10 @@ fn keeps_types_defaults_and_keys_that_need_an_index() {
         create table n (m uuid, y int, foreign key (m, y) references m (id, y) on update restrict);
         create sequence s; alter sequence public.s owned by public.n.y",
     );
-    assert!(warnings.is_empty(), "{warnings:?}");
+    assert_eq!(
+        warnings,
+        ["line 1: x: schemas are not imported; their objects are created in public"]
+    );
     assert_contains_all(
         &text,
         &[

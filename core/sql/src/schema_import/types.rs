@@ -1,11 +1,12 @@
 //! Passes supported data types through, and maps the others to the closest supported ones.
 
+use super::MISSING_NAME_REASON;
 use super::SchemaImporter;
-use super::expression::quote_identifier;
 use super::lexer::{Token, TokenKind};
 use super::reader::{QualifiedName, TokenReader};
 use crate::Dialect;
 use crate::parse::parse;
+use crate::quote_identifier;
 use crate::types::is_unsupported_type;
 use crate::value::Type;
 use alloc::format;
@@ -188,7 +189,9 @@ impl SchemaImporter {
     }
 
     pub(super) fn create_type(&mut self, mut reader: TokenReader<'_>, line: u32) {
-        let Some(path) = reader.qualified_name() else { return };
+        let Some(path) = reader.qualified_name() else {
+            return self.warn(line, "CREATE TYPE", MISSING_NAME_REASON);
+        };
         // CockroachDB lists a database's regions in this enum.
         if path.name == "crdb_internal_region" {
             self.regions = string_literals(reader.tokens);
@@ -197,9 +200,11 @@ impl SchemaImporter {
     }
 
     pub(super) fn create_domain(&mut self, mut reader: TokenReader<'_>, line: u32) {
-        let Some(path) = reader.qualified_name() else { return };
+        let path = reader.qualified_name();
         reader.eat(&["as"]);
-        let Some(base) = self.read_type(&mut reader) else { return };
+        let Some((path, base)) = path.zip(self.read_type(&mut reader)) else {
+            return self.warn(line, "CREATE DOMAIN", MISSING_NAME_REASON);
+        };
         if let Some(warning) = &base.warning {
             self.warn(line, &path.name, warning);
         }

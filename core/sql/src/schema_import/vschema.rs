@@ -1,177 +1,216 @@
-//! Imports a Vitess VSchema. The primary vindex becomes the shard key; lookup vindexes become
-//! global indexes. The JSON arrives as SQL lexer tokens. A *draft* is a definition being imported.
+//! Imports a Vitess VSchema, the JSON document that says how the tables of a keyspace are sharded.
+//!
+//! A *vindex* maps the values of a column to shards. A table's first vindex becomes its shard key,
+//! and its lookup vindexes become global indexes:
+//!
+//! ```json
+//! { "vindexes": { "by_id": { "type": "hash" } },
+//!   "tables": { "users": { "column_vindexes": [{ "column": "id", "name": "by_id" }] } } }
+//! ```
 
 use super::SchemaImporter;
 use super::draft::{ColumnDraft, IndexDraft, TableDistribution, TableDraft};
 use super::lexer::{Token, TokenKind};
-use super::reader::{QualifiedName, TokenReader, split_commas};
-
+use super::reader::{QualifiedName, TokenReader};
+use crate::quote_identifier;
 use crate::shard::VendorHash;
-use alloc::format;
-use alloc::string::{String, ToString};
+use crate::value::json::RawNode;
+use alloc::string::String;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use serde_json::value::RawValue;
 
 /// Bounds the search for keyspaces in nested JSON objects.
 const MAX_KEYSPACE_DEPTH: usize = 4;
 
-fn json_members(tokens: &[Token]) -> Vec<(&str, &[Token])> {
-    let inner = TokenReader::new(tokens).bracketed().unwrap_or_default();
-    let is_member = |it: &'_ [Token]| it.len() > 2 && it[1].text == ":";
-    split_commas(inner)
-        .into_iter()
-        .filter(|it| is_member(it))
-        .map(|it| (it[0].text.as_str(), &it[2..]))
-        .collect()
+/// A valid JSON value. It stays a slice of the file, so that a warning can name its line.
+#[derive(Clone, Copy, Default)]
+struct Json<'t> {
+    text: &'t str,
+    line: u32,
 }
 
-fn json_field<'t>(tokens: &'t [Token], name: &str) -> Option<&'t [Token]> {
-    json_members(tokens).into_iter().find(|(key, _)| *key == name).map(|(_, value)| value)
+impl<'t> Json<'t> {
+    /// Locates `children`, which are slices of this value in ascending order.
+    fn locate(self, children: impl Iterator<Item = &'t str>) -> Vec<Self> {
+        let (mut counted, mut line) = (0, self.line);
+        let locate = |text: &'t str| {
+            let offset = text.as_ptr().addr() - self.text.as_ptr().addr();
+            line += self.text[counted..offset].matches('\n').count() as u32;
+            counted = offset;
+            Self { text, line }
+        };
+        children.map(locate).collect()
+    }
+
+    /// The members of an object, in order. Other values have none.
+    fn members(self) -> Vec<(String, Self)> {
+        let Ok(RawNode::Object(members)) = RawNode::parse(self.text) else { return Vec::new() };
+        let values = self.locate(members.iter().map(|(_, value)| *value));
+        members.into_iter().map(|(key, _)| key).zip(values).collect()
+    }
+
+    fn field(self, name: &str) -> Option<Self> {
+        self.members().into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
+    }
+
+    /// The elements of the array in a field.
+    fn list(self, name: &str) -> Vec<Self> {
+        let array = self.field(name).unwrap_or_default();
+        let Ok(RawNode::Array(elements)) = RawNode::parse(array.text) else { return Vec::new() };
+        array.locate(elements.into_iter())
+    }
+
+    fn as_string(self) -> Option<String> {
+        serde_json::from_str(self.text).ok()
+    }
+
+    /// The string in a field.
+    fn string(self, name: &str) -> Option<String> {
+        self.field(name)?.as_string()
+    }
 }
 
-fn json_string<'t>(tokens: &'t [Token], name: &str) -> Option<&'t str> {
-    json_field(tokens, name)?.first().map(|it| it.text.as_str())
+/// A vindex on a column of one table.
+struct Vindex {
+    name: String,
+    kind: String,
+    /// The table whose writes maintain a lookup vindex.
+    owner: Option<String>,
+    column: String,
+    has_further_columns: bool,
+    line: u32,
 }
 
-fn json_elements(tokens: &[Token]) -> Vec<&[Token]> {
-    TokenReader::new(tokens).bracketed().map(split_commas).unwrap_or_default()
+impl Vindex {
+    /// Combines an element of a table's `column_vindexes` with the keyspace's `definitions`.
+    fn read(usage: Json<'_>, definitions: &[(String, Json<'_>)]) -> Option<Self> {
+        let columns = usage.list("columns");
+        let column = usage.string("column").or_else(|| columns.first()?.as_string())?;
+        let name = usage.string("name").unwrap_or_default();
+        let definition = definitions.iter().find(|(key, _)| *key == name).map(|(_, json)| *json);
+        let definition = definition.unwrap_or_default();
+        Some(Self {
+            kind: definition.string("type").unwrap_or_else(|| name.clone()),
+            owner: definition.string("owner"),
+            name,
+            column,
+            has_further_columns: columns.len() > 1,
+            line: usage.line,
+        })
+    }
 }
 
 impl SchemaImporter {
     /// Reads one keyspace, or an object that contains several.
-    pub(super) fn read_vschema(&mut self, tokens: &[Token]) {
-        self.read_keyspace(tokens, MAX_KEYSPACE_DEPTH);
+    pub(super) fn read_vschema(&mut self, text: &str, line: u32) {
+        if let Err(error) = serde_json::from_str::<&RawValue>(text) {
+            let reason = format!("invalid JSON ({error}); the rest of the file is skipped");
+            self.warn(line, "VSchema", &reason);
+        } else if !self.read_keyspaces(Json { text, line }, MAX_KEYSPACE_DEPTH) {
+            self.warn(line, "VSchema", "skipped: no keyspace lists any tables");
+        }
     }
 
-    fn read_keyspace(&mut self, tokens: &[Token], remaining_depth: usize) {
-        let line = tokens.first().map_or(1, |it| it.line);
-        let Some(tables) = json_field(tokens, "tables") else {
-            for (_, inner) in json_members(tokens)
-                .into_iter()
-                .filter(|(_, value)| value[0].text == "{" && remaining_depth > 0)
-            {
-                self.read_keyspace(inner, remaining_depth - 1);
+    /// Returns whether `json` is or contains a keyspace.
+    fn read_keyspaces(&mut self, json: Json<'_>, remaining_depth: usize) -> bool {
+        let Some(tables) = json.field("tables") else {
+            let mut has_keyspace = false;
+            for (_, inner) in json.members() {
+                has_keyspace |=
+                    remaining_depth > 0 && self.read_keyspaces(inner, remaining_depth - 1);
             }
-            return;
+            return has_keyspace;
         };
-        if json_string(tokens, "sharded") == Some("false") {
-            self.warn(
-                line,
-                "keyspace",
-                "tables of an unsharded keyspace are distributed across all shards",
-            );
+        if json.field("sharded").is_some_and(|sharded| sharded.text == "false") {
+            let reason = "tables of an unsharded keyspace are distributed across all shards";
+            self.warn(json.line, "keyspace", reason);
         }
-        let vindexes = json_field(tokens, "vindexes").unwrap_or_default();
-        for (name, table) in json_members(tables) {
-            self.read_vschema_table(name, table, vindexes);
+        let definitions = json.field("vindexes").unwrap_or_default().members();
+        for (name, table) in tables.members() {
+            self.read_vschema_table(&name, table, &definitions);
         }
+        true
     }
 
-    fn read_vschema_table(&mut self, name: &str, table: &[Token], vindexes: &[Token]) {
-        let line = table.first().map_or(1, |it| it.line);
-        let kind = json_string(table, "type").unwrap_or_default();
+    fn read_vschema_table(&mut self, name: &str, table: Json<'_>, vindexes: &[(String, Json<'_>)]) {
+        let kind = table.string("type").unwrap_or_default();
         if kind == "sequence" {
             return;
         }
-        let path = QualifiedName { schema: None, name: name.to_string() };
-        let table_position =
-            self.draft_index(&path).or_else(|| self.draft_from_vschema(path, table, line));
-        let Some(table_position) = table_position else {
-            self.warn(line, name, "table skipped: no CREATE TABLE defines its columns");
-            return;
+        let path = QualifiedName { schema: None, name: name.into() };
+        let Some(draft) = self.draft_index(&path).or_else(|| self.draft_from_vschema(path, table))
+        else {
+            return self.warn(
+                table.line,
+                name,
+                "table skipped: no CREATE TABLE defines its columns",
+            );
         };
         if kind == "reference" {
-            self.set_distribution(table_position, TableDistribution::Reference);
-            return;
+            return self.set_distribution(draft, TableDistribution::Reference);
         }
-        for (position, vindex) in json_field(table, "column_vindexes")
-            .map(json_elements)
-            .unwrap_or_default()
-            .into_iter()
-            .enumerate()
-        {
-            let columns = json_field(vindex, "columns").map(json_elements).unwrap_or_default();
-            let first = columns.first().and_then(|it| it.first()).map(|it| it.text.as_str());
-            let Some(column) = json_string(vindex, "column").or(first) else { continue };
-            let vindex_name = json_string(vindex, "name").unwrap_or_default();
-            let vindex_type = json_field(vindexes, vindex_name)
-                .and_then(|it| json_string(it, "type"))
-                .unwrap_or(vindex_name);
-            let line = vindex.first().map_or(line, |it| it.line);
-            // The first vindex is the primary one.
-            if position > 0 && vindex_type.contains("lookup") {
-                // A unique vindex is unique only in its owner table.
-                let owner =
-                    json_field(vindexes, vindex_name).and_then(|it| json_string(it, "owner"));
-                let unique =
-                    vindex_type.contains("unique") && columns.len() < 2 && owner == Some(name);
-                // The suffix avoids a clash with a lookup table that is named after its vindex.
-                let name = format!("{vindex_name}_vindex");
-                self.drafts[table_position].indexes.push(IndexDraft {
-                    name,
-                    unique,
-                    definition_sql: format!("({}) global", super::quote_identifier(column)),
-                    line,
-                });
-                continue;
+        for (position, usage) in table.list("column_vindexes").into_iter().enumerate() {
+            match Vindex::read(usage, vindexes) {
+                None => self.warn(usage.line, name, "vindex skipped: it names no column"),
+                Some(vindex) if position == 0 => self.read_primary_vindex(draft, name, vindex),
+                Some(vindex) => self.read_secondary_vindex(draft, name, &vindex),
             }
-            if position > 0 {
-                let reason = "secondary vindex skipped; lookups on this column query all shards";
-                self.warn(line, &format!("{name}.{column}"), reason);
-                continue;
-            }
-            // `VendorHash` reimplements other databases' hash functions, so that rows are placed as
-            // they are there. Those of Vitess are named `vitess_<vindex type>`.
-            let matches_type = |(hash_name, _): &&(&str, VendorHash)| {
-                hash_name.strip_prefix("vitess_") == Some(vindex_type)
-            };
-            if let Some((_, vendor_hash)) = VendorHash::ALL.iter().find(matches_type) {
-                self.set_distribution(
-                    table_position,
-                    TableDistribution::VendorHash(alloc::vec![column.into()], *vendor_hash),
-                );
-                continue;
-            }
-            if vindex_type.starts_with("region") {
-                let reason = "region vindexes are not supported; using hash sharding";
-                self.warn(line, &format!("{name}.{column}"), reason);
-            } else {
-                let reason = format!(
-                    "vindex type {vindex_type} is not supported; row placement will differ"
-                );
-                self.warn(line, &format!("{name}.{column}"), &reason);
-            }
-            self.set_distribution(
-                table_position,
-                TableDistribution::Hash(alloc::vec![column.into()]),
-            );
         }
     }
 
-    /// Creates a table that has no CREATE TABLE from the VSchema's column list.
-    fn draft_from_vschema(
-        &mut self,
-        source_name: QualifiedName,
-        table: &[Token],
-        line: u32,
-    ) -> Option<usize> {
-        let columns = json_elements(json_field(table, "columns")?);
-        let column = |column_json: &&[Token]| {
-            let type_name = json_string(column_json, "type").unwrap_or("text").to_lowercase();
-            let type_tokens = [Token { kind: TokenKind::Word, text: type_name, line }];
-            let data_type = self.read_type(&mut TokenReader::new(&type_tokens))?;
-
-            Some(ColumnDraft {
-                name: json_string(column_json, "name")?.into(),
-                data_type,
-                line,
-                ..ColumnDraft::default()
-            })
+    fn read_primary_vindex(&mut self, draft: usize, table: &str, vindex: Vindex) {
+        let Vindex { kind, column, line, .. } = vindex;
+        // `VendorHash` reimplements other databases' hash functions, so that rows are placed as
+        // they are there. Those of Vitess are named `vitess_<vindex type>`.
+        let vendor_hash = VendorHash::ALL
+            .iter()
+            .find(|(name, _)| name.strip_prefix("vitess_") == Some(kind.as_str()));
+        if let Some((_, hash)) = vendor_hash {
+            return self
+                .set_distribution(draft, TableDistribution::VendorHash(vec![column], *hash));
+        }
+        let reason = if kind.starts_with("region") {
+            "region vindexes are not supported; using hash sharding".into()
+        } else {
+            format!("vindex type {kind} is not supported; row placement will differ")
         };
-        let columns: Vec<ColumnDraft> = columns.iter().filter_map(column).collect();
+        self.warn(line, &format!("{table}.{column}"), &reason);
+        self.set_distribution(draft, TableDistribution::Hash(vec![column]));
+    }
+
+    fn read_secondary_vindex(&mut self, draft: usize, table: &str, vindex: &Vindex) {
+        if !vindex.kind.contains("lookup") {
+            let reason = "secondary vindex skipped; lookups on this column query all shards";
+            return self.warn(vindex.line, &format!("{table}.{}", vindex.column), reason);
+        }
+        self.drafts[draft].indexes.push(IndexDraft {
+            // The suffix avoids a clash with a lookup table that is named after its vindex.
+            name: format!("{}_vindex", vindex.name),
+            // A unique vindex is unique only in its owner table.
+            unique: vindex.kind.contains("unique")
+                && !vindex.has_further_columns
+                && vindex.owner.as_deref() == Some(table),
+            definition_sql: format!("({}) global", quote_identifier(&vindex.column)),
+            line: vindex.line,
+        });
+    }
+
+    /// Creates a table that has no CREATE TABLE from the VSchema's column list.
+    fn draft_from_vschema(&mut self, source_name: QualifiedName, table: Json<'_>) -> Option<usize> {
+        let line = table.line;
+        let read_column = |column: Json<'_>| {
+            let text = column.string("type").unwrap_or_else(|| "text".into()).to_lowercase();
+            let type_tokens = [Token { kind: TokenKind::Word, text, line }];
+            let data_type = self.read_type(&mut TokenReader::new(&type_tokens))?;
+            let name = column.string("name")?;
+            Some(ColumnDraft { name, data_type, line, ..ColumnDraft::default() })
+        };
+        let columns: Vec<_> = table.list("columns").into_iter().filter_map(read_column).collect();
         if columns.is_empty() {
             return None;
         }
-        let name: String = source_name.name.clone();
+        let name = source_name.name.clone();
         self.drafts.push(TableDraft { source_name, name, line, columns, ..TableDraft::default() });
         Some(self.drafts.len() - 1)
     }

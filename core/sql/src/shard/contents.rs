@@ -7,15 +7,12 @@ use crate::value::Value;
 /// Receives a whole row with the name of its table or index, or other values without a name.
 pub type ValueVisitor<'v> = &'v mut dyn FnMut(Option<&str>, &[Value]);
 
-fn visit_literals(expr: &PhysicalExpr, visit: ValueVisitor<'_>) {
-    if let PhysicalExpr::Literal(value) = expr {
-        visit(None, core::slice::from_ref(value));
-    }
-    expr.for_each_child(&mut |child| visit_literals(child, visit));
-}
-
-fn visit_filters(plan: &PhysicalPlan, visit: ValueVisitor<'_>) {
-    plan.for_each_scan(&mut |_, filter| filter.iter().for_each(|it| visit_literals(it, visit)));
+fn visit_constants(plan: &PhysicalPlan, visit: ValueVisitor<'_>) {
+    plan.for_each_expr(&mut |expr| match expr {
+        PhysicalExpr::Literal(value) => visit(None, core::slice::from_ref(value)),
+        PhysicalExpr::InKeys(_, keys) => keys.keys().for_each(|key| visit(None, key)),
+        _ => {}
+    });
 }
 
 impl Change {
@@ -25,14 +22,14 @@ impl Change {
 }
 
 impl ShardRequest {
-    /// Of a plan, only the constants in scan filters are visited.
+    /// Of a plan, the constants are visited.
     pub fn visit_values(&self, visit: ValueVisitor<'_>) {
         match self {
             Self::Run { fragment, inputs, .. } => {
-                visit_filters(fragment, visit);
+                visit_constants(fragment, visit);
                 inputs.iter().flat_map(|(_, it)| it.rows()).for_each(|row| visit(None, row));
             }
-            Self::Modify(modification) => visit_filters(&modification.fragment, visit),
+            Self::Modify(modification) => visit_constants(&modification.fragment, visit),
             Self::Probe { keys, .. } => keys.iter().for_each(|key| visit(None, key)),
             Self::Lock { locks, .. } => {
                 for lock in locks {

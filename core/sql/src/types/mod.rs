@@ -131,7 +131,7 @@ impl DeclaredType {
     /// The name that `pg_typeof` reports.
     #[must_use]
     pub fn name(&self) -> String {
-        let quoted = |it: &UserType| crate::schema_import::quote_identifier(&it.name);
+        let quoted = |it: &UserType| crate::quote_identifier(&it.name);
         let element = match (&self.refinement, self.data_type.element().unwrap_or(self.data_type)) {
             (Refinement::User(user_type), _) => return quoted(user_type),
             (Refinement::UserArray(user_type), _) => quoted(user_type),

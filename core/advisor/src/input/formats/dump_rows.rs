@@ -44,7 +44,7 @@ impl CopyIn {
                 let cells = shardlab_base::text::csv::headers(line.as_bytes());
                 cells.into_iter().map(|it| (!it.is_empty()).then_some(it)).collect()
             } else {
-                line.split('\t').map(|it| (it != "\\N").then(|| unescape(it, None))).collect()
+                line.split('\t').map(|it| (it != "\\N").then(|| unescape(it))).collect()
             }
         });
     }
@@ -77,7 +77,14 @@ pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Opti
 
 /// The value of a literal, which may have a type. Other expressions are read as NULL.
 fn cell(sql: &str, syntax: Syntax) -> Cell {
-    let tokens: Vec<_> = syntax.scan(sql).take_while(|it| it.text != "::").collect();
+    let mut scanner = syntax.scan(sql);
+    let tokens: Vec<_> = scanner.by_ref().take_while(|token| token.text != "::").collect();
+    // An operator after the cast, as in `'x'::text || 'y'`, makes this an expression.
+    if scanner.any(|token| {
+        token.class == Class::Symbol && token.nesting() == 0 && !token.is_any(&[",", ".", "::"])
+    }) {
+        return None;
+    }
     match tokens[..] {
         [value] | [_, value] if value.class == Class::Text => Some(value.value(syntax)),
         [value] if value.class == Class::Number => Some(value.text.replace("0x", "\\x")),

@@ -53,10 +53,8 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
         DUMPS.iter().find(|[_, header, _]| head.lines().take(10).any(|it| it.starts_with(header)));
     let syntax = match dump {
         Some(["pg_dump", ..]) => Syntax::Postgres,
-        None if !scan(head).any(|it| it.is_any(&["auto_increment", "innodb"])) => {
-            Syntax::guess(head)
-        }
-        _ => Syntax::MySql,
+        Some(_) => Syntax::MySql,
+        None => Syntax::guess(head),
     };
     if dump.is_none() && !starts_with_statement(head, syntax) {
         return None;

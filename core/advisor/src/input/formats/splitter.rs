@@ -10,7 +10,7 @@ pub(super) struct Splitter {
     delimiter: Option<String>,
     buffer: String,
     consumed: usize,
-    /// The length of the prefix of `rest` that is known to have no semicolon.
+    /// The length of the prefix of `rest` that is known to have no delimiter.
     scanned: usize,
     /// The number of line breaks consumed.
     lines: usize,
@@ -56,8 +56,11 @@ impl Splitter {
             self.skip_client_commands()?;
         }
         let (length, terminator_length) = match &self.delimiter {
-            Some(delimiter) => (self.rest().find(delimiter.as_str())?, delimiter.len()),
-            None => (self.find_semicolon()?, 1),
+            Some(delimiter) if delimiter == "\n" => (self.rest().find('\n')?, 1),
+            delimiter => {
+                let length = delimiter.as_ref().map_or(1, String::len);
+                (self.find_delimiter()?, length)
+            }
         };
         Some((self.line(), self.consume(length, terminator_length)))
     }
@@ -68,8 +71,9 @@ impl Splitter {
             let rest = self.rest();
             let first = self.syntax.scan(rest).next();
             let start = first.map_or(rest.len(), |it| it.start);
-            let (is_command, sets_delimiter) =
-                first.map_or((false, false), |it| (it.is_any(&["\\", "#"]), it.is("delimiter")));
+            let (is_command, sets_delimiter) = first.map_or((false, false), |it| {
+                (it.text.starts_with(['\\', '#']), it.is("delimiter"))
+            });
             let hidden = rest[..start].find("/*!").filter(|it| {
                 !is_command && !sets_delimiter && (*it == 0 || rest[..*it].ends_with('\n'))
             });
@@ -89,13 +93,23 @@ impl Splitter {
         }
     }
 
-    fn find_semicolon(&mut self) -> Option<usize> {
+    /// The offset of the delimiter in `rest`. An open quote is scanned again when more has arrived.
+    fn find_delimiter(&mut self) -> Option<usize> {
         let unscanned = &self.buffer[self.consumed + self.scanned..];
-        let stop = self
-            .syntax
-            .scan(unscanned)
-            .find(|it| it.text == ";" || it.class == Class::Unterminated);
-        self.scanned += stop.map_or(unscanned.len(), |it| it.start);
-        (stop?.text == ";").then_some(self.scanned)
+        let delimiter = self.delimiter.as_deref().unwrap_or(";");
+        // DELIMITER is MySQL's, so `$$` does not start a string.
+        let syntax = if self.delimiter.is_some() { Syntax::MySql } else { self.syntax };
+        for token in syntax.scan(unscanned) {
+            if let Some(offset) = token.find_delimiter(unscanned, delimiter) {
+                self.scanned += offset;
+                return Some(self.scanned);
+            }
+            if token.class == Class::Unterminated {
+                self.scanned += token.start;
+                return None;
+            }
+        }
+        self.scanned += unscanned.len();
+        None
     }
 }

@@ -61,7 +61,7 @@ impl Format for VtGateLog {
                 format!("line {} is truncated or is not a VTGate log entry", self.lines)
             })?;
             contents.recorder.record(&Event {
-                sql: &parenthesize_lists(&unescape(sql, None)),
+                sql: &parenthesize_lists(&unescape(sql)),
                 syntax: Syntax::MySql,
                 session,
                 time,

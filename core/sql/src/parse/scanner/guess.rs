@@ -1,0 +1,114 @@
+//! Tells a MySQL script from a PostgreSQL script.
+//!
+//! The two disagree about where strings end: `'C:\'` is complete in PostgreSQL, whereas in MySQL
+//! the backslash escapes the quote. The choice must therefore be made before the first token is
+//! read, and then be kept for the whole file.
+//!
+//! The header of a dump, or a statement that only one database has, settles the question. Otherwise
+//! the first type or operator that belongs to one of them decides, and failing that, a backtick
+//! suggests MySQL. Such a guess is overruled if the other syntax leaves fewer broken strings.
+
+use super::{Class, Scanner, Syntax, Token, scan};
+
+const DUMP_HEADERS: [(&str, Syntax); 3] = [
+    ("-- PostgreSQL database", Syntax::Postgres),
+    ("-- MySQL dump", Syntax::MySql),
+    ("-- MariaDB dump", Syntax::MySql),
+];
+const POSTGRES_TYPES: [&str; 5] = ["jsonb", "bytea", "timestamptz", "bigserial", "smallserial"];
+const MYSQL_WORDS: [&str; 6] =
+    ["auto_increment", "innodb", "tinyint", "mediumint", "mediumtext", "longtext"];
+const POSTGRES_STATEMENTS: [&[&str]; 4] =
+    [&["comment", "on"], &["alter", "table", "only"], &["create", "type"], &["create", "domain"]];
+
+/// What one token says about the syntax of its script.
+enum Evidence {
+    Proof(Syntax),
+    Hint(Syntax),
+    /// The token is typical of MySQL, but also appears in scripts for this engine.
+    MySqlHabit,
+}
+
+/// `from_token` is positioned just before `token`.
+fn evidence(
+    token: Token<'_>,
+    from_token: &Scanner<'_>,
+    starts_statement: bool,
+) -> Option<Evidence> {
+    use Evidence::{Hint, MySqlHabit, Proof};
+    use Syntax::{MySql, Postgres};
+    let starts = |phrase: &[&str]| starts_statement && from_token.at(phrase);
+    Some(match (token.class, token.text.as_bytes()) {
+        (Class::Comment | Class::Unterminated, [b'/', b'*', b'!', b'0'..=b'9', ..]) => Proof(MySql),
+        (Class::Comment, _) => {
+            Proof(DUMP_HEADERS.iter().find(|(header, _)| token.text.starts_with(header))?.1)
+        }
+        (Class::Word, _) if starts(&["delimiter"]) => Proof(MySql),
+        (Class::Word, _) if token.is("pg_catalog") || starts(&["create", "extension"]) => {
+            Proof(Postgres)
+        }
+        (Class::Word, _) if token.is("from") && from_token.at(&["from", "stdin"]) => {
+            Proof(Postgres)
+        }
+        (Class::Word, _) if token.is_any(&MYSQL_WORDS) => Hint(MySql),
+        (Class::Word, _)
+            if token.is_any(&POSTGRES_TYPES) || POSTGRES_STATEMENTS.into_iter().any(starts) =>
+        {
+            Hint(Postgres)
+        }
+        (Class::Symbol, b")") if from_token.at(&[")", "engine", "="]) => Hint(MySql),
+        (Class::Symbol, b"::") | (Class::Text, [b'$' | b'e' | b'E' | b'u' | b'U', ..]) => {
+            Hint(Postgres)
+        }
+        (Class::QuotedName, [b'`', ..]) => MySqlHabit,
+        (Class::Symbol, [b'#', ..]) if starts_statement => MySqlHabit,
+        _ => return None,
+    })
+}
+
+impl Syntax {
+    /// The syntax in which a script or a single statement is most probably written.
+    #[must_use]
+    pub fn guess(mut sql: &str) -> Self {
+        let (mut hint, mut default) = (None, Self::Postgres);
+        let (mut tokens, mut starts_statement) = (scan(sql), true);
+        loop {
+            let from_token = tokens.clone();
+            let Some(token) = tokens.next_with_comments() else { break };
+            if starts_statement && token.text == "{" {
+                // A Vitess VSchema follows, which is JSON.
+                sql = &sql[..token.start];
+                break;
+            }
+            match evidence(token, &from_token, starts_statement) {
+                Some(Evidence::Proof(syntax)) => return syntax,
+                Some(Evidence::Hint(syntax)) => hint = hint.or(Some(syntax)),
+                Some(Evidence::MySqlHabit) => default = Self::MySql,
+                None => {}
+            }
+            if token.class != Class::Comment {
+                starts_statement = token.text == ";";
+            }
+        }
+        let likely = hint.unwrap_or(default);
+        let other = if likely == Self::MySql { Self::Postgres } else { Self::MySql };
+        let is_ambiguous = sql.contains("\\'") || sql.contains("\\\"");
+        if is_ambiguous && other.count_defects(sql) < likely.count_defects(sql) {
+            other
+        } else {
+            likely
+        }
+    }
+
+    /// Counts the signs that the scanner has confused the inside of strings with the outside: an
+    /// open quote at the end, a stray backslash, or a word directly after a closing quote.
+    fn count_defects(self, sql: &str) -> usize {
+        let is_defect = |token: &Token<'_>| match token.class {
+            Class::Unterminated => true,
+            Class::Symbol => token.text == "\\",
+            Class::Text => sql[token.end()..].starts_with(char::is_alphanumeric),
+            _ => false,
+        };
+        self.scan(sql).filter(is_defect).count()
+    }
+}

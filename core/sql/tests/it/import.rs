@@ -1,0 +1,182 @@
+//! The schema importer reads dumps as their own databases would, and loses nothing silently.
+
+use shardlab_sql::schema_import::{ImportWarning, import_files, import_schema, needs_import};
+use shardlab_testkit_sql::{cluster, rows};
+
+/// Asserts that the dump yields `tables` tables, and returns the generated SQL and the warnings.
+#[track_caller]
+fn import(dump: &str, tables: usize) -> (String, String) {
+    let imported = import_schema(dump);
+    let warnings: Vec<String> = imported.warnings.iter().map(ImportWarning::render).collect();
+    assert_eq!(imported.table_count, tables, "{dump}\n{}\n{warnings:#?}", imported.sql);
+    (imported.sql, warnings.join("\n"))
+}
+
+/// The default of column `d` of table `a`, after the import.
+#[track_caller]
+fn default_of(sql: &str) -> String {
+    rows(&mut cluster(2, sql), "insert into a (id) values (1) returning d").concat()
+}
+
+#[test]
+fn a_backtick_does_not_switch_the_escapes() {
+    let tables = r"create table `a` (id int primary key, d text default 'C:\');
+        create table b (id int primary key, d text default 'D:\');";
+    for marker in ["create extension citext;", "create schema s;", "use shop;", "-- `\n"] {
+        assert_eq!(default_of(&import(&format!("{marker} {tables}"), 2).0), r"C:\", "{marker}");
+    }
+    // In PostgreSQL, a backtick is an operator character.
+    let operator = "create extension x; create operator ` (function = f);
+        create table a (id int); create operator ~` (function = g);";
+    import(operator, 1);
+}
+
+#[test]
+fn mysql_escapes_apply_before_the_first_backtick() {
+    for dump in [
+        r"create table a (id int primary key, d text default 'it\'s'); create table `b` (id int);",
+        r#"# Bob's tables
+           create table a (id int primary key, d text default "it's"); create table b (id int);"#,
+    ] {
+        assert_eq!(default_of(&import(dump, 2).0), "it's");
+    }
+}
+
+#[test]
+fn each_file_has_its_own_syntax() {
+    let mysql = r"-- MySQL dump
+        create table b (id int, d text default 'it\'s')";
+    let postgres = r"create extension x; create table a (id int primary key, d text default '\');";
+    let imported = import_files(&[mysql, postgres]);
+    assert_eq!((imported.table_count, imported.warnings[0].line), (2, 3));
+    assert_eq!(default_of(&imported.sql), r"\");
+}
+
+#[test]
+fn comments_nest_only_in_postgres() {
+    let tables = "/* retired: /* since v2 */ ; create table ghost (id int); -- */
+        create table users (id int);";
+    assert!(!import(&format!("create extension citext; {tables}"), 1).0.contains("ghost"));
+    import(&format!("/*!40101 SET NAMES utf8 */; {tables}"), 2);
+}
+
+#[test]
+fn routine_bodies_neither_swallow_nor_leak_statements() {
+    for routine in [
+        "DELIMITER $$\ncreate trigger t before insert on a for each row begin delete from a; END$$\nDELIMITER ;",
+        "DELIMITER //\ncreate procedure p() begin select '//'; delete from a; end//\nDELIMITER ;",
+        "DELIMITER ;;\n/*!50003 create*/ /*!50003 trigger t begin set @a = '*/'; delete from a; end */;;\nDELIMITER ;",
+        "create function f(begin int) returns int begin atomic select case when true then 1 end; delete from a; end;",
+        "create rule r as on insert to a do also (select 1; delete from a);",
+        "create function f() returns void as $f$ select $$'$$; delete from a; $f$ language sql;",
+        "COPY a (id) FROM stdin WITH (FORMAT csv);\nit's; delete from a;\n\\.x\n\\.",
+    ] {
+        let dump = format!("create table a (id int);\n{routine}\ncreate table b (id int);");
+        let (sql, warnings) = import(&dump, 2);
+        assert!(!sql.contains("delete") && warnings.lines().count() == 1, "{dump}{sql}{warnings}");
+    }
+    import("DELIMITER $$\ncreate table a (id int); create table b (id int)$$", 2);
+}
+
+#[test]
+fn defaults_are_imported_whole() {
+    for (default, value) in [
+        ("'x'::text || 'y'::text", "xy"),
+        ("('x'::text || 'y') not null", "xy"),
+        ("case when 1 is not null then 'x' else null end", "x"),
+        ("coalesce('x' || null, 'y') not null", "y"),
+        (r"E'\101\u00e9'", "Aé"),
+        (r"U&'d\0061t'", "dat"),
+        ("'x'\n'y'", "xy"),
+        ("\"substring\"('xyz'::text, 2)", "yz"),
+    ] {
+        let dump = format!("create extension x; create table a (id int, d text default {default})");
+        assert_eq!(default_of(&import(&dump, 1).0), value);
+    }
+    let (sql, _) = import("create table a (id int, d text default 'x' || null, e int not null)", 1);
+    assert!(sql.contains("('x' || null),"), "{sql}");
+}
+
+#[test]
+fn subpartitions_keep_the_bounds_of_their_partitions() {
+    for clause in ["hash (id) subpartitions 2", "linear key algorithm=2 (id)"] {
+        let dump = format!(
+            "create table a (id int, p int) engine=InnoDB partition by range (p) subpartition by {clause}
+            (partition p0 values less than (10) (subpartition s0, subpartition s1),
+             partition p1 values less than (20), partition p2 values less than maxvalue)"
+        );
+        let (sql, _) = import(&dump, 1);
+        assert!(sql.contains("shard by range (p) at (10, 20)"), "{sql}");
+    }
+}
+
+#[test]
+fn regions_follow_alter_database() {
+    let changes = "alter database d drop region c; alter database d drop region if exists z;
+        alter database d survive region failure; alter database d add region if not exists e;
+        alter database d set primary region b;";
+    let table = "create table t (id int primary key) locality regional by row;";
+    for statements in [[changes, table], [table, changes]] {
+        let dump =
+            format!("create database d primary region a regions b, c; {}", statements.concat());
+        let (sql, _) = import(&dump, 1);
+        assert!(sql.contains("in (('b'), ('a'), ('e'))"), "{sql}");
+    }
+}
+
+#[test]
+fn modify_finds_a_column_in_any_case() {
+    let dump = "create table a (`Id` int, `Name` text, primary key (`Id`)) engine=InnoDB;
+        alter table a modify Name varchar(3), change id code bigint;";
+    let (sql, warnings) = import(dump, 1);
+    assert!(
+        sql.contains("\"Name\" varchar(3)") && sql.contains("code bigint primary key"),
+        "{sql}"
+    );
+    assert_eq!(warnings, "");
+}
+
+#[test]
+fn every_lost_statement_has_a_warning() {
+    for statement in [
+        "alter table a modify missing bigint",
+        "alter table a alter column id set statistics 5",
+        "alter table a alter column id drop identity",
+        "alter table a owner to bob",
+        "alter table",
+        "alter index i rename to j",
+        "alter view v rename to w",
+        "alter sequence s owner to bob",
+        "alter database d rename to e",
+        "create database d",
+        "create schema s",
+        "create view",
+        "create type",
+        "create domain d",
+        "alter table a add x int\ncreate table b (id int)",
+        r"create view v as select E'\xff'",
+        "select 'open; create table b (id int)",
+        "/* open; create table b (id int)",
+        "create function f() begin atomic select 1; create table b (id int)",
+        "copy a from stdin;\n1\ncreate table b (id int)",
+        "\\i more.sql\n",
+        r#"{ "tables": { "a": {}, } }"#,
+        r#"{ "sharded": true }"#,
+    ] {
+        let (_, warnings) = import(&format!("create table a (id int);\n{statement};"), 1);
+        assert!(warnings.starts_with("line 2") || warnings.starts_with("line 3"), "{statement}");
+    }
+}
+
+#[test]
+fn a_vschema_is_read_as_json() {
+    let dump = r#"create table a (id int, "k\" int);
+        { "note": "it's \"quoted\"; -- /*", "tables": {
+          "\u0061": { "column_vindexes": [{ "column": "k\\", "name": "hash" }] },
+          "missing": {} } }
+        create table b (id int);"#;
+    assert!(needs_import(dump));
+    let (sql, warnings) = import(dump, 2);
+    assert!(sql.contains(r#"shard by hash ("k\")"#), "{sql}");
+    assert!(warnings.starts_with("line 4: missing"), "{warnings}");
+}
