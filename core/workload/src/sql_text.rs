@@ -2,6 +2,7 @@
 
 use alloc::{format, string::String, vec::Vec};
 use shardlab_base::text::{ParseResult, Reader, TokenKind};
+use shardlab_sql::parse::scanner::{has_phrase, scan, starts_with_keyword};
 use shardlab_sql::{Dialect, parse::parse};
 
 /// Reads one or more adjacent string literals and joins them with newlines.
@@ -41,39 +42,27 @@ pub(crate) fn split(sql: &str, parsable: &str) -> Result<Vec<String>, String> {
         .collect())
 }
 
-pub(crate) fn starts_with(sql: &str, keywords: &[&str]) -> bool {
-    let first = sql.split(|c: char| !c.is_ascii_alphabetic()).next().unwrap_or_default();
-    keywords.iter().any(|keyword| first.eq_ignore_ascii_case(keyword))
-}
-
-pub(crate) fn has_word(sql: &str, keyword: &str) -> bool {
-    sql.split_whitespace().any(|word| word.eq_ignore_ascii_case(keyword))
-}
-
 pub(crate) fn is_begin(sql: &str) -> bool {
-    starts_with(sql, &["begin", "start"])
+    starts_with_keyword(sql, &["begin", "start"])
 }
 
 pub(crate) fn is_end(sql: &str) -> bool {
-    starts_with(sql, &["commit", "end", "rollback", "abort"]) && !has_word(sql, "to")
+    starts_with_keyword(sql, &["commit", "end", "rollback", "abort"]) && !has_phrase(sql, &["to"])
 }
 
-/// Replaces each `:name`. As in psql, string literals and `::` casts are left alone.
+/// Replaces each `:name`. As in psql, strings, quoted names, comments and `::` casts are left alone.
 pub fn substitute<'s>(sql: &'s str, mut value_of: impl FnMut(&'s str) -> String) -> String {
-    let (mut output, mut copied, mut in_string) = (String::new(), 0, false);
-    for (index, symbol) in sql.match_indices(['\'', ':']) {
-        let rest = &sql[index + 1..];
-        if symbol == "'" {
-            in_string = !in_string;
-        } else if !in_string
-            && !sql[..index].ends_with(':')
-            && rest.starts_with(|c: char| c.is_ascii_alphabetic())
-        {
-            let length =
-                rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
-            output += &sql[copied..index];
-            output += &value_of(&rest[..length]);
-            copied = index + 1 + length;
+    let (mut output, mut copied) = (String::with_capacity(sql.len()), 0);
+    // Nothing after the last colon can be a parameter.
+    let last_colon = sql.rfind(':').unwrap_or(0);
+    for colon in scan(sql).take_while(|token| token.start <= last_colon) {
+        let rest = &sql[colon.end()..];
+        if colon.text == ":" && rest.starts_with(|first: char| first.is_ascii_alphabetic()) {
+            let is_name_end = |ch: char| !ch.is_ascii_alphanumeric() && ch != '_';
+            let name = &rest[..rest.find(is_name_end).unwrap_or(rest.len())];
+            output += &sql[copied..colon.start];
+            output += &value_of(name);
+            copied = colon.end() + name.len();
         }
     }
     output + &sql[copied..]

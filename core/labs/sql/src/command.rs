@@ -12,10 +12,12 @@ use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_sharding::admin::ShardAdminCommand;
-use shardlab_sql::Dialect;
+pub use shardlab_sql::parse::scanner;
+use shardlab_sql::parse::scanner::{Class, scan};
 use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS, parse, without_double_quotes};
 use shardlab_sql::plan::Function;
 pub use shardlab_sql::schema_import::{ImportWarning, import_schema, needs_import};
+use shardlab_sql::{Dialect, quote_identifier, quote_literal};
 use shardlab_workload::TrafficSpec;
 
 const MAX_COMPLETIONS: usize = 8;
@@ -73,8 +75,9 @@ pub fn completions<'t>(
 ) -> (&'t str, Vec<String>) {
     let rest = text_before_cursor.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
     let (prefix, mut candidates) = (&text_before_cursor[rest.len()..], Vec::new());
-    // An odd number of quotes means that the cursor is inside a string literal.
-    if prefix.is_empty() || rest.matches('\'').count() % 2 == 1 {
+    // Inside a string or a comment, the last token is not the word before the cursor.
+    let last_token = scan(text_before_cursor).with_comments().last();
+    if prefix.is_empty() || last_token.is_some_and(|token| token.class != Class::Word) {
         return (prefix, candidates);
     }
     let lowercase = prefix.to_ascii_lowercase();
@@ -89,10 +92,10 @@ pub fn completions<'t>(
         }
     };
     // The start of the text counts as following a semicolon: a statement begins there.
-    let previous_word = rest.split_whitespace().next_back().unwrap_or(";").to_ascii_lowercase();
+    let previous_word = scan(rest).last().map_or(";", |token| token.text).to_ascii_lowercase();
     // `tables` includes global indexes. `shard_key_candidates` is empty for those, and lists all
     // columns of a real table.
-    if previous_word.ends_with(';') {
+    if previous_word == ";" {
         STATEMENT_KEYWORDS.into_iter().for_each(add_candidate);
     } else if ["from", "join", "into", "update", "table"].contains(&&*previous_word) {
         tables
@@ -119,17 +122,19 @@ pub fn reshard_statement(
     column: Option<&String>,
 ) -> String {
     let vendor = table.vendor.or_else(|| tables.iter().find_map(|it| it.vendor));
-    let (table, using) = (&table.name, vendor.map_or("", |_| " using "));
-    let hash = |column| format!("hash (\"{column}\"){using}{}", vendor.unwrap_or_default());
+    let (table, using) = (quote_identifier(&table.name), vendor.map_or("", |_| " using "));
+    let hash = |column: &String| {
+        format!("hash ({}){using}{}", quote_identifier(column), vendor.unwrap_or_default())
+    };
     let rule = column.map_or_else(|| String::from("reference"), hash);
-    format!("alter table \"{table}\" shard by {rule}")
+    format!("alter table {table} shard by {rule}")
 }
 
 /// The statement that gives one value of the shard key a shard of its own. The engine casts the
 /// literal to the key's type.
 #[must_use]
 pub fn isolate_tenant_statement(table: &str, tenant: &str) -> String {
-    format!("alter table \"{table}\" isolate tenant '{}'", tenant.replace('\'', "''"))
+    format!("alter table {} isolate tenant {}", quote_identifier(table), quote_literal(tenant))
 }
 
 /// Formats SQL as a `run` command with one string literal per line. Double quotes would end a

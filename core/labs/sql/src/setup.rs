@@ -1,7 +1,10 @@
 //! Finds the end of a scenario's set-up, which playback skips.
 
+use alloc::vec::Vec;
+use shardlab_base::text::{Token, TokenKind, tokenize};
 use shardlab_runtime::scenario::{Statement, When};
 use shardlab_runtime::session::{Session, Time};
+use shardlab_sql::parse::scanner::{Syntax, starts_with_keyword};
 
 /// The time of the first statement that does more than create and fill tables.
 #[must_use]
@@ -20,10 +23,12 @@ pub fn end(session: &Session) -> Time {
 }
 
 fn is_setup(source: &str) -> bool {
-    let Some((command, sql)) = source.split_once('"') else { return false };
-    let mut verbs = sql
-        .split(';')
-        .filter_map(|it| it.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty()));
-    command.trim_end().ends_with("run")
-        && verbs.all(|verb| matches!(verb.to_lowercase().as_str(), "create" | "insert"))
+    let lines = tokenize(source);
+    let tokens = || lines.iter().flat_map(|line| &line.tokens);
+    let is_quoted = |token: &&Token<'_>| token.kind == TokenKind::Quoted;
+    let command = tokens().take_while(|token| !is_quoted(token)).last();
+    let sql: Vec<&str> = tokens().filter(is_quoted).map(Token::unquoted).collect();
+    let creates_or_fills = |statement: &str| starts_with_keyword(statement, &["create", "insert"]);
+    command.is_some_and(|command| command.raw.ends_with("run"))
+        && Syntax::Postgres.statements(&sql.join("\n")).all(creates_or_fills)
 }

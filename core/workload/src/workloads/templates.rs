@@ -2,13 +2,12 @@
 
 use super::{AuditQuery, transaction::Transaction};
 use crate::script::{Interrupt, Script, Step};
-use crate::sql_text::{
-    is_begin, is_end, parameter_names, split, split_template, starts_with, substitute,
-};
+use crate::sql_text::{is_begin, is_end, parameter_names, split, split_template, substitute};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, rc::Rc, vec::Vec};
 use shardlab_base::tagged;
+use shardlab_sql::parse::scanner::starts_with_keyword;
 
 const MAX_TEMPLATES: usize = 32;
 const MAX_PARAMETERS: usize = 16;
@@ -66,7 +65,7 @@ impl Templates {
 
     pub(crate) fn add_audit(&mut self, sql: &str, is_final: bool) -> Result<(), String> {
         for query in split(sql, sql)? {
-            if !starts_with(&query, &["select", "with"]) {
+            if !starts_with_keyword(&query, &["select", "with"]) {
                 return Err("an audit is a SELECT that returns the inconsistent rows".into());
             }
             self.audits.push((query, is_final));

@@ -6,6 +6,7 @@
 use super::{AuditQuery, batches};
 use crate::script::join;
 use alloc::{format, string::String, vec::Vec};
+use shardlab_sql::parse::scanner::Syntax;
 
 pub(super) const ITEMS: u64 = 1_000;
 pub(super) const DISTRICTS: u64 = 10;
@@ -39,7 +40,7 @@ pub(super) fn setup(warehouses: u64, shard_count: u64) -> Vec<String> {
 }
 
 fn statements(script: &str) -> impl Iterator<Item = &str> {
-    script.split(';').map(str::trim).filter(|sql| !sql.is_empty())
+    Syntax::Postgres.statements(script)
 }
 
 const TOTALS: [(&[&str], &str); 3] = [

@@ -1,8 +1,9 @@
 //! The transactions of a template.
 
 use crate::script::{Interrupt, Script, Step};
-use crate::sql_text::{has_word, is_begin, is_end, starts_with};
+use crate::sql_text::{is_begin, is_end};
 use alloc::{string::String, vec, vec::Vec};
+use shardlab_sql::parse::scanner::{has_phrase, starts_with_keyword};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Transaction {
@@ -26,8 +27,10 @@ impl Transaction {
             }
             match open.take() {
                 None if is_begin(&sql) => open = Some(Self { begin: Some(sql), ..Self::default() }),
-                Some(block) if is_end(&sql) => closed
-                    .push(Self { rolls_back: starts_with(&sql, &["rollback", "abort"]), ..block }),
+                Some(block) if is_end(&sql) => closed.push(Self {
+                    rolls_back: starts_with_keyword(&sql, &["rollback", "abort"]),
+                    ..block
+                }),
                 _ if is_begin(&sql) || is_end(&sql) => return Err(UNBALANCED),
                 Some(block) => open.insert(block).body.push(sql),
                 None => closed.push(Self { body: vec![sql], ..Self::default() }),
@@ -38,12 +41,12 @@ impl Transaction {
 
     pub(super) fn run(&self, txn: &mut Script<'_>, bind: impl Fn(&str) -> String) -> Step {
         match (&self.begin, self.body.as_slice()) {
-            (None, [sql]) if starts_with(sql, &["select"]) => {
+            (None, [sql]) if starts_with_keyword(sql, &["select"]) => {
                 return txn.single_read(bind(sql)).map(drop);
             }
             (None, [sql]) => return txn.single_write(bind(sql)).map(drop),
             (None, _) => txn.begin()?,
-            (Some(begin), _) if has_word(begin, "isolation") => txn.query(begin).map(drop)?,
+            (Some(begin), _) if has_phrase(begin, &["isolation"]) => txn.query(begin).map(drop)?,
             (Some(begin), _) => {
                 let level = txn.isolation.name();
                 txn.query(format_args!("{begin} isolation level {level}"))?;

@@ -128,7 +128,7 @@ impl Clients {
         if call.region.is_some() {
             self.pool.locate(&call.session, call.region);
         }
-        self.pool.enqueue(&call.session, call.sql, ctx.now);
+        self.pool.enqueue(&call.session, call.sql.text(), ctx.now);
         self.pool.limits = Rc::clone(&self.parts.limits);
         self.pool.send(&call.session, ctx);
         self.callers.insert(call.session, call.caller);
@@ -140,7 +140,7 @@ impl Clients {
         let controller = self.config.layout.controllers.first().filter(|_| client == ADMIN_CLIENT);
         self.pool.locate(&session, controller.and_then(|it| self.config.geography.region_of(*it)));
         let call = Call {
-            sql,
+            sql: sql.into(),
             region: None,
             in_block: self.pool.in_block(&session),
             session,
@@ -255,6 +255,9 @@ impl Clients {
             ctx.trace(SqlEvent::Acknowledged(Rc::new(outcome.trace.clone())));
         } else if let Some(txn) = outcome.rolled_back_txn() {
             ctx.trace(SqlEvent::RolledBack(txn));
+        }
+        if result.is_ok() {
+            self.parts.prepared.record(session, &outcome.text);
         }
         if let Some(caller) = self.callers.remove(session) {
             if let Some((workload, client)) =

@@ -1,6 +1,6 @@
 //! Builds one `INSERT … SELECT`, whose values are expressions of the row number `i`.
 
-use super::{Filler, is_one_to_one, quote, values};
+use super::{Filler, is_one_to_one, values};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -8,6 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use shardlab_sql::catalog::{Column, ForeignKeyConstraint, Table};
+use shardlab_sql::quote_identifier;
 use shardlab_sql::value::Type;
 
 /// The fallbacks after a constraint violation. Each includes the previous one.
@@ -91,7 +92,7 @@ impl<'t> Insert<'t> {
     /// Joins the `pick`-th parent row among those that agree with the columns assigned so far.
     fn join_parent(&mut self, key: &ForeignKeyConstraint, targets: &[&Column], pick: &str) {
         let alias = format!("p{}", self.joins.len() + 1);
-        let names: Vec<_> = targets.iter().map(|it| quote(&it.name)).collect();
+        let names: Vec<_> = targets.iter().map(|it| quote_identifier(&it.name)).collect();
         let (mut outputs, mut shared, mut conditions) = (String::new(), Vec::new(), String::new());
         for (index, (position, name)) in key.columns.iter().zip(&names).enumerate() {
             outputs += &format!("{name} k{index}, ");
@@ -111,7 +112,7 @@ impl<'t> Insert<'t> {
         self.joins.push(format!(
             " join (select {outputs}row_number() over ({window}) n from {}) {alias} \
              on {alias}.n = {rank}{conditions}",
-            quote(&key.referenced_table)
+            quote_identifier(&key.referenced_table)
         ));
     }
 
@@ -134,10 +135,10 @@ impl<'t> Insert<'t> {
     }
 
     fn render(&self, first: i64, last: i64) -> String {
-        let name = |position: &usize| quote(&self.table.columns[*position].name);
+        let name = |position: &usize| quote_identifier(&self.table.columns[*position].name);
         format!(
             "insert into {} ({}){} select {} from generate_series({first}, {last}) i{}",
-            quote(&self.table.name),
+            quote_identifier(&self.table.name),
             self.values.keys().map(name).collect::<Vec<_>>().join(", "),
             if self.values.keys().any(|it| self.table.columns[*it].identity.is_some()) {
                 " overriding system value"
@@ -171,7 +172,7 @@ fn last_row_number(filler: &mut Filler, table: &Table) -> i64 {
     columns
         .filter(|(position, it)| it.data_type.is_number() && is_distinct(table, *position))
         .filter_map(|(_, it)| {
-            filler.aggregate(&table.name, &format!("max({})::bigint", quote(&it.name)))
+            filler.aggregate(&table.name, &format!("max({})::bigint", quote_identifier(&it.name)))
         })
         .fold(count, i64::max)
 }
@@ -179,7 +180,7 @@ fn last_row_number(filler: &mut Filler, table: &Table) -> i64 {
 /// The smallest value of a unique column, if its values are consecutive integers. Identity values
 /// depend on the gateway, so those of the copy prove nothing.
 fn dense_range_start(filler: &mut Filler, table: &Table, column: &Column) -> Option<i64> {
-    let name = quote(&column.name);
+    let name = quote_identifier(&column.name);
     let [min, max, count] =
         ["min", "max", "count"].map(|it| filler.aggregate(&table.name, &format!("{it}({name})")));
     let is_dense = max?.checked_sub(min?)? == count? - 1 && count? == filler.count(&table.name);

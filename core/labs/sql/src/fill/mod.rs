@@ -17,8 +17,10 @@ use alloc::vec::Vec;
 use insert::{Insert, Strictness};
 use shardlab_runtime::session::Session;
 use shardlab_sql::catalog::{ForeignKeyConstraint, Table};
-use shardlab_sql::parse::{RESERVED_KEYWORDS, parse};
-use shardlab_sql::{Cluster, Dialect, Progress, Reply, Value};
+use shardlab_sql::parse::parse;
+use shardlab_sql::parse::scanner::starts_with_keyword;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::{Cluster, Dialect, Progress, Reply, Value, quote_identifier};
 
 /// The client that runs the generated statements.
 pub const CLIENT: &str = "loader";
@@ -53,13 +55,17 @@ pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
     Some(filler.script)
 }
 
-fn workload_tables(session: &Session) -> BTreeSet<&str> {
+fn workload_tables(session: &Session) -> BTreeSet<String> {
     let messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
     let names = messages.filter_map(|message| {
         let Message::Statement(request) = message else { return None };
-        let mut words = request.text.split('(').next()?.split_whitespace();
-        let is_ddl = !request.is_scripted && words.next()?.eq_ignore_ascii_case("create");
-        words.next_back().filter(|_| is_ddl)
+        if request.is_scripted || !starts_with_keyword(&request.text, &["create"]) {
+            return None;
+        }
+        match parse(&request.text, Dialect::Postgres).ok()?.pop()? {
+            (Statement::CreateTable(table), _) => Some(table.name.text),
+            _ => None,
+        }
     });
     names.collect()
 }
@@ -140,7 +146,8 @@ impl Filler {
 
     /// The value of an aggregate over a table, if it is an integer.
     fn aggregate(&mut self, table: &str, aggregate: &str) -> Option<i64> {
-        let reply = self.run(&format!("select {aggregate} from {}", quote(table))).ok()?;
+        let reply =
+            self.run(&format!("select {aggregate} from {}", quote_identifier(table))).ok()?;
         if let Value::Integer(value) = reply.rows.first()?.first()? { Some(*value) } else { None }
     }
 
@@ -166,12 +173,4 @@ fn batch_size(table: &Table) -> i64 {
         (false, true) => CHILD_ROWS,
         (false, false) => PARENT_ROWS,
     }
-}
-
-/// Quotes an identifier only if it needs it.
-fn quote(name: &str) -> String {
-    let is_plain = name.starts_with(|it: char| it.is_ascii_lowercase())
-        && name.chars().all(|it| matches!(it, 'a'..='z' | '0'..='9' | '_'))
-        && !RESERVED_KEYWORDS.iter().any(|it| it.eq_ignore_ascii_case(name));
-    if is_plain { name.into() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }

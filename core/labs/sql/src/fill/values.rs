@@ -4,6 +4,9 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::catalog::Table;
+use shardlab_sql::parse::find_identifier;
+use shardlab_sql::parse::scanner::{Class, Syntax, Token, scan};
+use shardlab_sql::quote_literal;
 use shardlab_sql::value::Type;
 
 const FIRST_NAMES: &str = "Ada Ben Chen Dara Emil Farah";
@@ -45,13 +48,9 @@ pub(super) fn uniform(position: usize, low: i64, high: i64) -> String {
     format!("uniform(i + {}, {low}, {high})", (position + 1) * 1000)
 }
 
-fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
-}
-
 fn one_of<'w>(position: usize, words: impl Iterator<Item = &'w str>) -> String {
     let arms: Vec<_> =
-        words.zip(1..).map(|(it, n)| format!("when {n} then {}", literal(it))).collect();
+        words.zip(1..).map(|(it, n)| format!("when {n} then {}", quote_literal(it))).collect();
     format!("case {} {} end", uniform(position, 1, arms.len() as i64), arms.join(" "))
 }
 
@@ -93,7 +92,7 @@ fn numbered_text(table: &str, column: &str) -> String {
         () if is("name title") => format!("{} ", singular(table)),
         () => format!("{column}-"),
     };
-    format!("{} || i", literal(&prefix))
+    format!("{} || i", quote_literal(&prefix))
 }
 
 fn singular(noun: &str) -> String {
@@ -142,22 +141,37 @@ fn vocabulary_text(table: &Table, position: usize) -> Option<String> {
 /// Guesses values from the literals of the column's CHECK constraints: a list or a range.
 pub(super) fn from_checks(table: &Table, position: usize) -> Option<String> {
     let column = &table.columns[position];
-    let is_separator = |it: char| !it.is_alphanumeric() && it != '_' && it != '-';
-    let checks = table.checks.iter().map(|it| it.text.as_str());
-    let checks = checks.filter(|it| it.split(is_separator).any(|it| it == column.name));
-    let text = checks.collect::<Vec<_>>().join(" ");
+    let checks = table.checks.iter().map(|check| check.text.as_str());
+    let checks = checks.filter(|check| !find_identifier(check, &column.name).is_empty());
+    let tokens: Vec<Token<'_>> = checks.flat_map(scan).collect();
+    let has = |words: &[&str]| tokens.iter().any(|token| token.is_any(words));
+    let (has_lower_bound, has_upper_bound) = (has(&[">", ">=", "<>"]), has(&["<", "<=", "<>"]));
     if column.data_type.is_string() {
-        let is_list = text.contains('\'') && !text.contains(['<', '>', '%']);
-        return is_list.then(|| one_of(position, text.split('\'').skip(1).step_by(2)));
+        let strings = tokens.iter().filter(|token| token.class == Class::Text);
+        let strings: Vec<String> = strings.map(|token| token.value(Syntax::Postgres)).collect();
+        let is_pattern = strings.iter().any(|string| string.contains('%'));
+        let is_list = !(strings.is_empty() || is_pattern || has_lower_bound || has_upper_bound);
+        return is_list.then(|| one_of(position, strings.iter().map(String::as_str)));
     }
-    let bounds = text.split(is_separator).filter_map(|it| it.parse::<i32>().ok()).map(i64::from);
-    let (min, max) = (bounds.clone().min()?, bounds.max()?);
-    let (low, high) = (min + i64::from(text.contains("> ")), max - i64::from(text.contains("< ")));
-    let (low, high) = match (text.contains('>'), text.contains('<')) {
+    let bounds = integers(&tokens);
+    let (min, max) = (*bounds.iter().min()?, *bounds.iter().max()?);
+    let (low, high) = (min + i64::from(has(&[">", "<>"])), max - i64::from(has(&["<"])));
+    let (low, high) = match (has_lower_bound, has_upper_bound) {
         (true, false) => (low, low + 8),
         (false, true) => (high.min(0), high),
-        (false, false) if !text.to_lowercase().contains("between") => (min, min),
+        (false, false) if !has(&["between"]) => (min, min),
         _ => (low, high.max(low)),
     };
     column.data_type.is_number().then(|| uniform(position, low, high))
+}
+
+/// The integer parts of the numbers among `tokens`, with their signs.
+fn integers(tokens: &[Token<'_>]) -> Vec<i64> {
+    let integer = |(position, token): (usize, &Token<'_>)| {
+        let text = token.value(Syntax::Postgres);
+        let magnitude = i64::from(text.split('.').next()?.parse::<i32>().ok()?);
+        let is_negative = tokens[..position].last().is_some_and(|previous| previous.text == "-");
+        Some(if is_negative { -magnitude } else { magnitude })
+    };
+    tokens.iter().enumerate().filter_map(integer).collect()
 }

@@ -128,7 +128,7 @@ impl Gateway {
         let (catalog, mut needed) = (self.engine.catalog(), BTreeMap::new());
         for (name, _) in catalog.feeds.iter().filter(|(_, feed)| feed.is_for_index) {
             needed.insert(
-                format!("refresh index \"{}\"", name.replace('"', "\"\"")),
+                format!("refresh index {}", shardlab_sql::quote_identifier(name)),
                 self.config.spec.index_refresh,
             );
         }

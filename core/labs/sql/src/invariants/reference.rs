@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use shardlab_base::BudgetRef;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{CteBody, Query};
+use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::schema::Deferral;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::txn::{Timestamp, TxnId};
@@ -120,21 +121,20 @@ impl Reference {
     }
 
     fn is_deterministic(&self, step: &Step) -> bool {
-        let text = step.outcome.text.to_ascii_lowercase();
-        let mut words =
-            text.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|it| !it.is_empty());
+        let names: Vec<String> =
+            scan(&step.outcome.text).filter_map(|token| token.name()).collect();
+        let mut words = names.iter().map(String::as_str);
+        let has_word = |word: &str| names.iter().any(|name| name == word);
         let mut foreign_keys = self.catalog.tables.values().flat_map(|it| &it.foreign_keys);
         let has_identity = |table: &str| {
             self.catalog.table(table).is_some_and(|it| it.columns.iter().any(|it| it.is_identity))
         };
         match &*step.statement {
             Statement::Transaction(_) => true,
-            Statement::Update(it) if has_identity(&it.table.text) && text.contains("default") => {
-                false
-            }
+            Statement::Update(it) if has_identity(&it.table.text) && has_word("default") => false,
             // The reference has neither the session's prepared statements nor its variables.
             Statement::Execute(_) => false,
-            _ if text.contains("current_setting") => false,
+            _ if has_word("current_setting") => false,
             _ if words.clone().any(|word| VOLATILE_FUNCTIONS.contains(&word)) => false,
             // Any part of a compound statement may generate values or depend on row order.
             statement if statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) => {
@@ -152,7 +152,7 @@ impl Reference {
             // Each gateway generates values from its own block of the sequence.
             Statement::Insert(insert) if has_identity(&insert.table.text) => false,
             // The first of several conflicting or joined rows wins.
-            Statement::Insert(_) if text.contains("conflict") && text.contains("from") => false,
+            Statement::Insert(_) if has_word("conflict") && has_word("from") => false,
             Statement::Update(update) if !update.from.is_empty() => false,
             _ => !words.any(|word| {
                 word == "rowid"

@@ -7,6 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_runtime::lab::metrics::Alert;
+use shardlab_sql::parse::scanner::scan;
 use shardlab_workload::{Outcome, TrafficEvent};
 
 const MAX_KINDS: usize = 16;
@@ -42,7 +43,7 @@ impl ErrorLog {
 fn describe_error(event: &SqlEvent) -> Option<String> {
     Some(match event {
         SqlEvent::Completed(outcome) if outcome.result.reply().is_none() => {
-            let command = outcome.text.split_whitespace().next()?.to_uppercase();
+            let command = scan(&outcome.text).find(|token| token.text != "(")?.text.to_uppercase();
             format!(
                 "{command} by {}: {}",
                 outcome.client,

@@ -1,6 +1,6 @@
 //! The effects that are available to a part.
 
-use super::Payload;
+use super::{Payload, Sql};
 use crate::clients::ClientId;
 use crate::config::ClusterConfig;
 use crate::geography::RegionId;
@@ -39,7 +39,7 @@ pub(crate) enum Caller {
 /// One statement on its way to the database.
 #[derive(Clone, Debug)]
 pub struct Call {
-    pub sql: Rc<str>,
+    pub sql: Sql,
     /// Whether the session has an open transaction block.
     pub in_block: bool,
     /// The user's region, whose gateways receive the statement.
@@ -59,7 +59,7 @@ impl Call {
 #[derive(Clone, Debug)]
 pub(super) enum Action {
     /// Runs a statement on this session, or else on any idle one.
-    Execute(Option<ClientId>, Rc<str>, Caller),
+    Execute(Option<ClientId>, Sql, Caller),
     /// Runs a statement without offering it to any part.
     Bypass(Call),
     Respond(Caller, PartResult),
@@ -102,18 +102,18 @@ impl PartContext<'_, '_> {
     }
 
     /// Runs an autocommit statement on any idle connection. Outstanding statements need distinct tokens.
-    pub fn query(&mut self, sql: impl Into<Rc<str>>, token: u64) {
+    pub fn query(&mut self, sql: impl Into<Sql>, token: u64) {
         self.submit(None, sql.into(), token);
     }
 
     /// Runs a statement on one of the part's own sessions. After an error in a transaction block,
     /// the part must roll back.
-    pub fn execute(&mut self, session: u32, sql: impl Into<Rc<str>>, token: u64) {
+    pub fn execute(&mut self, session: u32, sql: impl Into<Sql>, token: u64) {
         self.submit(Some(ClientId::Part(self.part, session)), sql.into(), token);
     }
 
     /// Continues a transaction block like `execute`, but no later part can rewrite the statement.
-    pub fn execute_verbatim(&mut self, session: u32, sql: impl Into<Rc<str>>, token: u64) {
+    pub fn execute_verbatim(&mut self, session: u32, sql: impl Into<Sql>, token: u64) {
         let (session, caller) =
             (ClientId::Part(self.part, session), Caller::Part(self.part, token));
         let call = Call { sql: sql.into(), in_block: true, region: None, session, caller };
@@ -127,12 +127,12 @@ impl PartContext<'_, '_> {
     }
 
     /// Runs a statement on the session of a call that the part has kept.
-    pub fn forward(&mut self, call: &Call, sql: impl Into<Rc<str>>, token: u64) {
+    pub fn forward(&mut self, call: &Call, sql: impl Into<Sql>, token: u64) {
         self.actions.extend(call.region.map(|it| Action::Locate(call.session.clone(), it)));
         self.submit(Some(call.session.clone()), sql.into(), token);
     }
 
-    fn submit(&mut self, session: Option<ClientId>, sql: Rc<str>, token: u64) {
+    fn submit(&mut self, session: Option<ClientId>, sql: Sql, token: u64) {
         self.actions.push_back(Action::Execute(session, sql, Caller::Part(self.part, token)));
     }
 

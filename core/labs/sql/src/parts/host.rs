@@ -1,6 +1,7 @@
 //! Runs the parts of one application node, and passes statements and results between them.
 
 use super::context::Action;
+use super::prepared::PreparedStatements;
 use super::{Call, Caller, Deployment, Part, PartContext, PartId, PartResult};
 use crate::clients::ClientId;
 use crate::config::ClusterConfig;
@@ -28,6 +29,9 @@ pub(crate) struct Host {
     shared_sessions: Vec<Option<(PartId, u64)>>,
     /// The waiting workload client on whose behalf a part runs a statement, for cost accounting.
     clients_served: BTreeMap<(PartId, u64), u32>,
+    pub(crate) prepared: PreparedStatements,
+    /// The newest catalog that a gateway has sent.
+    catalog: Rc<Catalog>,
 }
 
 pub(crate) enum Output {
@@ -44,6 +48,8 @@ impl Host {
         Self {
             config: Rc::clone(config),
             limits: Rc::default(),
+            prepared: PreparedStatements::default(),
+            catalog: Rc::default(),
             deployments,
             parts,
             actions,
@@ -101,6 +107,9 @@ impl Host {
     }
 
     pub(crate) fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        if catalog.version > self.catalog.version {
+            self.catalog = Rc::clone(catalog);
+        }
         self.parts.values_mut().for_each(|part| part.on_catalog(catalog));
     }
 
@@ -161,6 +170,11 @@ impl Host {
     }
 
     fn offer(&mut self, call: Call, process: &mut ProcessContext<'_>) -> Option<Call> {
+        let intercepted = self.parts.values().filter_map(|part| part.intercepted_table());
+        if let Some(error) = self.prepared.refusal(&call, intercepted, &self.catalog) {
+            self.respond(call.caller, Err(error));
+            return None;
+        }
         let origin =
             if let Caller::Part(part, _) = call.caller { self.position(part) } else { None };
         let mut later = self.parts.iter_mut().filter(|(position, _)| Some(**position) > origin);

@@ -8,7 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::{Change, ValueVisitor};
 use shardlab_sql::value::{Row, cast};
 use shardlab_sql::{Dialect, Value};
 
@@ -25,6 +25,10 @@ impl Key {
 
     pub(super) fn columns(&self) -> Vec<String> {
         self.0.keys().cloned().collect()
+    }
+
+    pub(super) fn visit_values(&self, visit: ValueVisitor<'_>) {
+        self.0.values().for_each(|text| visit(None, &[Value::text(text)]));
     }
 
     /// Whether one row can have both keys.

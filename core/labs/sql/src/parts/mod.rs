@@ -19,9 +19,12 @@ mod lifecycle;
 pub mod limits;
 mod migration;
 mod observer;
+mod prepared;
 mod residency;
 mod saga;
 pub mod shape;
+mod sql;
+mod usage;
 mod users;
 
 pub(crate) use context::Caller;
@@ -30,6 +33,7 @@ pub(crate) use host::{Host, Output};
 pub(crate) use kind::collect_keywords;
 pub use kind::{Deployment, PartKind};
 pub use observer::{Observation, Observer, Observers, Verdict};
+pub use sql::Sql;
 
 use crate::Spec;
 use alloc::boxed::Box;
@@ -42,6 +46,7 @@ use dyn_clone::DynClone;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{MessageClass, NodeId};
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::shard::ValueVisitor;
 
 /// Every kind of part. A statement passes through the deployed parts in this order.
 pub const KINDS: &[PartKind] = &[
@@ -106,6 +111,12 @@ pub trait Part: DynClone + Debug {
         Some(call)
     }
 
+    /// The table on which the part must see every statement, or else results would be wrong.
+    /// A prepared statement on that table is refused.
+    fn intercepted_table(&self) -> Option<&str> {
+        None
+    }
+
     /// Precedes every successful result on this node. Gateways can lag, so versions may decrease.
     fn on_catalog(&mut self, _catalog: &Rc<Catalog>) {}
 
@@ -131,6 +142,9 @@ pub trait Payload: Any + Debug {
     fn bytes(&self) -> u64 {
         0
     }
+
+    /// Visits the user data in a message, for the residency checker.
+    fn visit_values(&self, _visit: ValueVisitor<'_>) {}
 
     fn class(&self) -> MessageClass {
         MessageClass::Request

@@ -51,6 +51,21 @@ pub enum Verdict {
     Violated(String, Option<u32>),
 }
 
+impl Verdict {
+    /// A verdict that holds for what `checked` describes, and that admits to the `unchecked` rest,
+    /// which it counts in units of `noun`.
+    #[must_use]
+    pub fn holds_except(checked: String, unchecked: u64, noun: &str) -> Self {
+        Self::Holds(match unchecked {
+            0 => checked,
+            count => alloc::format!(
+                "{checked}; {} unchecked",
+                shardlab_base::number::pluralize(count, noun)
+            ),
+        })
+    }
+}
+
 /// Checkpoints clone observers, so large state should be copy-on-write.
 pub trait Observer: DynClone + Debug {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>);

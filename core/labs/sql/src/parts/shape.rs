@@ -6,9 +6,11 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_sql::operator::{BinaryOp, Comparison};
 use shardlab_sql::parse::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectItem, TableRefKind};
+use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{Assignment, Insert, Statement, Update};
-use shardlab_sql::parse::{RESERVED_KEYWORDS, parse};
-use shardlab_sql::{Dialect, Value};
+use shardlab_sql::{Dialect, Value, quote_literal};
+
+pub(crate) use shardlab_sql::quote_identifier as identifier;
 
 /// Constant values by column name.
 pub type Equalities = BTreeMap<String, Value>;
@@ -20,8 +22,10 @@ pub struct Shape {
     pub operation: Operation,
     /// The `column = constant` terms of WHERE, or the constants of a one-row INSERT with a column list.
     pub equalities: Equalities,
-    /// Whether WHERE consists of the equalities alone.
+    /// Whether WHERE consists of the equalities alone, and no WITH clause does further work.
     pub is_point: bool,
+    /// The byte offset of the condition after WHERE.
+    pub filter_start: Option<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,13 +53,8 @@ impl Shape {
     }
 
     #[must_use]
-    pub fn of_table(sql: &str, table: &str) -> Option<Self> {
-        Self::of(sql).filter(|shape| shape.table.text == table)
-    }
-
-    #[must_use]
     pub fn of_statement(statement: &Statement) -> Option<Self> {
-        match statement {
+        let shape = match statement {
             Statement::Query(query) => Self::of_query(query),
             Statement::Update(update) => Some(Self::of_update(update)),
             Statement::Delete(it) => {
@@ -68,7 +67,8 @@ impl Shape {
                 Some(Self { equalities, ..Self::new(&it.table, Operation::Insert, None) })
             }
             _ => None,
-        }
+        }?;
+        Some(Self { is_point: shape.is_point && statement.ctes().is_empty(), ..shape })
     }
 
     #[must_use]
@@ -79,7 +79,8 @@ impl Shape {
     fn new(table: &Ident, operation: Operation, filter: Option<&Expr>) -> Self {
         let mut equalities = Equalities::new();
         let is_point = filter.is_some_and(|it| collect_equalities(it, &mut equalities));
-        Self { table: table.clone(), operation, equalities, is_point }
+        let filter_start = filter.map(|filter| filter.span.start as usize);
+        Self { table: table.clone(), operation, equalities, is_point, filter_start }
     }
 
     fn of_query(query: &Query) -> Option<Self> {
@@ -184,17 +185,8 @@ pub fn literal(value: &Value) -> String {
         Value::Boolean(truth) => truth.to_string(),
         Value::Integer(_) | Value::Numeric(_) => text,
         Value::Real(number) if number.is_finite() => text,
-        _ => format!("'{}'", text.replace('\'', "''")),
+        _ => quote_literal(&text),
     }
-}
-
-/// Quotes a name if necessary.
-#[must_use]
-pub fn identifier(name: &str) -> String {
-    let is_bare = name.starts_with(|it: char| !it.is_ascii_digit())
-        && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'))
-        && !RESERVED_KEYWORDS.contains(&name);
-    if is_bare { name.into() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
 /// Renders `a = 1 and b = 'x'`.

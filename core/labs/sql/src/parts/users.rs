@@ -14,6 +14,7 @@ use shardlab_base::number::Number;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::parse::scanner::{Syntax, scan};
 
 pub(super) const KIND: PartKind = PartKind {
     command: (
@@ -62,6 +63,21 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
 }
 
 impl UsersSpec {
+    /// Whether a statement contains the pattern, either as it is written or apart from comments,
+    /// spacing, quoting and the case of keywords.
+    fn matches(&self, sql: &str) -> bool {
+        let canonical = |text: &str| -> String {
+            let values = scan(text)
+                .map(|token| token.name().unwrap_or_else(|| token.value(Syntax::Postgres)));
+            values.map(|value| format!(" {value}")).collect()
+        };
+        sql.contains(&self.pattern) || {
+            // A pattern that is only a comment selects the statements with that comment.
+            let pattern = canonical(&self.pattern);
+            !pattern.is_empty() && canonical(sql).contains(&pattern)
+        }
+    }
+
     /// The position in the itinerary, which begins with the run and repeats.
     fn stop_at(&self, now: Time) -> usize {
         (now.0 / self.stay.0 % self.itinerary.len() as u64) as usize
@@ -105,7 +121,7 @@ struct Users {
 
 impl Part for Users {
     fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
-        if call.region.is_none() && !call.in_block && call.sql.contains(&self.spec.pattern) {
+        if call.region.is_none() && !call.in_block && self.spec.matches(&call.sql) {
             let stop = self.spec.stop_at(cx.now());
             call.region = (!cx.config.has_bug(Bug::IgnoreUserRegion)).then(|| self.regions[stop]);
             cx.trace(UserRequest(self.spec.itinerary[stop].clone()));

@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::Time;
 use shardlab_runtime::session::Session;
+use shardlab_sql::parse::scanner::starts_with_keyword;
 use window::{Event, Window};
 pub(crate) use window::{sent, traced};
 
@@ -118,8 +119,7 @@ fn task_spans(
 }
 
 fn is_planned(outcome: &StatementOutcome) -> bool {
-    let verb = outcome.text.split_whitespace().next().unwrap_or_default().to_lowercase();
-    outcome.plan.is_some() || matches!(&*verb, "insert" | "update" | "delete")
+    outcome.plan.is_some() || starts_with_keyword(&outcome.text, &["insert", "update", "delete"])
 }
 
 /// The time that the gateway spent before it sent `next`.

@@ -2,7 +2,7 @@
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
-use crate::parts::shape::{Operation, Shape};
+use crate::parts::shape::Operation;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -40,7 +40,7 @@ impl Client {
         if !call.is_workload_autocommit() {
             return None;
         }
-        let shape = Shape::of_table(&call.sql, &self.spec.table).filter(|it| it.is_point)?;
+        let shape = call.sql.shape_on(&self.spec.table).filter(|shape| shape.is_point)?.clone();
         let (Operation::Increment(terms), key) = (shape.operation, shape.equalities) else {
             return None;
         };

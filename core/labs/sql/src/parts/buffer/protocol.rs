@@ -8,6 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{MessageClass, Time};
 use shardlab_sql::SqlState;
+use shardlab_sql::shard::ValueVisitor;
 
 const UNKNOWN_STATES: [SqlState; 2] =
     [SqlState::StatementCompletionUnknown, SqlState::TransactionResolutionUnknown];
@@ -71,6 +72,13 @@ pub(super) enum Message {
 }
 
 impl Payload for Message {
+    fn visit_values(&self, visit: ValueVisitor<'_>) {
+        if let Self::Add { increment, .. } = self {
+            let key = increment.counter.key.values();
+            key.for_each(|value| visit(None, core::slice::from_ref(value)));
+        }
+    }
+
     fn kind(&self) -> &'static str {
         if let Self::Add { .. } = self { "increment" } else { "buffer reply" }
     }

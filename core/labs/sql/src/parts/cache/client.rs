@@ -1,7 +1,7 @@
 //! The application's side of the cache: get, and on a miss, fetch from the database and set.
 
 use super::CacheSpec;
-use super::invalidator::Invalidator;
+use super::invalidator::{Invalidator, written_rows};
 use super::protocol::{Event, Fill, Message, Query};
 use crate::parts::keyed::Key;
 use crate::parts::shape::{Operation, Shape};
@@ -13,9 +13,8 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::jump::jump;
+use shardlab_sql::Reply;
 use shardlab_sql::gateway::Traffic;
-use shardlab_sql::parse::parse;
-use shardlab_sql::{Dialect, Reply};
 
 const LEASE_RETRY: Duration = Duration::millis(10);
 
@@ -58,7 +57,7 @@ impl Client {
     fn start_read(&mut self, call: Call, key: Key, cx: &mut PartContext<'_, '_>) {
         let nodes = &cx.config.caches;
         let node = nodes[jump(StableHasher::of(&key.to_string()), nodes.len() as u32) as usize];
-        let query = Query { sql: Rc::clone(&call.sql), key };
+        let query = Query { sql: call.sql.text(), key };
         let deadline = cx.now() + cx.config.statement_timeout().scaled(50);
         self.get(self.last_id, Read { call, query, node, deadline, is_backing_off: false }, cx);
     }
@@ -90,7 +89,7 @@ impl Client {
         }
         let replica_lag = cx.config.spec.max_staleness.unwrap_or_default();
         cx.trace(Event::Fetching { read: id, key, replica_lag });
-        cx.forward(&read.call, Rc::clone(&read.call.sql), id);
+        cx.forward(&read.call, read.call.sql.clone(), id);
         self.fetches.insert(id, Fetch { read, lease, coalesced: Vec::new() });
     }
 
@@ -104,13 +103,17 @@ impl Client {
 }
 
 impl Part for Client {
+    fn intercepted_table(&self) -> Option<&str> {
+        Some(&self.spec.table)
+    }
+
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
-        let statements = parse(&call.sql, Dialect::Postgres).unwrap_or_default();
-        let [(statement, _)] = &statements[..] else { return Some(call) };
+        let sql = call.sql.clone();
+        let Some(statement) = sql.statement() else { return Some(call) };
         // Transactions and other parts rely on current data.
         let may_be_stale = call.is_workload_autocommit();
         self.last_id += 1;
-        match Shape::of_statement(statement).filter(|it| *it.table.text == *self.spec.table) {
+        match sql.shape_on(&self.spec.table).cloned() {
             Some(Shape { operation: Operation::Select(_), is_point: true, equalities, .. })
                 if may_be_stale =>
             {
@@ -118,7 +121,8 @@ impl Part for Client {
                 None
             }
             shape if self.spec.invalidates => {
-                self.invalidator.on_call(call, statement, shape, self.last_id, cx)
+                let written = written_rows(statement, shape, &self.spec.table);
+                self.invalidator.on_call(call, statement, written, self.last_id, cx)
             }
             _ => Some(call),
         }

@@ -3,11 +3,12 @@
 use super::protocol::{Message, Written};
 use crate::clients::ClientId;
 use crate::parts::keyed::Key;
-use crate::parts::shape::{Operation, Shape};
+use crate::parts::shape::{Equalities, Operation, Shape};
+use crate::parts::usage::Usage;
 use crate::parts::{Call, PartContext, PartResult};
 use alloc::collections::BTreeMap;
-use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::ExprKind;
 use shardlab_sql::parse::statement::{ConflictTarget, Statement, TransactionControl};
 
@@ -22,13 +23,13 @@ impl Invalidator {
         &mut self,
         call: Call,
         statement: &Statement,
-        shape: Option<Shape>,
+        written: Option<Written>,
         token: u64,
         cx: &mut PartContext<'_, '_>,
     ) -> Option<Call> {
         let mut writes =
             self.uncommitted.remove(&call.session).filter(|_| call.in_block).unwrap_or_default();
-        writes.extend(shape.and_then(|shape| written_rows(statement, shape)));
+        writes.extend(written);
         if writes.is_empty() {
             return Some(call);
         }
@@ -37,7 +38,7 @@ impl Invalidator {
             self.uncommitted.insert(call.session.clone(), writes);
             return Some(call);
         }
-        cx.forward(&call, Rc::clone(&call.sql), token);
+        cx.forward(&call, call.sql.clone(), token);
         self.committing.insert(token, (call, writes));
         None
     }
@@ -57,8 +58,24 @@ impl Invalidator {
     }
 }
 
+/// The rows of `table` that a statement may write. A write that its shape does not describe, such as
+/// one in a CTE, may affect any row.
+pub(super) fn written_rows(
+    statement: &Statement,
+    shape: Option<Shape>,
+    table: &str,
+) -> Option<Written> {
+    let no_schema = Catalog::default();
+    let usage = Usage::of(statement, table, &no_schema);
+    let is_replace = usage.inserts && usage.deletes;
+    match shape.filter(|shape| shape.is_write() && statement.ctes().is_empty() && !is_replace) {
+        Some(shape) => rows_of_shape(statement, shape),
+        None => usage.writes().then(|| Written::Existing(Key::new(&Equalities::new()))),
+    }
+}
+
 /// Keeps the equalities that hold both before and after the write.
-fn written_rows(statement: &Statement, shape: Shape) -> Option<Written> {
+fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
     let Shape { mut equalities, operation, .. } = shape;
     match statement {
         Statement::Update(update) => {

@@ -6,6 +6,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::{Duration, MessageClass};
+use shardlab_sql::shard::ValueVisitor;
 use shardlab_sql::{Reply, Value};
 
 /// Identifies an entry.
@@ -107,6 +108,18 @@ impl Payload for Message {
                 fill.reply.rows.iter().flat_map(|row| row.iter()).map(Value::size_bytes).sum()
             }
             _ => 0,
+        }
+    }
+
+    fn visit_values(&self, visit: ValueVisitor<'_>) {
+        match self {
+            Self::Hit { fill, .. } | Self::Set { fill: Some(fill), .. } => {
+                fill.key.visit_values(visit);
+                fill.reply.rows.iter().for_each(|row| visit(None, row));
+            }
+            Self::Get { query, .. } | Self::Set { query, .. } => query.key.visit_values(visit),
+            Self::Invalidate(written) => written.key().visit_values(visit),
+            Self::Miss { .. } | Self::Wait { .. } | Self::Ping | Self::Pong => {}
         }
     }
 

@@ -24,7 +24,7 @@ use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::parse::statement::Statement;
-use shardlab_sql::parse::{find_identifier, parse};
+use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
 use shardlab_sql::{Dialect, SqlResult, Value};
 
 const INVARIANT: &str = "exactly-once-effects";
@@ -111,19 +111,6 @@ fn transition_table(name: &str, columns: &[Column], rows: &[Vec<String>]) -> Str
         values_clause(&rows)
     };
     format!("{name} ({}) as ({query})", column_list(columns))
-}
-
-fn strip_keyword<'a>(sql: &'a str, keyword: &str) -> Option<&'a str> {
-    let range = find_identifier(sql, keyword).into_iter().find(|it| it.start == 0)?;
-    Some(sql[range.end..].trim_start())
-}
-
-fn prepend_ctes(ctes: &str, sql: &str) -> String {
-    match strip_keyword(sql, "with").map(|rest| (rest, strip_keyword(rest, "recursive"))) {
-        None => format!("with {ctes} {sql}"),
-        Some((rest, None)) => format!("with {ctes}, {rest}"),
-        Some((_, Some(rest))) => format!("with recursive {ctes}, {rest}"),
-    }
 }
 
 /// Defines the transition tables that `sql` names. `None` if all of them are empty.

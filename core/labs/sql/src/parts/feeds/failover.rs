@@ -103,6 +103,10 @@ impl Follower {
 }
 
 impl Part for Follower {
+    fn intercepted_table(&self) -> Option<&str> {
+        Some(&self.router.spec.subscription.source)
+    }
+
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         self.router.on_call(call, cx)
     }
@@ -198,6 +202,10 @@ impl Monitor {
 }
 
 impl Part for Monitor {
+    fn intercepted_table(&self) -> Option<&str> {
+        Some(&self.router.spec.subscription.source)
+    }
+
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         self.router.on_call(call, cx)
     }

@@ -5,8 +5,8 @@
 
 mod observer;
 
-use super::shape::{Operation, Shape, identifier, literal};
-use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use super::shape::{Operation, identifier, literal};
+use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
 use crate::Spec;
 use crate::bugs::Bug;
 use alloc::boxed::Box;
@@ -71,16 +71,13 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 
 impl FollowSpec {
     /// The user of a statement whose only condition is the user, and the offset of that condition.
-    fn recognize(&self, sql: &str) -> Option<(Value, usize)> {
-        const WHERE: &str = " where ";
-        let mut shape = Shape::of_table(sql, &self.table)?;
-        let (user, text) = (shape.equalities.remove(&self.user_column)?, sql.to_ascii_lowercase());
+    fn recognize(&self, sql: &Sql) -> Option<(Value, usize)> {
+        let shape = sql.shape_on(&self.table)?;
+        let user = shape.equalities.get(&self.user_column)?;
         // An aggregate returns a row even from the wrong region.
-        let is_routable = shape.is_point
-            && shape.equalities.is_empty()
-            && shape.operation != Operation::Query
-            && text.matches("where").count() == 1;
-        is_routable.then_some((user, text.find(WHERE)? + WHERE.len()))
+        let is_routable =
+            shape.is_point && shape.equalities.len() == 1 && shape.operation != Operation::Query;
+        is_routable.then_some((user.clone(), shape.filter_start?))
     }
 
     /// A statement that returns the user's home, after changing it to `new_home` if that is given.
@@ -191,7 +188,12 @@ impl Part for Directory {
             (call.sql.split_at(offset), identifier(&self.spec.home_column));
         let token = self.track(id, Pending::AtHome(call.clone(), cx.now()));
         cx.trace(Routed { is_abroad });
-        cx.forward(&call, format!("{head}{column} = {} and {filter}", literal(&user.home)), token);
+        let sql = format!(
+            "{} {column} = {} and {filter}",
+            head.trim_end_matches(' '),
+            literal(&user.home)
+        );
+        cx.forward(&call, sql, token);
         None
     }
 
@@ -202,7 +204,7 @@ impl Part for Directory {
             Pending::AtHome(call, since) if is_miss && !cx.config.has_bug(Bug::TrustCachedHome) => {
                 self.refresh_home(&call, &id, None, cx);
                 let token = self.track(id, Pending::Everywhere(call.clone(), since));
-                cx.forward(&call, Rc::clone(&call.sql), token);
+                cx.forward(&call, call.sql.clone(), token);
             }
             Pending::AtHome(call, since) | Pending::Everywhere(call, since) => {
                 if is_miss {

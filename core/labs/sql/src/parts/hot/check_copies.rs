@@ -78,8 +78,13 @@ impl CopyChecker {
     ) -> Option<Verdict> {
         let has_original =
             |copy: &Row| tables.rows(&base.name).any(|(_, row)| are_equal(pair, row, copy));
+        // A commit that some shard has yet to apply may have reached only the copy or the original.
+        let is_settled = |copy: &Row| {
+            let newest = self.key(side, copy).and_then(|key| self.copies.get(key));
+            newest.is_none_or(|(written_at, _)| *written_at < tables.settled_before())
+        };
         let (_, stale) =
-            tables.rows(&side.name).find(|(_, copy)| tables.is_settled() && !has_original(copy))?;
+            tables.rows(&side.name).find(|(_, copy)| is_settled(copy) && !has_original(copy))?;
         Some(Verdict::Violated(
             format!("the copies of key {} ended up stale", literal(self.key(side, stale)?)),
             None,

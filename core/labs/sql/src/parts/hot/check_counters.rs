@@ -7,7 +7,7 @@ use super::event::CounterRequest;
 use crate::invariants::Tables;
 use crate::parts::Verdict;
 use crate::parts::shape::literal;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -66,15 +66,27 @@ impl Counter {
     }
 }
 
+/// An outstanding request.
+#[derive(Clone, Debug)]
+struct Pending {
+    request: CounterRequest,
+    /// The committed totals when the request began.
+    start: Totals,
+    is_hot: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct CounterChecker {
     pub key_column: String,
     column: String,
     counters: Rc<BTreeMap<Value, Counter>>,
-    /// Each outstanding request, with the committed totals at its start.
-    pending: BTreeMap<(NodeId, u64), (CounterRequest, Totals)>,
+    pending: BTreeMap<(NodeId, u64), Pending>,
     increments: u64,
     reads: u64,
+    /// The checked requests for a hot key since the first increment went to a sub-key.
+    salted_requests: u64,
+    /// The successful statements that used the counter and were not checked.
+    pub unchecked: u64,
 }
 
 impl CounterChecker {
@@ -88,15 +100,25 @@ impl CounterChecker {
         self.pending.remove(&id);
         if has_room && self.column == request.column {
             let counter = Rc::make_mut(&mut self.counters).entry(request.key.clone()).or_default();
-            self.pending.insert(id, (request.clone(), counter.committed));
+            self.pending
+                .insert(id, Pending { request: request.clone(), start: counter.committed, is_hot });
         }
     }
 
-    pub(super) fn on_answer(&mut self, meta: EventMeta, id: u64, answer: Option<i64>) {
-        let Some(((request, start), answer)) = self.pending.remove(&(meta.node, id)).zip(answer)
-        else {
+    pub(super) fn on_answer(
+        &mut self,
+        meta: EventMeta,
+        id: u64,
+        answer: Option<i64>,
+        is_salting: bool,
+    ) {
+        let pending = self.pending.remove(&(meta.node, id));
+        let Some(answer) = answer else { return };
+        let Some(Pending { request, start, is_hot }) = pending else {
+            self.unchecked += 1;
             return;
         };
+        self.salted_requests += u64::from(is_hot && is_salting);
         let (counter, answer) =
             (Rc::make_mut(&mut self.counters).entry(request.key).or_default(), i128::from(answer));
         if let Some(amount) = request.increment {
@@ -132,6 +154,16 @@ impl CounterChecker {
         }
     }
 
+    /// The keys whose original row has no number in the counter column.
+    fn null_keys<'t>(&self, base: &str, tables: Tables<'t>) -> BTreeSet<&'t Value> {
+        let null_key = |row: &'t Row| {
+            let table = tables.catalog().tables.get(base)?;
+            let key = row.get(table.column_position(&self.key_column)?)?;
+            self.entry(table, row).is_none().then_some(key)
+        };
+        tables.rows(base).filter_map(|(_, row)| null_key(row)).collect()
+    }
+
     pub(super) fn verdict(
         &self,
         names: [&str; 2],
@@ -146,7 +178,11 @@ impl CounterChecker {
                 *sums.entry(key).or_default() += count;
             }
         }
-        match self.counters.iter().find_map(|(key, it)| it.violation(key, *sums.get(key)?)) {
+        // The counter of a deleted row has fallen to zero. One that is NULL ignores increments.
+        let last = |key: &Value| sums.get(key).copied().unwrap_or(0);
+        let null_keys = self.null_keys(names[0], tables);
+        let mut counters = self.counters.iter().filter(|(key, _)| !null_keys.contains(*key));
+        match counters.find_map(|(key, counter)| counter.violation(key, last(key))) {
             Some(_) if !tables.is_settled() => {
                 Verdict::Untested("a commit was still being applied at the end")
             }
@@ -155,14 +191,15 @@ impl CounterChecker {
             }
             Some(violation) => violation,
             None if salted_writes == 0 => Verdict::Untested("no increment was salted"),
-            None if self.increments + self.reads == 0 => {
-                Verdict::Untested("all requests ran in transaction blocks")
+            None if self.salted_requests == 0 => Verdict::Untested(
+                "no request for a salted key was a point read or increment outside a transaction block",
+            ),
+            None => {
+                let increments = pluralize(self.increments, "increment");
+                let reads = pluralize(self.reads, "read");
+                let checked = format!("{increments} and {reads} matched the committed rows");
+                Verdict::holds_except(checked, self.unchecked, "statement")
             }
-            None => Verdict::Holds(format!(
-                "{} and {} matched the committed rows",
-                pluralize(self.increments, "increment"),
-                pluralize(self.reads, "read")
-            )),
         }
     }
 }

@@ -11,7 +11,10 @@ use shardlab_base::number::pluralize;
 pub(super) struct DetectionChecker {
     /// The requests of the current window, by shard and key.
     counts: BTreeMap<(usize, String), u64>,
+    /// The windows with enough requests for a key to be hot.
     windows: u64,
+    /// The statements on the table that name no single key.
+    pub uncounted: u64,
     violation: Option<Verdict>,
 }
 
@@ -23,12 +26,18 @@ impl DetectionChecker {
     /// Allows for the error bound of Space-Saving, and for 10 % in the number of distinct keys.
     pub(super) fn close_window(&mut self, reported: &[HotKey], threshold: u64, seq: u32) {
         let counts = core::mem::take(&mut self.counts);
-        self.windows += u64::from(!counts.is_empty());
         let mut shard_totals = BTreeMap::<usize, u64>::new();
         counts
             .iter()
             .for_each(|((shard, _), count)| *shard_totals.entry(*shard).or_default() += count);
         let total: u64 = shard_totals.values().sum();
+        self.windows += u64::from(total >= MIN_REQUESTS);
+        if let Some(hot) =
+            reported.iter().find(|hot| !counts.contains_key(&(hot.shard, hot.key.clone())))
+        {
+            let text = format!("key {} was reported without any request", hot.key);
+            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+        }
         let keys =
             alloc::collections::BTreeSet::from_iter(counts.keys().map(|it| &it.1)).len() as u64;
         let is_hot = |count: u64, keys: u64| {
@@ -48,9 +57,10 @@ impl DetectionChecker {
 
     pub(super) fn verdict(&self) -> Verdict {
         self.violation.clone().unwrap_or_else(|| match self.windows {
-            0 => Verdict::Untested("no request named a key of the table"),
+            0 => Verdict::Untested("no window had enough requests by key for a key to be hot"),
             count => {
-                Verdict::Holds(format!("{} matched the exact counts", pluralize(count, "window")))
+                let checked = format!("{} matched the exact counts", pluralize(count, "window"));
+                Verdict::holds_except(checked, self.uncounted, "statement")
             }
         })
     }

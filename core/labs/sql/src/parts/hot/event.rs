@@ -1,13 +1,14 @@
 //! The trace events and messages of the hot key parts.
 
 use super::detector::HotKey;
+use super::statement::{Access, row_count};
 use crate::parts::Payload;
 use crate::parts::shape::literal;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_sql::Value;
+use shardlab_sql::{Reply, Value};
 
 /// A request about one counter, as the application sent it.
 #[derive(Clone, Debug)]
@@ -18,12 +19,35 @@ pub(super) struct CounterRequest {
     pub increment: Option<i64>,
 }
 
+impl CounterRequest {
+    /// `None` unless the statement is a point read or a point increment of `counter`.
+    pub(super) fn of(access: &Access<'_>, counter: &str) -> Option<Self> {
+        let increment = access.increment().filter(|(column, _)| column == counter);
+        let key = access.key.clone().filter(|_| increment.is_some() || access.is_point_read())?;
+        Some(Self { key, column: counter.into(), increment: increment.map(|(_, amount)| *amount) })
+    }
+
+    /// The number of rows that were incremented, or the value that was read.
+    pub(super) fn answer(&self, reply: &Reply) -> Option<i64> {
+        if self.increment.is_some() {
+            return Some(row_count(reply));
+        }
+        let position = reply.columns.iter().position(|name| *name == self.column)?;
+        match reply.rows.first()?.get(position)? {
+            Value::Integer(value) => Some(*value),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) enum HotEvent {
     Counted {
         shard: usize,
         key: Value,
     },
+    /// A statement may have used any key, so the detector has not counted it.
+    Uncounted,
     WindowClosed(Vec<HotKey>),
     Detected(HotKey),
     Switching(Value),
@@ -31,6 +55,8 @@ pub(super) enum HotEvent {
     Requested(u64, CounterRequest),
     /// The value that was read or the number of rows updated; `None` after an error.
     Answered(u64, Option<i64>),
+    /// A statement has used the counter in a way that the checker cannot follow.
+    Unchecked,
     Redirected,
     Merged,
 }
@@ -39,6 +65,8 @@ impl Payload for HotEvent {
     fn kind(&self) -> &'static str {
         match self {
             Self::Counted { .. } => "key-counted",
+            Self::Uncounted => "key-uncounted",
+            Self::Unchecked => "counter-unchecked",
             Self::WindowClosed(_) => "detection-window",
             Self::Detected(_) => "hot-key-detected",
             Self::Switching(_) => "hot-key-switching",
@@ -55,6 +83,8 @@ impl Payload for HotEvent {
             Self::Counted { shard, key } => {
                 format!("counts a request for key {} on s{shard}", literal(key))
             }
+            Self::Uncounted => "cannot attribute a request to one key".into(),
+            Self::Unchecked => "ends a counter request that cannot be checked".into(),
             Self::WindowClosed(hot) => {
                 format!("ends a detection window with {}", pluralize(hot.len(), "hot key"))
             }

@@ -22,11 +22,15 @@ use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::shard::Change;
 use shardlab_sql::{Dialect, Value};
 
+const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was renamed or dropped");
+
 #[derive(Clone, Debug)]
 pub(super) struct HotObserver {
     spec: Rc<HotSpec>,
     side_table: String,
     catalog: Rc<Catalog>,
+    /// Whether a table or a checked column has been renamed or dropped since the switch began.
+    has_lost_tables: bool,
     stats: Stats,
     detection: DetectionChecker,
     counters: CounterChecker,
@@ -52,7 +56,16 @@ impl HotObserver {
     pub(super) fn new(spec: Rc<HotSpec>) -> Self {
         let (catalog, stats, detection, counters, copies) = Default::default();
         let side_table = spec.mode.side_table(&spec.table).unwrap_or_default();
-        Self { spec, side_table, catalog, stats, detection, counters, copies }
+        Self {
+            spec,
+            side_table,
+            catalog,
+            has_lost_tables: false,
+            stats,
+            detection,
+            counters,
+            copies,
+        }
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &HotEvent) {
@@ -61,6 +74,8 @@ impl HotObserver {
             HotEvent::Counted { shard, key } => {
                 self.detection.count(*shard, key.to_text(Dialect::Postgres));
             }
+            HotEvent::Uncounted => self.detection.uncounted += 1,
+            HotEvent::Unchecked => self.counters.unchecked += 1,
             HotEvent::WindowClosed(hot) => {
                 self.detection.close_window(hot, self.spec.threshold, meta.seq);
                 stats.hottest = hot.first().cloned();
@@ -78,7 +93,9 @@ impl HotObserver {
                     stats.keys.contains_key(&request.key),
                 );
             }
-            HotEvent::Answered(id, answer) => self.counters.on_answer(meta, *id, *answer),
+            HotEvent::Answered(id, answer) => {
+                self.counters.on_answer(meta, *id, *answer, stats.redirected > 0);
+            }
             HotEvent::Redirected => stats.redirected += 1,
             HotEvent::Merged => stats.merged += 1,
         }
@@ -91,7 +108,23 @@ impl HotObserver {
             self.counters.key_column.clone_from(&key_column(table).name);
             self.copies.key_column.clone_from(&key_column(table).name);
         }
+        // The checkers know the tables and columns by name, and cannot follow them to other names.
+        if let Some(before) = table_pair(&self.catalog, &self.spec.table, &self.side_table) {
+            let after = table_pair(catalog, &self.spec.table, &self.side_table);
+            self.has_lost_tables |= after.is_none_or(|after| !self.can_follow(before, after));
+        }
         self.catalog = Rc::clone(catalog);
+    }
+
+    /// Whether the base and side tables are still the same, with the columns that are checked.
+    fn can_follow(&self, before: [&Table; 2], after: [&Table; 2]) -> bool {
+        let counter = before[1].columns.last().filter(|_| self.spec.mode == Mode::Salt);
+        let key = self.counters.key_column.as_str();
+        let columns = [key, counter.map_or(key, |column| column.name.as_str())];
+        before.into_iter().zip(after).all(|(old, new)| {
+            old.created_at == new.created_at
+                && columns.iter().all(|name| new.column_position(name).is_some())
+        })
     }
 
     fn on_commit(&mut self, shard: usize, changes: &[Rc<Change>], seq: u32) {
@@ -158,11 +191,15 @@ impl Observer for HotObserver {
         let names @ [base, side] = [&*self.spec.table, &*self.side_table];
         Some(match (keyword, self.spec.mode) {
             ("accurate-detection", _) if self.spec.keys.is_empty() => self.detection.verdict(),
+            ("exact-counters", Mode::Salt) if self.has_lost_tables => LOST_TABLES,
             ("exact-counters", Mode::Salt) => {
                 self.counters.verdict(names, tables, self.stats.redirected)
             }
             ("identical-copies", Mode::Copy) => {
-                self.copies.verdict(table_pair(tables.catalog(), base, side), tables)
+                let pair =
+                    table_pair(tables.catalog(), base, side).filter(|_| !self.has_lost_tables);
+                let verdict = self.copies.verdict(pair, tables);
+                if self.has_lost_tables { verdict.max(LOST_TABLES) } else { verdict }
             }
             _ => return None,
         })

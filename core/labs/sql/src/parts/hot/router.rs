@@ -9,7 +9,7 @@ use super::statement::{Access, Route, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
 use crate::bugs::Bug;
-use crate::parts::{Call, Part, PartContext, PartResult, Payload};
+use crate::parts::{Call, Part, PartContext, PartResult, Payload, Sql};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -17,7 +17,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::{Reply, SqlError, SqlState, Value};
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::{SqlError, SqlState, Value};
 
 pub(super) const TICK_TIMER: u64 = 0;
 pub(super) const WINDOW_TIMER: u64 = 1;
@@ -55,6 +56,7 @@ pub(super) struct Request {
     call: Call,
     key: Option<Value>,
     path: Path,
+    uses_counter: bool,
     /// Set if the checker follows the request.
     traced: Option<CounterRequest>,
 }
@@ -111,14 +113,15 @@ impl Router {
         let is_detecting = cx.is_client()
             && self.spec.keys.is_empty()
             && self.spec.mode.obstacle(table, None).is_none();
-        if is_relevant
-            && is_detecting
-            && let Some((key, catalog)) = access.key.as_ref().zip(self.catalog.as_ref())
-        {
-            let shard =
-                table.sharding.rule.shard(core::slice::from_ref(key), catalog.layout.shard_count());
-            self.detector.add(shard, key);
-            cx.trace(HotEvent::Counted { shard, key: key.clone() });
+        match access.key.as_ref().zip(self.catalog.as_ref()) {
+            Some((key, catalog)) if is_detecting && is_relevant => {
+                let shards = catalog.layout.shard_count();
+                let shard = table.sharding.rule.shard(core::slice::from_ref(key), shards);
+                self.detector.add(shard, key);
+                cx.trace(HotEvent::Counted { shard, key: key.clone() });
+            }
+            None if is_detecting => cx.trace(HotEvent::Uncounted),
+            _ => {}
         }
     }
 
@@ -143,43 +146,41 @@ impl Router {
         }
     }
 
-    /// The checker cannot judge statements that may roll back or read an old snapshot.
-    fn counter_request(
-        &self,
-        access: &Access<'_>,
-        cx: &PartContext<'_, '_>,
-    ) -> Option<CounterRequest> {
-        let counter = self.tables.as_ref().map(salt::counter).or(self.counter.as_deref());
-        let column = counter.filter(|_| self.spec.mode == Mode::Salt)?;
-        let increment = access.increment().filter(|it| it.0 == column).map(|it| it.1);
-        let is_checked =
-            increment.is_some() || access.is_point_read() && cx.config.spec.max_staleness.is_none();
-        Some(CounterRequest {
-            key: access.key.clone().filter(|_| is_checked)?,
-            column: column.into(),
-            increment,
-        })
+    /// The name of the salted counter, if the statement reads it or changes existing values of it.
+    fn counter_used_by(&self, access: &Access<'_>) -> Option<&str> {
+        let counter = self.tables.as_ref().map(salt::counter).or(self.counter.as_deref())?;
+        let is_used = access.usage.uses(counter) && !access.only_inserts();
+        (self.spec.mode == Mode::Salt && is_used).then_some(counter)
     }
 
     fn intercept(&mut self, call: Call, access: &Access<'_>, cx: &mut PartContext<'_, '_>) {
-        let original = String::from(access.sql);
+        let original = access.sql.clone();
         let changes_rows =
             self.spec.mode == Mode::Copy && access.is_write() && !access.only_inserts();
         let (path, steps) = match self.route(access, cx) {
             Route::Direct if changes_rows => (Path::DirectWrite, vec![original]),
             Route::Direct => (Path::Original, vec![original]),
-            Route::Merge(sql) => (Path::Merged, vec![sql]),
-            Route::Redirect(sql) => (Path::Redirected, vec![sql]),
-            Route::DualWrite(sql) => (Path::Original, vec![original, sql]),
+            Route::Merge(sql) => (Path::Merged, vec![sql.into()]),
+            Route::Redirect(sql) => (Path::Redirected, vec![sql.into()]),
+            Route::DualWrite(sql) => (Path::Original, vec![original, sql.into()]),
             Route::Refuse(reason) => {
                 return cx
                     .respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, reason)));
             }
         };
-        let traced = self.counter_request(access, cx).filter(|_| !call.in_block);
+        let counter = self.counter_used_by(access);
+        // The checker cannot judge statements that may roll back or read an old snapshot.
+        let reads_are_current = cx.config.spec.max_staleness.is_none();
+        let traced = counter
+            .and_then(|counter| CounterRequest::of(access, counter))
+            .filter(|request| !call.in_block && (request.increment.is_some() || reads_are_current));
         let is_transaction = steps.len() > 1 && !call.in_block;
-        let request = Request { call, key: access.key.clone(), path, traced: traced.clone() };
-        self.start_job(Owner::Request(request), steps, is_transaction, cx);
+        let (key, uses_counter) = (access.key.clone(), counter.is_some());
+        let request = Request { call, key, path, uses_counter, traced: traced.clone() };
+        let mut job = Job::new(Owner::Request(request), steps, is_transaction);
+        job.stops_without_rows = access.reports_all_effects();
+        self.last_job += 1;
+        self.run(self.last_job, job, cx);
         if let Some(request) = traced {
             cx.trace(HotEvent::Requested(self.last_job, request));
         }
@@ -188,7 +189,7 @@ impl Router {
     pub(super) fn start_job(
         &mut self,
         owner: Owner,
-        steps: Vec<String>,
+        steps: Vec<Sql>,
         is_transaction: bool,
         cx: &mut PartContext<'_, '_>,
     ) {
@@ -198,8 +199,8 @@ impl Router {
 
     fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_, '_>) {
         match (job.steps.front(), &job.owner) {
-            (Some(sql), Owner::Request(request)) => cx.forward(&request.call, sql.as_str(), id),
-            (Some(sql), _) => cx.execute(0, sql.as_str(), id),
+            (Some(sql), Owner::Request(request)) => cx.forward(&request.call, sql.clone(), id),
+            (Some(sql), _) => cx.execute(0, sql.clone(), id),
             (None, _) => return self.finish(id, job, cx),
         }
         self.jobs.insert(id, job);
@@ -233,8 +234,14 @@ impl Router {
                     Err(SqlError::new(SqlState::QueryCanceled, "could not read the schema")),
                 );
             } else if let Some(call) = self.on_call(call, cx) {
-                let steps = vec![String::from(&*call.sql)];
-                let request = Request { call, key: None, path: Path::Original, traced: None };
+                let steps = vec![call.sql.clone()];
+                let request = Request {
+                    call,
+                    key: None,
+                    path: Path::Original,
+                    uses_counter: false,
+                    traced: None,
+                };
                 self.start_job(Owner::Request(request), steps, false, cx);
             }
         }
@@ -264,11 +271,14 @@ impl Router {
             }
             _ => {}
         }
-        if let Some(traced) = &request.traced {
-            cx.trace(HotEvent::Answered(
-                id,
-                result.as_ref().ok().and_then(|it| answer(traced, it)),
-            ));
+        let reply = result.as_ref().ok();
+        let answer =
+            request.traced.as_ref().zip(reply).and_then(|(traced, reply)| traced.answer(reply));
+        if request.traced.is_some() {
+            cx.trace(HotEvent::Answered(id, answer));
+        }
+        if request.uses_counter && reply.is_some() && answer.is_none() {
+            cx.trace(HotEvent::Unchecked);
         }
         cx.respond(&request.call, result);
     }
@@ -280,7 +290,7 @@ impl Router {
         {
             self.begin_transition(key, cx);
         }
-        let steps = vec![String::from(&*request.call.sql)];
+        let steps = vec![request.call.sql.clone()];
         self.run(
             id,
             Job::new(Owner::Request(Request { path: Path::Original, ..request }), steps, false),
@@ -298,14 +308,6 @@ impl Router {
     }
 }
 
-fn answer(request: &CounterRequest, reply: &Reply) -> Option<i64> {
-    if request.increment.is_some() {
-        return Some(row_count(reply));
-    }
-    let position = reply.columns.iter().position(|it| *it == request.column)?;
-    if let Value::Integer(value) = reply.rows.first()?.get(position)? { Some(*value) } else { None }
-}
-
 impl Part for Router {
     fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
         if self.catalog.as_ref().is_none_or(|known| known.version < catalog.version) {
@@ -313,15 +315,25 @@ impl Part for Router {
         }
     }
 
+    fn intercepted_table(&self) -> Option<&str> {
+        (self.spec.mode != Mode::Detect).then_some(&*self.spec.table)
+    }
+
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         if self.catalog.is_none() && self.spec.mode != Mode::Detect && !call.in_block {
             self.held.push(call);
             return None;
         }
-        let sql = Rc::clone(&call.sql);
+        let (sql, catalog) = (call.sql.clone(), self.catalog.clone());
         let table =
             self.tables.as_ref().map(|it| Rc::clone(&it.base)).or_else(|| self.base_table());
-        let Some((access, table)) = table.and_then(|it| Some((Access::of(&sql, &it)?, it))) else {
+        let Some((table, catalog)) = table.zip(catalog) else { return Some(call) };
+        let Some(access) = Access::of(&sql, &table, &catalog) else {
+            if self.spec.mode == Mode::Detect
+                && matches!(sql.statement(), Some(Statement::Execute(_)))
+            {
+                cx.trace(HotEvent::Uncounted);
+            }
             return Some(call);
         };
         self.count(&access, &table, cx);

@@ -3,13 +3,14 @@
 //! **Invariant:** a counter is the value in its original row plus those of its sub-keys. An increment
 //! is therefore correct in either place, and a switch moves no data.
 
-use super::statement::{Access, Route, TablePair, key_column, words};
+use super::statement::{Access, Route, TablePair, key_column};
 use crate::parts::shape::{Operation, identifier, literal};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::Value;
 use shardlab_sql::catalog::{Column, Table};
+use shardlab_sql::parse::{find_identifier, prepend_ctes};
 
 pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
     let position = table.column_position(counter);
@@ -19,7 +20,7 @@ pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
     let is_constrained = table.is_unique_column(position)
         || table.indexes.iter().any(|it| it.unique && it.references_column(position))
         || table.foreign_keys.iter().any(|it| it.columns.contains(&position))
-        || table.checks.iter().any(|check| words(&check.text).any(|it| it == counter));
+        || table.checks.iter().any(|check| !find_identifier(&check.text, counter).is_empty());
     is_constrained
         .then(|| format!("the constraint on `{counter}` cannot be enforced across sub-keys"))
 }
@@ -59,28 +60,30 @@ pub(super) fn route(
 ) -> Route {
     let ([base, side, id], counter) = (tables.names(), counter(tables));
     let (filter, column) = (tables.filter(access.key.as_ref()), identifier(counter));
-    let uses_counter = access.has_word(counter) || access.sql.replace("(*)", "").contains('*');
+    let usage = &access.usage;
     let refusal = || {
         Route::Refuse(format!(
             "{base}.{column} is salted, so it can only be read or incremented by key"
         ))
     };
     match (access.increment(), salt) {
+        // Under a new name, the counter would be read without its sub-keys.
+        _ if tables.base.column_position(counter).is_none() => Route::Refuse(format!(
+            "the salted column {base}.{column} has been renamed or dropped, but {side} still exists"
+        )),
         (Some((name, amount)), Some(salt)) if name == counter => Route::Redirect(format!(
             "update {side} set {column} = {column} + {amount} where {filter} and salt = {salt}"
         )),
         _ if access.assigns_key(&tables.base) => refusal(),
+        // A row that replaces another, as in REPLACE, would inherit its sub-keys.
+        _ if usage.deletes && (usage.inserts || usage.updates) => refusal(),
         _ if matches!(access.point_operation(), Some(Operation::Increment(_))) => Route::Direct,
         _ if access.only_inserts() => Route::Direct,
-        _ if uses_counter
-            && (access.is_write() || access.has_word("for") || access.has_word("recursive")) =>
-        {
-            refusal()
+        _ if usage.uses(counter) && !access.can_read_from_cte() => refusal(),
+        _ if usage.uses(counter) => {
+            Route::Merge(prepend_ctes(&merged_table(tables, access.key.as_ref(), ways), access.sql))
         }
-        _ if uses_counter => {
-            Route::Merge(with_cte(access.sql, &merged_table(tables, access.key.as_ref(), ways)))
-        }
-        _ if access.operation() == Some(&Operation::Delete) => Route::DualWrite(format!(
+        _ if usage.deletes => Route::DualWrite(format!(
             "delete from {side} where {filter} and {id} not in (select {id} from {base} where {filter})"
         )),
         _ => Route::Direct,
@@ -104,11 +107,4 @@ fn merged_table(tables: &TablePair, key: Option<&Value>, ways: u64) -> String {
     };
     let columns = Vec::from_iter(tables.base.columns.iter().map(select)).join(", ");
     format!("{base} as (select {columns} from {base} where {filter})")
-}
-
-fn with_cte(sql: &str, cte: &str) -> String {
-    match sql.trim_start().split_at_checked("with".len()) {
-        Some((verb, rest)) if verb.eq_ignore_ascii_case("with") => format!("with {cte},{rest}"),
-        _ => format!("with {cte} {sql}"),
-    }
 }

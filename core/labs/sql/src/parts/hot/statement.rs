@@ -1,11 +1,13 @@
 //! Classifies a statement by how it can affect the hot keys of one table.
 
+use crate::parts::Sql;
 use crate::parts::shape::{Operation, Shape, identifier, literal};
+use crate::parts::usage::Usage;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_sql::catalog::{Column, ForeignKeyConstraint, Table};
-use shardlab_sql::parse::statement::ReferentialAction;
+use shardlab_sql::catalog::{Catalog, Column, ForeignKeyConstraint, Table};
+use shardlab_sql::parse::statement::{ReferentialAction, Statement};
 use shardlab_sql::value::cast;
 use shardlab_sql::{Dialect, Reply, Value};
 
@@ -41,39 +43,50 @@ impl TablePair {
     }
 }
 
-/// A query or DML statement that mentions the table.
+/// A statement that reads or writes the table.
 pub(super) struct Access<'a> {
-    pub sql: &'a str,
-    /// Set if the table is the statement's target or only source.
-    pub shape: Option<Shape>,
+    pub sql: &'a Sql,
+    pub usage: Usage<'a>,
     /// Set if the statement touches no other key of the table.
     pub key: Option<Value>,
-    mentions: usize,
+    statement: &'a Statement,
+    /// Set if the table is the statement's target or only source.
+    shape: Option<&'a Shape>,
 }
 
 impl<'a> Access<'a> {
-    pub(super) fn of(sql: &'a str, table: &Table) -> Option<Self> {
-        let verb = words(sql).next()?.to_ascii_lowercase();
-        let mentions = words(sql).filter(|it| it.eq_ignore_ascii_case(&table.name)).count();
-        if mentions == 0 || !matches!(&*verb, "select" | "with" | "insert" | "update" | "delete") {
-            return None;
-        }
-        let shape = Shape::of_table(sql, &table.name);
-        let key = shape.as_ref().filter(|_| mentions == 1).and_then(|it| shard_key(it, table));
-        Some(Self { sql, shape, key, mentions })
-    }
-
-    pub(super) fn operation(&self) -> Option<&Operation> {
-        self.shape.as_ref().map(|it| &it.operation)
+    pub(super) fn of(sql: &'a Sql, table: &Table, catalog: &'a Catalog) -> Option<Self> {
+        let statement = sql.statement()?;
+        let usage = Usage::of(statement, &table.name, catalog);
+        let shape = sql.shape_on(&table.name);
+        // An upsert may meet a row that has another key, through any other unique index.
+        let is_upsert = usage.inserts && (usage.updates || usage.deletes);
+        let is_confined = usage.mentions == 1 && !is_upsert;
+        let key = shape.filter(|_| is_confined).and_then(|shape| shard_key(shape, table));
+        (usage.mentions > 0).then_some(Self { sql, usage, key, statement, shape })
     }
 
     pub(super) fn is_write(&self) -> bool {
-        self.shape.as_ref().is_some_and(Shape::is_write)
+        self.usage.writes()
+    }
+
+    /// Whether the row count in the reply covers all that the statement does.
+    pub(super) fn reports_all_effects(&self) -> bool {
+        let is_truncate = matches!(self.statement, Statement::Truncate(_));
+        self.shape.is_some() && self.statement.ctes().is_empty() && !is_truncate
+    }
+
+    /// Whether the statement still works if a CTE in front of it replaces the table.
+    pub(super) fn can_read_from_cte(&self) -> bool {
+        use Statement::{Delete, Insert, Query, Update};
+        let Usage { takes_locks, defeats_shadowing, .. } = self.usage;
+        let accepts_with = matches!(self.statement, Query(_) | Insert(_) | Update(_) | Delete(_));
+        accepts_with && !self.is_write() && !takes_locks && !defeats_shadowing
     }
 
     /// The operation, if its WHERE is the key alone.
     pub(super) fn point_operation(&self) -> Option<&Operation> {
-        let shape = self.shape.as_ref().filter(|it| it.is_point && it.equalities.len() == 1)?;
+        let shape = self.shape.filter(|shape| shape.is_point && shape.equalities.len() == 1)?;
         self.key.as_ref().map(|_| &shape.operation)
     }
 
@@ -89,32 +102,13 @@ impl<'a> Access<'a> {
 
     /// Whether this INSERT neither reads nor updates existing rows.
     pub(super) fn only_inserts(&self) -> bool {
-        self.operation() == Some(&Operation::Insert)
-            && self.mentions == 1
-            && !self.has_word("update")
+        let Usage { inserts, updates, deletes, mentions, .. } = self.usage;
+        inserts && !updates && !deletes && mentions == 1
     }
 
     pub(super) fn assigns_key(&self, table: &Table) -> bool {
-        let key = &key_column(table).name;
-        match self.operation() {
-            Some(Operation::Update(columns)) => columns.contains(key),
-            Some(Operation::Increment(amounts)) => amounts.iter().any(|it| it.0 == *key),
-            _ => false,
-        }
+        self.usage.assigns(&key_column(table).name)
     }
-
-    pub(super) fn has_word(&self, word: &str) -> bool {
-        words(self.sql).flat_map(|it| it.split('.')).any(|it| it.eq_ignore_ascii_case(word))
-    }
-}
-
-/// The keywords and qualified names outside string literals.
-pub(super) fn words(sql: &str) -> impl Iterator<Item = &str> {
-    let is_separator = |it: char| !it.is_alphanumeric() && !matches!(it, '_' | '.');
-    sql.split('\'')
-        .step_by(2)
-        .flat_map(move |it| it.split(is_separator))
-        .filter(|it| !it.is_empty())
 }
 
 pub(super) fn key_column(table: &Table) -> &Column {

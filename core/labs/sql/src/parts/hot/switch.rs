@@ -117,7 +117,7 @@ impl Router {
             (Mode::Salt, Some(counter)) => salt::create_table(base, side, counter),
             _ => copy::create_table(base, side),
         };
-        self.start_job(Owner::Setup, vec![sql], false, cx);
+        self.start_job(Owner::Setup, vec![sql.into()], false, cx);
     }
 
     /// Whether a write that ignores the copy of `key`, or of any key, is in flight.
@@ -142,6 +142,11 @@ impl Router {
         };
         self.keys
             .insert(key.clone(), Phase::Transition { not_before: cx.now() + cx.config.tick() });
-        self.start_job(Owner::Prepare(key), steps, !is_salt, cx);
+        self.start_job(
+            Owner::Prepare(key),
+            steps.into_iter().map(Into::into).collect(),
+            !is_salt,
+            cx,
+        );
     }
 }

@@ -37,6 +37,10 @@ impl Application {
 }
 
 impl Part for Application {
+    fn intercepted_table(&self) -> Option<&str> {
+        Some(&self.spec.table)
+    }
+
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         let pinned = self.transactions.get(&call.session).filter(|_| call.in_block);
         let release = pinned.copied().unwrap_or(self.release);
@@ -48,7 +52,7 @@ impl Part for Application {
             None
         });
         self.last_token += 1;
-        cx.forward(&call, sql.map_or_else(|| Rc::clone(&call.sql), Rc::from), self.last_token);
+        cx.forward(&call, sql.map_or_else(|| call.sql.clone(), Into::into), self.last_token);
         self.calls.insert(self.last_token, call);
         None
     }

@@ -153,7 +153,7 @@ impl Migration {
             return Err(format!("expected two different columns, as in `{}`", KIND.example));
         }
         let mut names = [&self.table, &self.old, &self.new].into_iter();
-        if let Some(name) = names.find(|it| super::shape::identifier(it) != **it) {
+        if let Some(name) = names.find(|name| !shardlab_sql::parse::is_bare_name(name)) {
             return Err(format!("expected a lowercase SQL name, found `{name}`"));
         }
         match parse_sql(&self.reserve_statement(), Dialect::Postgres) {

@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql::Dialect;
-use shardlab_sql::parse::lexemes;
+use shardlab_sql::parse::{find_identifier, lexemes};
 
 /// An INSERT without a column list or without VALUES.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,7 +18,14 @@ pub(super) fn rewrite(
     spec: &Migration,
     release: Release,
 ) -> Result<Option<String>, UnsupportedInsert> {
-    let tokens = lexemes(sql, Dialect::Postgres).unwrap_or_default();
+    let mut tokens = lexemes(sql, Dialect::Postgres).unwrap_or_default();
+    // The migration's names need no quotes, but a statement may still quote them.
+    for token in tokens.iter_mut().filter(|token| token.ends_with(['"', '`', '\''])) {
+        let mut names = [&spec.table, &spec.old].into_iter();
+        if let Some(name) = names.find(|name| !find_identifier(token, name).is_empty()) {
+            *token = name;
+        }
+    }
     if release == Release::Original || !tokens.iter().any(|it| it.eq_ignore_ascii_case(&spec.table))
     {
         return Ok(None);

@@ -1,7 +1,11 @@
 //! Learns the personal values from the table's rows, and recognises them wherever they reappear.
+//!
+//! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
+//! count or a key. A rule that names a column of another type is therefore untested, and never holds.
 
 use super::Rule;
 use super::contents::{visit_disk, visit_message};
+use super::texts::visit_value;
 use crate::geography::{Geography, RegionId};
 use crate::invariants::Tables;
 use crate::parts::{Observation, Observer, Verdict};
@@ -17,8 +21,9 @@ use shardlab_raft::EntryId;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::{ClusterView, EventMeta};
-use shardlab_sql::Value;
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::value::Type;
+use shardlab_sql::{Dialect, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Medium {
@@ -26,13 +31,54 @@ enum Medium {
     Disk,
 }
 
+/// The table with the personal data, and the positions of the rule's columns in it.
+#[derive(Clone, Debug)]
+struct Source {
+    table: Rc<Table>,
+    home: usize,
+    personal: Vec<usize>,
+}
+
+impl Source {
+    fn find(table: &Rc<Table>, home: &str, personal: &[String]) -> Option<Self> {
+        let personal = personal.iter().map(|name| table.column_position(name));
+        Some(Self {
+            table: Rc::clone(table),
+            home: table.column_position(home)?,
+            personal: personal.collect::<Option<_>>()?,
+        })
+    }
+
+    /// The same columns in a later definition of the table. A column that has been renamed keeps
+    /// its position, and one that has moved keeps its name.
+    fn follow(&self, table: &Rc<Table>) -> Option<Self> {
+        let follow = |position: &usize| {
+            let is_renamed = table.columns.len() == self.table.columns.len();
+            let by_name = table.column_position(&self.table.columns[*position].name);
+            by_name.or(is_renamed.then_some(*position))
+        };
+        Some(Self {
+            table: Rc::clone(table),
+            home: follow(&self.home)?,
+            personal: self.personal.iter().map(follow).collect::<Option<_>>()?,
+        })
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Checker {
     rule: Rc<Rule>,
     geography: Rc<Geography>,
     nodes: NodeTable,
-    /// The positions of the home column and the personal ones; `None` if any is missing.
-    columns: Option<(usize, Vec<usize>)>,
+    /// `None` until the table exists with all the columns of the rule.
+    source: Option<Source>,
+    /// Whether the table has lost one of those columns, so that new values may go unnoticed.
+    has_lost_column: bool,
+    /// Whether a personal column has had a type whose values are not text.
+    has_other_type: bool,
+    /// The personal values of rows that name no region.
+    homeless: Rc<BTreeSet<Rc<str>>>,
+    unreadable_statements: u64,
     /// A value may be in the home of any row that has had it.
     homes: Rc<BTreeMap<Rc<str>, BTreeSet<RegionId>>>,
     /// The last entry seen of each log.
@@ -41,10 +87,6 @@ pub(super) struct Checker {
     stored_abroad: Rc<BTreeSet<Rc<str>>>,
     first_leak: Option<(String, u32)>,
     last_seq: u32,
-}
-
-fn as_text(value: &Value) -> Option<&Rc<str>> {
-    if let Value::Text(text) = value { Some(text) } else { None }
 }
 
 /// Avoids copying a set that checkpoints share.
@@ -59,41 +101,59 @@ impl Checker {
         Self { rule, ..Self::default() }
     }
 
-    fn find_columns(&self, catalog: &Catalog) -> Option<(usize, Vec<usize>)> {
-        let table = catalog.tables.get(&*self.rule.table)?;
-        let personal = self.rule.personal_columns.iter().map(|it| table.column_position(it));
-        Some((table.column_position(&self.rule.home_column)?, personal.collect::<Option<_>>()?))
+    fn on_catalog(&mut self, catalog: &Catalog) {
+        let followed = self.source.take().and_then(|source| {
+            let mut tables = catalog.tables.values();
+            let table = tables.find(|table| table.created_at == source.table.created_at)?;
+            let followed = source.follow(table);
+            self.has_lost_column |= followed.is_none();
+            followed
+        });
+        let Rule { table, home_column, personal_columns, .. } = &*self.rule;
+        self.source = followed
+            .or_else(|| Source::find(catalog.tables.get(&**table)?, home_column, personal_columns));
+        if let Some(Source { table, personal, .. }) = &self.source {
+            let mut types = personal.iter().map(|position| table.columns[*position].data_type);
+            self.has_other_type |= types.any(|other| !other.is_string() && other != Type::Uuid);
+        }
     }
 
-    fn learn(&mut self, row: &[Value]) {
-        let Some((home, personal)) = &self.columns else { return };
-        let Some(home) = row.get(*home).and_then(|it| self.geography.find(as_text(it)?)) else {
-            return;
-        };
-        for value in personal.iter().filter_map(|it| as_text(row.get(*it)?)) {
-            if !value.is_empty() && self.homes.get(value).is_none_or(|it| !it.contains(&home)) {
-                Rc::make_mut(&mut self.homes).entry(Rc::clone(value)).or_default().insert(home);
+    /// Records the personal values of a row, if it belongs to the rule's table.
+    fn learn(&mut self, table: Option<&str>, row: &[Value]) {
+        let is_source = |source: &&Source| table == Some(&*source.table.name);
+        let Some(source) = self.source.as_ref().filter(is_source) else { return };
+        let home_name = row.get(source.home).map(|home| home.to_text(Dialect::Postgres));
+        let home = home_name.and_then(|name| self.geography.find(&name));
+        for value in source.personal.iter().filter_map(|position| row.get(*position)) {
+            match (value, home) {
+                (Value::Text(text), _) if text.is_empty() => {}
+                (Value::Text(text), None) => insert(&mut self.homeless, text),
+                (Value::Text(text), Some(home))
+                    if self.homes.get(text).is_none_or(|homes| !homes.contains(&home)) =>
+                {
+                    let homes = Rc::make_mut(&mut self.homes);
+                    homes.entry(Rc::clone(text)).or_default().insert(home);
+                }
+                _ => {}
             }
         }
     }
 
     fn check(&mut self, node: NodeId, medium: Medium, table: Option<&str>, values: &[Value]) {
-        if table == Some(&*self.rule.table) {
-            self.learn(values);
-        }
+        self.learn(table, values);
         let region = self.geography.region_of(node);
         // Without a region, `clients` stands for users everywhere.
         if region.is_none() && self.nodes.get(node).is_none_or(|it| it.role == Role::Client) {
             return;
         }
-        for value in values.iter().filter_map(as_text) {
-            if self
-                .homes
-                .get(value)
-                .is_some_and(|homes| region.is_none_or(|it| !homes.contains(&it)))
-            {
-                self.record_leak(value, node, medium, table);
-            }
+        for value in values {
+            visit_value(value, &mut |text| {
+                if let Some((personal, homes)) = self.homes.get_key_value(text)
+                    && region.is_none_or(|region| !homes.contains(&region))
+                {
+                    self.record_leak(&Rc::clone(personal), node, medium, table);
+                }
+            });
         }
     }
 
@@ -113,9 +173,18 @@ impl Checker {
     }
 
     fn untested_reason(&self) -> Option<&'static str> {
-        self.homes.is_empty().then_some(match self.columns {
-            None => "the table or one of the columns does not exist",
-            Some(_) => "no row has personal text and names a region",
+        Some(if self.has_other_type {
+            "a personal column is not text, and only text can be recognized in other places"
+        } else if self.has_lost_column {
+            "one of the columns was dropped"
+        } else if self.homes.is_empty() && self.source.is_none() {
+            "the table or one of the columns does not exist"
+        } else if self.homes.is_empty() {
+            "no row has personal text and names a region"
+        } else if self.geography.names.len() < 2 {
+            "the cluster has no other region"
+        } else {
+            return None;
         })
     }
 }
@@ -124,7 +193,7 @@ impl Observer for Checker {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         self.last_seq = meta.seq;
         match observation {
-            Observation::Catalog(catalog) => self.columns = self.find_columns(catalog),
+            Observation::Catalog(catalog) => self.on_catalog(catalog),
             Observation::Committed { changes, .. } => {
                 for change in changes {
                     change.visit_values(&mut |table, row| {
@@ -138,14 +207,22 @@ impl Observer for Checker {
 
     fn on_sent(&mut self, message: &Message, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
-        visit_message(message, &mut |table, values| {
+        let is_readable = visit_message(message, &mut |table, values| {
             self.check(to, Medium::Message, table, values);
             self.check(sent.node, Medium::Message, table, values);
         });
+        self.unreadable_statements += u64::from(!is_readable);
     }
 
     fn inspect(&mut self, cluster: &ClusterView<'_, Process>, geography: &Rc<Geography>) {
         (self.geography, self.nodes) = (Rc::clone(geography), cluster.node_table().clone());
+        if self.scanned.is_empty() {
+            // The rule may come after the data. A value must be known before its copies are visited.
+            let disks = cluster.nodes().filter_map(|node| cluster.durable(node));
+            for (_, storage) in disks.flat_map(|durable| &durable.groups) {
+                visit_disk(&storage.disk, None, &mut |table, values| self.learn(table, values));
+            }
+        }
         for node in cluster.nodes() {
             for (group, storage) in cluster.durable(node).into_iter().flat_map(|it| &it.groups) {
                 let last = storage.disk.log.last();
@@ -165,7 +242,8 @@ impl Observer for Checker {
             "stored-abroad" => &self.stored_abroad,
             _ => return None,
         };
-        self.untested_reason().is_none().then(|| Number::count(values.len() as u64))
+        let is_known = self.untested_reason().is_none() || !self.leaked.is_empty();
+        is_known.then(|| Number::count(values.len() as u64))
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
@@ -179,12 +257,20 @@ impl Observer for Checker {
                 Some(*seq),
             ),
             (None, Some(reason)) => Verdict::Untested(reason),
-            (None, None) => Verdict::Holds(format!("{} stayed at home", values(self.homes.len()))),
+            (None, None) => {
+                let mut checked = format!("{} stayed at home", values(self.homes.len()));
+                let homeless =
+                    self.homeless.iter().filter(|value| !self.homes.contains_key(*value));
+                if let count @ 1.. = homeless.count() {
+                    checked += &format!("; {} without a region unchecked", values(count));
+                }
+                Verdict::holds_except(checked, self.unreadable_statements, "statement")
+            }
         })
     }
 
     fn status(&self, _: Time) -> Vec<(&'static str, String)> {
-        if let Some(reason) = self.untested_reason() {
+        if let Some(reason) = self.untested_reason().filter(|_| self.leaked.is_empty()) {
             return vec![("Waiting", reason.into())];
         }
         let counts = [

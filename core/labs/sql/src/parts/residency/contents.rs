@@ -1,6 +1,8 @@
 //! Enumerates the user data in messages and on disks.
 
+use super::texts::{visit_delimited, visit_statement};
 use crate::Message;
+use crate::event::StatementResult;
 use crate::service::{LogCommand, SqlService};
 use shardlab_raft::{Durable, EntryData, EntryId, Index};
 use shardlab_sharding::app::{ShardCommand, ShardsApp};
@@ -9,17 +11,21 @@ use shardlab_sql::Value;
 use shardlab_sql::metadata::MetadataRequest;
 use shardlab_sql::shard::ValueVisitor;
 
-/// Raft's messages are left to `visit_disk`, since their receivers store them.
-pub(super) fn visit_message(message: &Message, visit: ValueVisitor<'_>) {
+/// Raft's messages are left to `visit_disk`, since their receivers store them. Returns false if a
+/// part of the message could not be read.
+pub(super) fn visit_message(message: &Message, visit: ValueVisitor<'_>) -> bool {
     match message {
         Message::Statement(request) => {
-            let literals = request.text.split('\'').skip(1).step_by(2);
-            literals.for_each(|text| visit(None, &[Value::text(text)]));
+            return visit_statement(&request.text, &mut |text| visit(None, &[Value::text(text)]));
         }
         Message::Result { outcome, .. } => {
-            let rows = outcome.result.reply().into_iter().flat_map(|it| &it.rows);
+            let rows = outcome.result.reply().into_iter().flat_map(|reply| &reply.rows);
             rows.for_each(|row| visit(None, row));
+            if let StatementResult::Error(error) = &outcome.result {
+                visit_delimited(&error.message, &mut |text| visit(None, &[Value::text(text)]));
+            }
         }
+        Message::Part(_, payload) => payload.visit_values(visit),
         Message::Shard(_, call) => call.request.visit_values(visit),
         Message::ShardReply(reply) => reply.response.visit_values(visit),
         Message::Sharding(ShardingMessage::Chunk(chunk)) => chunk.batch.visit_values(visit),
@@ -34,6 +40,7 @@ pub(super) fn visit_message(message: &Message, visit: ValueVisitor<'_>) {
         }
         _ => {}
     }
+    true
 }
 
 /// Visits the entries after `seen`, or the snapshot and the whole log if that entry is gone.

@@ -4,6 +4,7 @@
 
 mod checker;
 mod contents;
+mod texts;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
 use crate::Spec;

@@ -12,6 +12,7 @@ use observer::{RetryEvent, RetryObserver};
 use shardlab_base::Duration;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::SqlState;
+use shardlab_sql::parse::statement::Statement;
 
 const INVARIANT: &str = "bounded-retries";
 /// The retries that a node can save up while the database is healthy.
@@ -88,11 +89,9 @@ struct Retrier {
 }
 
 fn is_autocommit_dml(call: &Call) -> bool {
-    let verb = call.sql.split_whitespace().next().unwrap_or_default();
+    use Statement::{Delete, Insert, Query, Update};
     !call.in_block
-        && ["select", "with", "insert", "update", "delete"]
-            .iter()
-            .any(|it| verb.eq_ignore_ascii_case(it))
+        && matches!(call.sql.statement(), Some(Query(_) | Insert(_) | Update(_) | Delete(_)))
 }
 
 /// Whether the error is transient and proves that the statement had no effect.
@@ -113,7 +112,7 @@ impl Retrier {
                 (self.balance + self.spec.budget.unwrap_or(0)).min(MAX_SAVED_RETRIES * MILLION);
         }
         cx.trace(RetryEvent::Attempt(*attempts));
-        cx.forward(call, Rc::clone(&call.sql), token);
+        cx.forward(call, call.sql.clone(), token);
     }
 
     fn pay_for_retry(&mut self, cx: &mut PartContext<'_, '_>) -> bool {
