@@ -4,7 +4,7 @@
 use crate::response::unsupported;
 use crate::types::TYPES;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::{SqlResult, Value};
+use shardlab_sql::{SqlResult, Value, quote_literal};
 
 /// asyncpg's pool releases advisory locks, cursors and channels, none of which exist here.
 const POOL_RESET: &str = "SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;";
@@ -83,7 +83,7 @@ fn with_names(query: &str, catalog: &Catalog) -> String {
 }
 
 fn select_names<'c>(kind: char, names: impl Iterator<Item = &'c String>) -> String {
-    let names: Vec<_> = names.map(|it| format!("'{}'", it.replace('\'', "''"))).collect();
+    let names: Vec<_> = names.map(|name| quote_literal(name)).collect();
     format!(
         "SELECT n, 2200, '{kind}', 'p', false FROM unnest(ARRAY[{}]::text[]) n",
         names.join(",")

@@ -9,10 +9,11 @@ use crate::engine::Engine;
 use crate::report::{ReportCommand, TransactionLog};
 use crate::response::unsupported;
 use shardlab_sql::gateway::BlockStatus;
+use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::{
     SessionCommand, Statement, TransactionControl as Control, TransactionModes,
 };
-use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState};
+use shardlab_sql::{Reply, SqlError, SqlResult, SqlState};
 use std::rc::Rc;
 
 #[derive(Default)]
@@ -182,11 +183,9 @@ impl Connection<'_> {
 }
 
 fn reads_system_catalog(text: &str) -> bool {
-    let text = text.to_lowercase();
-    let words = shardlab_sql::parse::lexemes(&text, Dialect::Postgres).unwrap_or_default();
-    words.windows(2).any(|pair| {
-        let name = pair[1].trim_matches('"');
-        matches!(pair[0], "from" | "join")
-            && (name.starts_with("pg_") || name == "information_schema")
+    let is_catalog = |name: String| name.starts_with("pg_") || name == "information_schema";
+    let mut pairs = scan(text).zip(scan(text).skip(1));
+    pairs.any(|(keyword, next)| {
+        keyword.is_any(&["from", "join"]) && next.name().is_some_and(is_catalog)
     })
 }

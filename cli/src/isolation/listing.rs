@@ -7,6 +7,7 @@ use shardlab::isolation::IsolationLevel;
 use shardlab::labs::transactions::hermitage::{known_difference, scenario};
 use shardlab::labs::transactions::level::DatabaseProduct;
 use shardlab::labs::transactions::message::{StepError, StepResult};
+use shardlab::sql::parse::scanner::Syntax;
 
 use super::hermitage::run_scenario;
 
@@ -157,7 +158,7 @@ pub(super) fn parse_listings(
         }
         let Some((session, sql, comment)) = split_line(line) else { continue };
         let autocommit = !listing.sessions_in_transaction.contains(&session);
-        for sql in sql.split(';').map(str::trim).filter(|sql| !sql.is_empty()) {
+        for sql in Syntax::Postgres.statements(sql) {
             listing.add(dbms, line_number, &session, sql)?;
         }
         listing.parse_comment(&session, comment);

@@ -232,7 +232,7 @@ fn normalize(
     let sql = steps.find(|(step, _)| step == name).map_or("", |(_, sql)| sql.as_str());
     let mut outcome = outcome.clone();
     if let StepOutcome::Rows(rows) = &mut outcome
-        && !sql.to_lowercase().contains("order by")
+        && !shardlab::sql::parse::scanner::has_phrase(sql, &["order", "by"])
     {
         rows.sort();
     }

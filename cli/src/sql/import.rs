@@ -4,7 +4,9 @@ use shardlab::sql::error::Span;
 use shardlab::sql::parse::ast::Ident;
 use shardlab::sql::parse::statement::{CopyData, Insert, Statement};
 use shardlab::sql::value::{Type, cast};
-use shardlab::sql::{Cluster, Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv};
+use shardlab::sql::{
+    Cluster, Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv, quote_identifier,
+};
 
 /// Candidates for type inference, narrowest first. `Decimal(None)` has no fixed precision or scale.
 const CANDIDATE_TYPES: [Type; 6] =
@@ -61,12 +63,15 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply
         ));
     }
     if existing.is_none() {
-        let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
         let column = |(name, types): (&String, &Vec<Type>)| {
-            format!("{} {}", quoted(name), types.first().unwrap_or(&Type::Text).name())
+            format!("{} {}", quote_identifier(name), types.first().unwrap_or(&Type::Text).name())
         };
         let columns: Vec<String> = names.iter().zip(&candidates_by_column).map(column).collect();
-        cluster.run(&format!("create table {} ({})", quoted(table), columns.join(", ")))?;
+        cluster.run(&format!(
+            "create table {} ({})",
+            quote_identifier(table),
+            columns.join(", ")
+        ))?;
     }
     copy(cluster, table, &names, text.to_owned())
 }

@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use shardlab::labs::sql::command;
-use shardlab::sql::schema_import::{ImportWarning, import_schema, needs_import};
+use shardlab::sql::parse::scanner::scan;
+use shardlab::sql::schema_import::{ImportWarning, import_files, needs_import};
 use shardlab::sql::{Cluster, DefaultSharding, Dialect, Reply, Settings, SqlError, Value, csv};
 
 use crate::{fs, terminal};
@@ -193,7 +194,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
         let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
         texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
-    // Schema dumps are converted together with all files before them, as one text, because a Vitess
+    // Schema dumps are converted together with all files before them, because a Vitess
     // VSchema (sharding configuration) refers to tables that earlier files define. Only dumps that
     // precede the first CSV file are converted.
     let is_schema_dump = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
@@ -248,13 +249,13 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
 /// Converts schema dumps, spread over several files, to our SQL dialect. Prints warnings with file
 /// and line.
 fn convert_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
-    let (mut combined, mut line_offsets) = (String::new(), Vec::new());
-    for (file, text) in files.iter().zip(texts) {
-        line_offsets.push((combined.lines().count() as u32, file));
-        combined += text.as_deref().unwrap_or_default();
-        combined += "\n";
+    let texts: Vec<&str> = texts.iter().map(|text| text.as_deref().unwrap_or_default()).collect();
+    let (mut line_count, mut line_offsets) = (0, Vec::new());
+    for (file, text) in files.iter().zip(&texts) {
+        line_offsets.push((line_count, file));
+        line_count += text.lines().count() as u32;
     }
-    let imported = import_schema(&combined);
+    let imported = import_files(&texts);
     for warning in &imported.warnings {
         let file = line_offsets
             .iter()
@@ -272,7 +273,7 @@ fn convert_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
     imported.sql
 }
 
-/// Reads statements interactively. A semicolon at the end of a line submits the input.
+/// Reads statements interactively. A semicolon as the last token of a line submits the input.
 fn repl(cluster: &mut Cluster, args: &SqlArgs) -> Result<(), SqlCommandError> {
     let mut text = String::new();
     loop {
@@ -284,7 +285,7 @@ fn repl(cluster: &mut Cluster, args: &SqlArgs) -> Result<(), SqlCommandError> {
             println!();
             return Ok(());
         }
-        if text.trim_end().ends_with(';') || text.trim().is_empty() {
+        if scan(&text).last().is_none_or(|token| token.text == ";") {
             run(cluster, &text, args);
             text.clear();
         }

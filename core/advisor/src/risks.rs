@@ -157,10 +157,14 @@ fn holds_emails(column: &Column) -> bool {
 fn presumed_trend(column: &Column, words: &[String], rows_per_value: Option<f64>) -> Trend {
     let correlation = column.stats.as_ref().and_then(|it| it.correlation);
     let is_ordered = correlation.map(|it| it >= MIN_RISING_CORRELATION);
-    let default = column.default.as_deref().unwrap_or_default().to_lowercase();
-    let rises_by_default = ["now(", "current_date", "_timestamp", "nextval(", "v7("]
-        .iter()
-        .any(|it| default.contains(it));
+    let default = column.default.as_deref().unwrap_or_default();
+    let mut default_names =
+        shardlab_sql::parse::scanner::scan(default).filter_map(|token| token.name());
+    let rises_by_default = default_names.any(|name| {
+        matches!(&*name, "now" | "current_date" | "nextval")
+            || name.ends_with("_timestamp")
+            || name.ends_with("v7")
+    });
     let is_period = match column.kind {
         Kind::Date => true,
         Kind::Timestamp => ends_with(words, PERIODS) && !ends_with(words, &["date"]),

@@ -93,7 +93,7 @@ fn unqualify(catalog: &Catalog<'_>, clause: &str, previous: &str, words: &[&str]
     );
     let mut full_names = [".", "_"].into_iter().map(|it| format!("{qualifier}{it}{name}"));
     if is_table && let Some(name) = full_names.find(|it| catalog.table(it).is_some()) {
-        return Some((3, format!("\"{name}\"")));
+        return Some((3, shardlab_sql::quote_identifier(&name)));
     }
     let is_assigned = matches!((clause, previous), ("set" | "update", "set" | ","));
     let is_schema =

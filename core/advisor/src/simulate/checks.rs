@@ -7,9 +7,10 @@ use super::values::{Values, to_cell};
 use crate::model::Table;
 use alloc::{format, vec::Vec};
 use shardlab_base::Rng;
-use shardlab_lab_sql::parts::shape::identifier;
+use shardlab_sql::parse::scanner::{Class, scan};
+use shardlab_sql::quote_identifier;
 use shardlab_sql::types::DeclaredType;
-use shardlab_sql::{Dialect, Value, parse::lexemes};
+use shardlab_sql::{Dialect, Value};
 
 /// Failed trials after which a table stops searching. Each valid row earns some back.
 const INITIAL_TRIALS: u32 = 400;
@@ -27,7 +28,7 @@ impl Checks {
     pub(super) fn new(table: &Table, types: &[DeclaredType], values: &mut Values) -> Self {
         let mut checks = Self { remaining_trials: INITIAL_TRIALS, ..Self::default() };
         for check in &table.checks {
-            let sql = format!("alter table {} add check ({check})", identifier(&table.name));
+            let sql = format!("alter table {} add check ({check})", quote_identifier(&table.name));
             if values.cluster.run(&sql).is_err() {
                 continue;
             }
@@ -82,13 +83,12 @@ impl Checks {
 
 /// The literals of a condition, and the neighbors of its integers.
 fn literals(check: &str, values: &mut Values) -> Vec<Value> {
-    let mut tokens = lexemes(check, Dialect::Postgres).unwrap_or_default();
-    tokens.retain(|it| it.starts_with(|first: char| first == '\'' || first.is_ascii_digit()));
+    let tokens = scan(check).filter(|token| matches!(token.class, Class::Text | Class::Number));
     let with_neighbors = |value| match value {
         Value::Integer(number) => {
             [-1, 0, 1].map(|it| Value::Integer(number.saturating_add(it))).into()
         }
         other => Vec::from([other]),
     };
-    tokens.into_iter().filter_map(|it| values.parse(it)).flat_map(with_neighbors).collect()
+    tokens.filter_map(|token| values.parse(token.text)).flat_map(with_neighbors).collect()
 }

@@ -10,7 +10,7 @@ use crate::model::{Cell, Column, Design, Placement, Schema, Table, TableDesign, 
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
 use shardlab_base::number::pluralize;
-use shardlab_lab_sql::parts::shape::identifier;
+use shardlab_sql::quote_identifier;
 use shardlab_sql::{Cluster, Settings};
 
 /// Rows per statement and node. Stops joins that explode on generated values.
@@ -127,7 +127,7 @@ impl Database {
             (_, Some(default)) if self.supports(default) => format!(" default ({default})"),
             _ => String::new(),
         };
-        format!("{} {sql_type}{default}", identifier(&column.name))
+        format!("{} {sql_type}{default}", quote_identifier(&column.name))
     }
 
     fn create_table(&mut self, body: &str, design: &TableDesign, target: Target) -> bool {
@@ -136,7 +136,8 @@ impl Database {
             Placement::Reference => "reference".into(),
             _ => format!("hash ({})", identifiers(&design.key)),
         };
-        let sql = format!("create table {} ({body}) shard by {rule}", identifier(&design.table));
+        let sql =
+            format!("create table {} ({body}) shard by {rule}", quote_identifier(&design.table));
         let vendor = vendor_hash(target).filter(|_| design.placement.has_key());
         if vendor.is_some_and(|vendor| self.run(&format!("{sql} using {vendor}")).is_ok()) {
             return true;
@@ -164,9 +165,9 @@ impl Database {
             if is_kept && parent.placement != Placement::Reference {
                 self.define(&format!(
                     "alter table {} add foreign key ({}) references {} ({}) {}",
-                    identifier(&key.table),
+                    quote_identifier(&key.table),
                     identifiers(&key.columns),
-                    identifier(&key.parent),
+                    quote_identifier(&key.parent),
                     identifiers(&key.parent_columns),
                     key.actions
                 ));
@@ -204,7 +205,7 @@ impl Database {
 pub(super) fn insert_head(table: &Table) -> (String, Vec<usize>) {
     let columns = &table.columns;
     let stored: Vec<_> = (0..columns.len()).filter(|it| columns[*it].generated.is_none()).collect();
-    let mut head = format!("insert into {}", identifier(&table.name));
+    let mut head = format!("insert into {}", quote_identifier(&table.name));
     if stored.len() < columns.len() {
         head += &format!(" ({})", identifiers(stored.iter().map(|it| &columns[*it].name)));
     }

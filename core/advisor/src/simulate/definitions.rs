@@ -5,11 +5,11 @@ use super::scope::Scope;
 use crate::model::{Index, Table, TableDesign, Target};
 use alloc::collections::BTreeSet;
 use alloc::{format, string::String, vec::Vec};
-use shardlab_lab_sql::parts::shape::identifier;
+use shardlab_sql::quote_identifier;
 use shardlab_sql::{Dialect, parse::lexemes};
 
 pub(super) fn identifiers<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
-    comma_separated(names.into_iter().map(|it| identifier(it)))
+    comma_separated(names.into_iter().map(|it| quote_identifier(it)))
 }
 
 /// The engine's keyword for the target's hash function.
@@ -48,7 +48,7 @@ impl Indexes {
             indexes.add(index, design, target, used);
         }
         for column in &design.global_indexes {
-            let (table, column) = (identifier(&table.name), identifier(column));
+            let (table, column) = (quote_identifier(&table.name), quote_identifier(column));
             indexes.statements.push(format!("create index on {table} ({column}) global"));
         }
         indexes
@@ -69,7 +69,7 @@ impl Indexes {
             // An added column may be NULL.
             let kind = if index.is_primary && added.is_empty() { "primary key" } else { "unique" };
             let is_named = used.contains("constraint") && used.contains(&index.name);
-            let name = is_named.then(|| format!("constraint {} ", identifier(&index.name)));
+            let name = is_named.then(|| format!("constraint {} ", quote_identifier(&index.name)));
             return self
                 .constraints
                 .push(format!("{}{kind} ({columns})", name.unwrap_or_default()));
@@ -77,7 +77,7 @@ impl Indexes {
         self.statements.push(format!(
             "create {}index on {} ({columns}){}{}",
             if is_unique { "unique " } else { "" },
-            identifier(&design.table),
+            quote_identifier(&design.table),
             if is_global { " global" } else { "" },
             index.predicate.as_ref().map(|it| format!(" where {it}")).unwrap_or_default(),
         ));

@@ -3,6 +3,7 @@
 use crate::model::Cell;
 use alloc::collections::BTreeMap;
 use alloc::{format, string::String, vec::Vec};
+use shardlab_sql::parse::scanner::{Class, Syntax, scan};
 use shardlab_sql::value::Type;
 use shardlab_sql::{Cluster, Dialect, Value};
 
@@ -61,8 +62,11 @@ impl Values {
 
     /// The value of a literal from the log.
     pub(super) fn parse(&mut self, literal: &str) -> Option<Value> {
-        match literal.strip_prefix('\'').and_then(|it| it.strip_suffix('\'')) {
-            Some(text) => Some(Value::Text(text.replace("''", "'").as_str().into())),
+        match scan(literal)
+            .next()
+            .filter(|token| token.class == Class::Text && token.text == literal)
+        {
+            Some(string) => Some(Value::text(&string.value(Syntax::Postgres))),
             None => {
                 literal.parse().ok().map(Value::Integer).or_else(|| self.select(literal)?.pop())
             }

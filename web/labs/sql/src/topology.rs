@@ -1,6 +1,7 @@
 //! The cluster picture of a SQL database.
 
 use leptos::prelude::*;
+use shardlab_lab_sql::command::scanner::scan;
 use shardlab_lab_sql::inspect::{
     ActivityView, GroupView, MoveView, NodeView, RowCopyView, SqlClusterView, activity_view,
 };
@@ -122,9 +123,8 @@ fn refine_label(kind: String, description: &str) -> String {
     };
     match (kind.as_str(), words.windows(2).find(is_row_count)) {
         ("statement", _) => {
-            let keyword =
-                description.split_once(": ").and_then(|(_, sql)| sql.split([' ', ';']).next());
-            keyword.map_or(kind, str::to_uppercase)
+            let keyword = description.split_once(": ").and_then(|(_, sql)| scan(sql).next());
+            keyword.map_or(kind, |token| token.text.to_uppercase())
         }
         ("response" | "result", Some(rows)) => rows.join(" "),
         ("write" | "import", Some(rows)) => format!("{kind} {}", rows.join(" ")),

@@ -13,7 +13,7 @@ use crate::simulate::values::Values;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
-use shardlab_lab_sql::parts::shape::identifier;
+use shardlab_sql::quote_identifier;
 
 pub(super) const ROWS: u64 = 300;
 /// Workload parameters: the number of an existing row, and that of a new one.
@@ -192,12 +192,13 @@ impl<'g> Generator<'g> {
             let term = |at: usize| {
                 format!(
                     "{} = {}",
-                    identifier(&definition.columns[at].name),
+                    quote_identifier(&definition.columns[at].name),
                     self.value(table, at, ROW)
                 )
             };
             let filter = Vec::from_iter(key.into_iter().map(term)).join(" and ");
-            let sql = format!("select * from {} where {filter}", identifier(&definition.name));
+            let sql =
+                format!("select * from {} where {filter}", quote_identifier(&definition.name));
             queries.push(Query { name: definition.name, sql, weight: 1.0 });
         }
         queries.retain(|it| self.runs(&it.sql));
