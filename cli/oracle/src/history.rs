@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use shardlab::check::reader::{Format, HistoryParseError};
-use shardlab::check::{Budget, History, Input, LinearizabilityChecker, Verdict};
+use shardlab::check::{Budget, History, Input, LinearizabilityChecker, Operation, Verdict};
 use std::rc::Rc;
 
 /// Names of the supported history formats.
@@ -17,7 +17,7 @@ const STEPS_PER_SLICE: u64 = 1_000_000;
 /// Invalid input yields `error` and `line`. Otherwise the report has the `verdict`, `steps` (search
 /// steps) and `states` (search states visited). A violation adds `culprit` (the operation that
 /// cannot be linearized), `linearized_prefix` (how many operations could be) and a minimal
-/// `counterexample`.
+/// `counterexample`. A `note` warns of a history that tests little or nothing.
 ///
 /// An operation's `call_ref` and `return_ref` are the input lines of its invocation and response.
 pub(crate) fn check_history(
@@ -65,10 +65,21 @@ pub(crate) fn check_history(
         "steps": work,
         "states": states,
     });
+    if !history.operations.iter().any(Operation::was_executed) {
+        report["verdict"] = json!(Verdict::Unknown.to_string());
+        report["note"] = json!("no operation succeeded");
+    } else if !history.has_reads() {
+        report["note"] = json!("no read succeeded, so any order of the writes is legal");
+    }
     if verdict == Verdict::Unknown {
         // Partitions are groups of keys checked independently. Count those with no linearization.
-        report["undecided"] =
-            json!(checker.partitions().iter().filter(|it| it.linearization.is_empty()).count());
+        report["undecided"] = json!(
+            checker
+                .partitions()
+                .iter()
+                .filter(|partition| partition.linearization.is_empty())
+                .count()
+        );
     }
     if let Some(violation) = checker.violation() {
         let multi_key = violation.keys.len() > 1;

@@ -53,6 +53,9 @@ impl LinearizabilityReport {
             let description = self.json["culprit"]["description"].as_str().unwrap_or_default();
             let _ = write!(text, "   line {line}: {description} cannot be linearized");
         }
+        if let Some(note) = self.json["note"].as_str() {
+            let _ = write!(text, "   {note}");
+        }
         text.push('\n');
         for operation in
             self.json["counterexample"].as_array().into_iter().flatten().filter(|_| explain)

@@ -31,12 +31,14 @@ const FORMATS: &str = concat!(
     "\
 A file lists the events of one history in order. Each operation has an invocation (invoke) and a \
 completion: ok, fail (no effect) or info (outcome unknown). A process runs one operation at a time. \
-Events of the nemesis process are ignored.
+Events of the nemesis process are ignored. Every format accepts Jepsen's history.edn, history.txt and \
+jepsen.log, and JSON. If every value is a [key value] pair, the keys are independent. Values of \
+different types, such as 1 and \"1\", are different.
 
-  etcd          Jepsen log lines:  INFO  jepsen.util - 4<tab>:invoke<tab>:cas<tab>[2 4]
-  porcupine-kv  EDN maps with a key:  {:process 0, :type :invoke, :f :put, :key \"a\", :value \"p\"}
-  knossos-cas   EDN maps for a single register:  {:process 0, :type :invoke, :f :cas, :value [nil 1]}
-  jepsen        EDN or JSON maps, one per line or in a list; each value is a [key, value] pair
+  etcd          compare-and-set registers:  INFO  jepsen.util - 4<tab>:invoke<tab>:cas<tab>[2 4]
+  porcupine-kv  strings that start empty:  {:process 0, :type :invoke, :f :put, :key \"a\", :value \"p\"}
+  knossos-cas   compare-and-set registers:  {:process 0, :type :invoke, :f :cas, :value [nil 1]}
+  jepsen        all of the functions below; a key that was never written reads as nil
   elle          like jepsen, with transactions; parsed but not checked
   elle-append   list-append transactions: [[\"append\", 1, 2], [\"r\", 3, [4, 5]]]
   elle-register read-write register transactions: [[\"w\", 1, 2], [\"r\", 3, 4]]

@@ -112,6 +112,16 @@ impl History {
         is_single.then_some(Access { key, input, output }).into_iter().chain(batch_accesses)
     }
 
+    /// Whether any response depends on a stored value. A history without one, such as a history of
+    /// writes alone, is linearizable whatever the store did with the data.
+    #[must_use]
+    pub fn has_reads(&self) -> bool {
+        let executed = self.operations.iter().filter(|operation| operation.was_executed());
+        executed
+            .flat_map(|operation| self.accesses_of(operation))
+            .any(|access| !matches!(access.input, Input::Put(_) | Input::Append(_) | Input::Delete))
+    }
+
     /// Whether the operation may modify a key.
     #[must_use]
     pub fn may_write(&self, operation: &Operation) -> bool {
@@ -123,6 +133,13 @@ impl Operation {
     #[must_use]
     pub fn is_batch(&self) -> bool {
         matches!(self.input, Input::Batch { .. })
+    }
+
+    /// Whether the response shows that the store executed the operation. A compare-and-set that
+    /// found another value was executed, whereas a rejected or unanswered request may not have been.
+    #[must_use]
+    pub fn was_executed(&self) -> bool {
+        !matches!(self.output, Output::Unknown | Output::Failed)
     }
 
     /// Whether the outcome is indeterminate.

@@ -139,9 +139,9 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     // A history can also be typed into a text field.
     lab.0.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
     lab.0.window.run("document.querySelector('[data-role=history-pasted]').focus()", &[])?;
-    lab.0
-        .window
-        .type_text("{\"process\": 0, \"type\": \"invoke\", \"f\": \"put\", \"value\": 1}")?;
+    lab.0.window.type_text(
+        "{:process 0 :type :invoke :f :read :value nil} {:process 0 :type :ok :f :read :value nil}",
+    )?;
     lab.0.window.run("document.querySelector('[data-role=history-check]').click()", &[])?;
     wait_for_text(&lab, "history-verdict", "✓ linearizable")
 }

@@ -1,58 +1,83 @@
-//! Parses Jepsen log lines such as `INFO  jepsen.util - 4 :invoke :cas [2 4]`; skips other loggers.
+//! Reads the events in Jepsen's text output.
+//!
+//! Jepsen prints an event as its process, type, function and value, optionally followed by an
+//! error. What precedes them depends on the version and on where the line was written:
+//!
+//! ```text
+//! INFO  jepsen.util - 4  :invoke  :cas  [2 4]
+//! INFO [2024-07-06 13:24:45,115] jepsen worker 3 - jepsen.util 3  :info  :write  [0 4]  :timeout
+//! 2024-07-06 13:24:45,115{GMT}  INFO  [jepsen worker 3] jepsen.print: 3  :ok  :read  [0 4]
+//! 3  :ok  :read  [0 4]
+//! ```
+//!
+//! The last line is from `history.txt`, which holds nothing but events. A log also holds other
+//! messages, stack traces and the results of the analysis, all of which are skipped.
 
 use super::HistoryParseError;
-use super::event::{EventType, Function, JepsenEvent};
-use super::form::{Form, FormParser};
-use crate::record::HistoryRecorder;
+use super::event::{Event, EventType, NEMESIS};
+use super::parser::{FormParser, Notation};
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 
-/// Returns the number of the last line.
-pub(super) fn read(text: &str, recorder: &mut HistoryRecorder) -> Result<u32, HistoryParseError> {
+/// The loggers that print events.
+const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];
+
+/// Calls `visit` with each client event in order, and returns the number of the last line.
+pub(super) fn for_each_event(
+    text: &str,
+    visit: &mut dyn FnMut(Event<'_>) -> Result<(), String>,
+) -> Result<u32, HistoryParseError> {
+    let has_loggers = text.lines().any(|line| logged_message(line).is_some_and(is_event));
     let mut last_line = 1;
-    for (line_number, line) in (1..).zip(text.lines()) {
-        last_line = line_number;
-        if !line.trim().is_empty() {
-            parse_line(line, recorder, line_number)
-                .map_err(|message| HistoryParseError { line: line_number, message })?;
+    for (line, content) in (1..).zip(text.split('\n')) {
+        last_line = line;
+        let message = if has_loggers { logged_message(content) } else { Some(content) };
+        if let Some(message) = message.filter(|message| is_event(message)) {
+            read_event(line, message, visit)
+                .map_err(|message| HistoryParseError { line, message })?;
         }
     }
     Ok(last_line)
 }
 
-fn parse_line(line: &str, recorder: &mut HistoryRecorder, line_number: u32) -> Result<(), String> {
-    let Some((logger, message)) = line.split_once(" - ").filter(|(it, _)| it.contains("jepsen."))
-    else {
-        return Err("expected a Jepsen log line, such as `INFO jepsen.util - 0 :invoke :read nil`"
-            .to_string());
+/// The part of a line after the name of a logger that prints events.
+fn logged_message(line: &str) -> Option<&str> {
+    let (_, message) = LOGGERS.iter().find_map(|logger| line.split_once(logger))?;
+    // A longer name, such as `jepsen.util$timeout` in a stack trace, is not the logger.
+    Some(message.strip_prefix([':', ' ', '\t'])?.trim_start_matches([' ', '-']))
+}
+
+/// Whether a message is meant to be an event. Either of its first two fields suffices to tell, so
+/// that a truncated or damaged event is reported instead of skipped.
+fn is_event(message: &str) -> bool {
+    let mut fields = message.split_whitespace();
+    let (process, kind) = (fields.next().unwrap_or_default(), fields.next().unwrap_or(":"));
+    let Some(kind) = kind.strip_prefix(':') else { return false };
+    process.parse::<u64>().is_ok() || EventType::parse(kind).is_ok()
+}
+
+fn read_event(
+    line: u32,
+    message: &str,
+    visit: &mut dyn FnMut(Event<'_>) -> Result<(), String>,
+) -> Result<(), String> {
+    let mut fields = FormParser::new(message, Notation::Edn);
+    let mut next_field = |expected: &str| {
+        let field = fields.next_value().map_err(|error| error.message)?;
+        field.ok_or_else(|| format!("expected {expected}, found end of line"))
     };
-    if !logger.trim_end().ends_with("jepsen.util") {
-        return Ok(());
-    }
-    let mut fields = message.trim().splitn(2, char::is_whitespace);
-    let process = fields.next().unwrap_or_default();
-    if process == ":nemesis" {
+    let process = next_field("a process")?;
+    let process = process.name().unwrap_or_default();
+    if process == NEMESIS {
         return Ok(());
     }
     if process.parse::<u64>().is_err() {
         return Err(format!("expected a process number, found `{process}`"));
     }
-    // The remaining fields are EDN values, which Clojure calls forms.
-    let is_json = false;
-    let mut forms = FormParser::new(fields.next().unwrap_or_default(), is_json);
-    let mut next_field = |expected: &str| {
-        forms
-            .next_value()
-            .map_err(|error| error.message)?
-            .ok_or_else(|| format!("expected {expected}, found end of line"))
-    };
-    let (kind, function, value) =
-        (next_field("an event type")?, next_field("an operation")?, next_field("a value")?);
-    let kind = EventType::parse(kind.text().unwrap_or_default())?;
-    let function = Function::parse(function.text().unwrap_or_default())?;
-    // This format has no keys: all operations act on a single register.
-    let key = Form::Atom(super::DEFAULT_KEY.into());
-    let event =
-        JepsenEvent { process, kind, function, key: Some(&key), value: &value, has_error: false };
-    event.record(recorder, line_number)
+    let kind = EventType::parse(next_field("an event type")?.name().unwrap_or_default())?;
+    let (function, value) = (next_field("an operation")?, next_field("a value")?);
+    // The error is free text, so only its presence is noted.
+    let has_error = !fields.rest().trim().is_empty();
+    let function = function.name();
+    visit(Event { line, process, kind, function, key: None, value: &value, has_error })
 }

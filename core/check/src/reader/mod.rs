@@ -1,6 +1,9 @@
-//! Parsers for external histories. EDN and JSON events may be wrapped in a list.
+//! Reads the histories that Jepsen, Knossos, Porcupine and Elle write.
 //!
-//! - Jepsen log: `INFO  jepsen.util - 4 :invoke :cas [2 4]`
+//! A history is a sequence of *events*. An operation has two: its invocation and its completion.
+//! The syntax is recognized from the file, and EDN and JSON events may be wrapped in a list.
+//!
+//! - Jepsen's log: `INFO  jepsen.util - 4 :invoke :cas [2 4]`
 //! - EDN: `{:process 0, :type :ok, :f :read, :value 3}`
 //! - JSON: `{"process": 0, "type": "ok", "f": "read", "value": 3}`
 //! - Atomic batch: `{"f": "batch", "value": [["put", "x", 1], ["get", "y", null]]}`
@@ -9,8 +12,9 @@
 //!
 //! - An operation that ends in `info`, or never ends, is indeterminate.
 //! - An operation that ends in `fail` has no effect and says nothing about the state. The exception
-//!   is a failed CAS without an `error` field: it shows that the value was not the expected one.
-//! - Numbers and strings with the same spelling are equal.
+//!   is a failed CAS without an error: it shows that the value was not the expected one.
+//! - Keys and values are equal if they are in Clojure, so `1`, `1.0`, `"1"` and `:1` all differ.
+//! - If every operation is invoked with a `[key value]` pair, the keys are independent registers.
 //!
 //! `Format::read` treats a transaction as one opaque operation, which suffices to display it. Use
 //! `parse_transactions` to check isolation.
@@ -18,32 +22,37 @@
 mod event;
 mod form;
 mod log;
+mod operations;
+mod parser;
+mod survey;
 mod transactions;
 
-pub use transactions::parse_transactions;
+pub use transactions::{is_list_append, parse_transactions};
 
 use super::history::History;
 use super::linear::ModelKind;
-use super::record::HistoryRecorder;
-use alloc::format;
 use alloc::string::String;
 use core::fmt;
-use form::FormParser;
+use operations::OperationReader;
+use parser::Notation;
+use survey::Survey;
 
+/// The tool whose conventions a history follows. They decide the model and the initial value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// Jepsen's etcd log: one CAS register.
+    /// Compare-and-set registers, in Jepsen's log.
     Etcd,
-    /// EDN with get, put and append; an absent key reads as the empty string.
+    /// Get, put and append; an absent key reads as the empty string.
     PorcupineKv,
-    /// EDN with CAS registers.
+    /// Compare-and-set registers, in EDN.
     KnossosCas,
-    /// JSON with key-value operations.
+    /// All key-value operations; an absent key reads as `nil`.
     Jepsen,
-    /// JSON with transactions.
+    /// Transactions.
     Elle,
 }
 
+/// The reason why a file is not a valid history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryParseError {
     /// 1-based.
@@ -84,70 +93,44 @@ impl Format {
         }
     }
 
-    /// Guesses the format from the first 4,000 bytes.
-    #[must_use]
-    pub fn detect(text: &str) -> Option<Self> {
-        let head = text.get(..text.len().min(4_000)).unwrap_or_else(|| {
-            let end = (0..=4_000).rev().find(|offset| text.is_char_boundary(*offset));
-            &text[..end.unwrap_or(0)]
-        });
-        let has = |part: &str| head.contains(part);
-        if has("jepsen.util") {
-            Some(Self::Etcd)
-        } else if has("\"type\"") && (has("[[\"append\"") || has("[[\"r\"") || has("[[\"w\"")) {
-            Some(Self::Elle)
-        } else if has("\"type\"") || has("\"process\"") {
-            Some(Self::Jepsen)
-        } else if has(":key") {
-            Some(Self::PorcupineKv)
-        } else if has(":type") || has(":process") {
-            Some(Self::KnossosCas)
-        } else {
-            None
-        }
+    /// Infers the format from the operations in a file.
+    pub fn detect(bytes: &[u8]) -> Result<Self, HistoryParseError> {
+        let text = decode(bytes)?;
+        let survey = Survey::of(text)?;
+        Ok(match event::notation_of(text) {
+            _ if survey.has_transactions => Self::Elle,
+            Some(Notation::Edn) if survey.has_key_fields && !survey.reads_nil => Self::PorcupineKv,
+            Some(Notation::Edn) if !survey.needs_store => Self::KnossosCas,
+            None if !survey.needs_store => Self::Etcd,
+            _ => Self::Jepsen,
+        })
     }
 
+    /// Reads a history of at least one operation.
     pub fn read(self, bytes: &[u8]) -> Result<History, HistoryParseError> {
-        let text = core::str::from_utf8(bytes).map_err(|error| {
-            let before = &bytes[..error.valid_up_to()];
-            let line = before.iter().filter(|byte| **byte == b'\n').count() as u32 + 1;
-            HistoryParseError { line, message: String::from("input is not valid UTF-8") }
-        })?;
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let initial_value = (self == Self::PorcupineKv).then_some("");
-        let mut recorder = HistoryRecorder::new(initial_value);
-        let last_line = match self {
-            Self::Etcd => log::read(text, &mut recorder)?,
-            _ => self.read_forms(text, &mut recorder)?,
-        };
-        let history = recorder.into_history();
+        let text = decode(bytes)?;
+        let mut reader = OperationReader::new(self, Survey::of(text)?);
+        let last_line = event::for_each_event(text, &mut |event| reader.record(&event))?;
+        let history = reader.into_history();
         if history.operations.is_empty() {
-            let message = format!("no operations found in `{}` format", self.name());
+            let message = String::from(
+                "no operations found; expected Jepsen's log, or events in EDN or JSON such as \
+                 `{:process 0, :type :invoke, :f :read, :value nil}`",
+            );
             return Err(HistoryParseError { line: last_line, message });
         }
         Ok(history)
     }
+}
 
-    /// Records the event in each *form*, which is one parsed EDN or JSON value. Returns the number
-    /// of the last line.
-    fn read_forms(
-        self,
-        text: &str,
-        recorder: &mut HistoryRecorder,
-    ) -> Result<u32, HistoryParseError> {
-        let is_json = matches!(self, Self::Jepsen | Self::Elle);
-        let mut forms = FormParser::new(text, is_json);
-        while let Some((line, form)) = forms.next()? {
-            let event = event::JepsenEvent::from_form(&form, self)
-                .map_err(|message| HistoryParseError { line, message })?;
-            if let Some(event) = event {
-                event
-                    .record(recorder, line)
-                    .map_err(|message| HistoryParseError { line, message })?;
-            }
-        }
-        Ok(forms.line())
-    }
+/// The text of a file, without a byte order mark.
+fn decode(bytes: &[u8]) -> Result<&str, HistoryParseError> {
+    let text = core::str::from_utf8(bytes).map_err(|error| {
+        let before = &bytes[..error.valid_up_to()];
+        let line = before.iter().filter(|byte| **byte == b'\n').count() as u32 + 1;
+        HistoryParseError { line, message: String::from("input is not valid UTF-8") }
+    })?;
+    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
 }
 
 #[cfg(test)]

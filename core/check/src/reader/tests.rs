@@ -5,7 +5,9 @@
 //! and `Output::Mismatch` is a compare-and-set whose comparison failed.
 
 use super::*;
-use crate::{ABSENT, Input, OPEN, Output};
+use crate::{ABSENT, Budget, Input, LinearizabilityChecker, OPEN, Output, Verdict};
+use alloc::format;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 const LOG: &str = "INFO  jepsen.util - 0\t:invoke\t:read\tnil
@@ -42,7 +44,7 @@ fn parses_jepsen_log() {
             (Output::Failed, 6, 10, 11),
         ]
     );
-    assert_eq!(Format::detect(LOG), Some(Format::Etcd));
+    assert_eq!(Format::detect(LOG.as_bytes()), Ok(Format::Etcd));
 }
 
 #[test]
@@ -56,8 +58,8 @@ fn edn_and_json_are_equivalent() {
     assert_eq!(from_edn.operations, from_json.operations);
     assert!(matches!(from_edn.operations[0].input, Input::Cas { expected: ABSENT, .. }));
     assert_eq!(
-        (Format::detect(edn), Format::detect(json)),
-        (Some(Format::KnossosCas), Some(Format::Jepsen))
+        (Format::detect(edn.as_bytes()), Format::detect(json.as_bytes())),
+        (Ok(Format::KnossosCas), Ok(Format::Jepsen))
     );
 }
 
@@ -88,7 +90,7 @@ fn elle_transaction_is_kept_as_text() {
     let history = Format::Elle.read(text.as_bytes()).expect("JSON should parse");
     let Input::Transaction(input) = history.operations[0].input else { unreachable!() };
     assert_eq!(history.symbols.text(input), "[[append 1 1] [r 2 null]]");
-    assert_eq!(Format::detect(text), Some(Format::Elle));
+    assert_eq!(Format::detect(text.as_bytes()), Ok(Format::Elle));
 }
 
 #[test]
@@ -155,4 +157,141 @@ fn malformed_history_reports_line() {
     }
     let error = Format::Etcd.read(b"\n\xff\xfe").map_err(|error| error.line);
     assert_eq!(error.map(|_| ()), Err(2));
+}
+
+/// Reads a history in its detected format, and says whether it is linearizable.
+fn is_linearizable(text: &str) -> Result<bool, HistoryParseError> {
+    let format = Format::detect(text.as_bytes())?;
+    let history = Rc::new(format.read(text.as_bytes())?);
+    let checker = LinearizabilityChecker::new(history, format.model(), Budget::default());
+    Ok(checker.expect("the detected model fits").decide() == Verdict::Linearizable)
+}
+
+/// Prints sequential operations in EDN. Each is a function, its invocation's value, and its
+/// completion's type and value.
+fn sequential_edn(operations: &[[&str; 4]]) -> String {
+    let events = operations.iter().map(|[function, argument, kind, result]| {
+        format!(
+            "{{:process 0, :type :invoke, :f :{function}, :value {argument}}}\n\
+             {{:process 0, :type :{kind}, :f :{function}, :value {result}}}\n"
+        )
+    });
+    events.collect()
+}
+
+#[test]
+fn a_read_must_return_the_value_that_was_written() {
+    let values = ["1", "\"1\"", "1.0", ":a", "\"a\"", "true", "[1 2]", "[3 2]", "#{1}", "nil"];
+    for written in values {
+        for read in values {
+            let text =
+                sequential_edn(&[["write", written, "ok", written], ["read", "nil", "ok", read]]);
+            assert_eq!(is_linearizable(&text), Ok(written == read), "{text}");
+        }
+    }
+}
+
+#[test]
+fn keys_of_different_types_are_different_registers() {
+    let write = ["write", "[1 7]", "ok", "[1 7]"];
+    let text = sequential_edn(&[write, ["read", "[\"1\" nil]", "ok", "[\"1\" nil]"]]);
+    assert_eq!(is_linearizable(&text), Ok(true));
+    let text = sequential_edn(&[write, ["read", "[1 nil]", "ok", "[1 nil]"]]);
+    assert_eq!(is_linearizable(&text), Ok(false));
+}
+
+#[test]
+fn a_failed_write_has_no_effect_whatever_its_value() {
+    for value in ["1", "true", ":a"] {
+        let text = sequential_edn(&[["write", value, "fail", value], ["read", "nil", "ok", value]]);
+        assert_eq!(is_linearizable(&text), Ok(false), "{text}");
+    }
+    let text = sequential_edn(&[["write", "1", "fail", ":timed-out"], ["read", "nil", "ok", "1"]]);
+    assert_eq!(is_linearizable(&text), Ok(true));
+}
+
+#[test]
+fn appends_concatenate_strings_and_refuse_other_values() {
+    let appends = [["append", "\"1\"", "ok", "\"1\""], ["append", "\"2\"", "ok", "\"2\""]];
+    let with_read = |read| sequential_edn(&[appends[0], appends[1], ["read", "nil", "ok", read]]);
+    assert_eq!(is_linearizable(&with_read("\"12\"")), Ok(true));
+    assert_eq!(is_linearizable(&with_read("\"21\"")), Ok(false));
+    for read in ["12", "[1 2]"] {
+        assert_eq!(is_linearizable(&with_read(read)).map_err(|error| error.line), Err(6));
+    }
+}
+
+#[test]
+fn a_completion_must_agree_with_its_invocation() {
+    for operation in [
+        ["write", "1", "ok", "2"],
+        ["cas", "[1 2]", "ok", "[1 3]"],
+        ["read", "[1 nil]", "ok", "[2 nil]"],
+    ] {
+        let text = sequential_edn(&[operation]);
+        assert_eq!(is_linearizable(&text).map_err(|error| error.line), Err(2), "{text}");
+    }
+}
+
+#[test]
+fn reads_the_edn_that_jepsen_writes() {
+    let text = r##"#jepsen.history.Op{:index 0, :time 1, :type :invoke, :process 0, :f :write, :value [0 1]}
+{:type :info, :f :start, :value [:isolated {"n1" #{"n2" "n3" "n4"}}], :process :nemesis, :key 1}
+{:type :info, :f :bump, :process :nemesis, :clock-offsets {"n1" -1.5E-4, "n2" ##NaN}, :ratio 3/2}
+{:type :info, :f :kill, :process :nemesis, :value #object[java.lang.Object 0x1f "a"], :re #"\d+"}
+{:type :ok, :process 0, :f :write, :value [0 1], :at #inst "2026-01-01T00:00:00Z"}
+{:type :invoke, :process 1, :f :cas, :value [0 [1 2]]}
+{:type :fail, :process 1, :f :cas, :value [0 [1 2]],
+ :exception {:via [{:type java.net.ConnectException, :at [sun.nio.ch.Net connect0 "Net.java" -2]}]}}
+{:type :invoke, :process 2, :f :read, :value [0 nil]}
+{:type :ok, :process 2, :f :read, :value [0 1]}"##;
+    assert_eq!(is_linearizable(text), Ok(true));
+    assert_eq!(
+        is_linearizable(&text.replace(":read, :value [0 1]", ":read, :value [0 2]")),
+        Ok(false)
+    );
+    assert!(Format::Jepsen.read(text.as_bytes()).is_ok());
+}
+
+#[test]
+fn reads_every_layout_of_the_log() {
+    let events = [
+        "0\t:invoke\t:write\t[0 1]",
+        ":nemesis\t:info\t:start\t\"Cut off {:n1 #{:n2}\"",
+        "0\t:ok\t:write\t[0 1]",
+        "1\t:invoke\t:cas\t[0 [1 2]]",
+        // The error shows that the comparison never ran, so the key may well hold 1.
+        "1\t:fail\t:cas\t[0 [1 2]]\tConnection refused (port 2379",
+        "2\t:invoke\t:read\t[1 nil]",
+        "2\t:ok\t:read\t[1 nil]",
+        "3\t:invoke\t:read\t[0 nil]",
+        "3\t:ok\t:read\t[0 1]",
+    ];
+    let noise = "WARN jepsen.core - Process 3 crashed\n\tat jepsen.util$timeout.invoke(util.clj:1)\n\
+                 INFO jepsen.util - Still waiting\n{:valid? true, :op {\n :type :ok}}\n";
+    for prefix in [
+        "INFO  jepsen.util - ",
+        "INFO [2024-07-06 13:24:45,115] jepsen worker 3 - jepsen.util ",
+        "2024-07-06 13:24:45,115{GMT}\tINFO\t[jepsen worker 3] jepsen.print: ",
+        "",
+    ] {
+        let noise = if prefix.is_empty() { "" } else { noise };
+        let text: String = events.iter().map(|event| format!("{prefix}{event}\n{noise}")).collect();
+        assert_eq!(is_linearizable(&text), Ok(true), "{text}");
+        let stale = text.replace(":read\t[0 1]", ":read\t[0 nil]");
+        assert_eq!(is_linearizable(&stale), Ok(false), "{stale}");
+    }
+}
+
+#[test]
+fn transactions_are_recognized_in_every_syntax() {
+    let edn = "{:process :nemesis, :type :info, :f :append, :value \"type\"}
+{:process 0, :type :invoke, :f :txn, :value [[:w :x 1] [:w \"x\" 1] [:w :x \"1\"]]}";
+    let log = "INFO jepsen.util - 0 :invoke :txn [[:append 1 1] [:r 1 nil]]";
+    let json = r#"[ { "process": 0, "type": "invoke", "value": [ [ "append", 1, 1 ] ] } ]"#;
+    for (text, has_lists) in [(edn, false), (log, true), (json, true)] {
+        assert_eq!(Format::detect(text.as_bytes()), Ok(Format::Elle), "{text}");
+        assert_eq!(is_list_append(text.as_bytes()), Ok(has_lists), "{text}");
+        assert!(parse_transactions(text.as_bytes(), has_lists).is_ok(), "{text}");
+    }
 }

@@ -1,121 +1,112 @@
 //! Parses Elle's list-append and read-write register histories.
 //!
-//! A `Form` is a parsed JSON or EDN value. A transaction's return time is `OPEN` until it
-//! completes.
+//! The isolation checker infers dependencies from the values that transactions read. That works
+//! only if a value identifies its writer, so a history that writes a value to a key twice is
+//! refused.
 
-use super::HistoryParseError;
-use super::event::EventType;
-use super::form::{Form, FormParser};
+use super::event::{Event, EventType, for_each_event};
+use super::form::Form;
+use super::survey::Survey;
+use super::{HistoryParseError, decode};
 use crate::history::OPEN;
 use crate::isolation::{MicroOp, Transaction, TxnHistory, TxnOutcome};
 use crate::symbol::{Symbol, SymbolTable};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Parses JSON or EDN events such as
-/// `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`.
+/// Whether the keys of a transaction history hold lists, as opposed to registers.
+pub fn is_list_append(bytes: &[u8]) -> Result<bool, HistoryParseError> {
+    Ok(!Survey::of(decode(bytes)?)?.writes_registers)
+}
+
+/// Parses events such as `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`.
 /// Keys hold lists if `is_list_append`, and registers otherwise.
 pub fn parse_transactions(
     bytes: &[u8],
     is_list_append: bool,
 ) -> Result<TxnHistory, HistoryParseError> {
-    let error = |line: u32, message: String| HistoryParseError { line, message };
-    let text = core::str::from_utf8(bytes)
-        .map_err(|_| error(1, String::from("input is not valid UTF-8")))?;
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    // JSON quotes its field names, whereas EDN writes `:type`.
-    let is_json = text.contains("\"type\"");
-    let mut forms = FormParser::new(text, is_json);
-    let mut history = TxnHistory::default();
-    let mut pending_txn_by_process: BTreeMap<String, usize> = BTreeMap::new();
-    // Logical time: the number of client events read so far.
-    let mut time = 0;
-    let mut written = BTreeSet::new();
-    while let Some((line, form)) = forms.next()? {
-        let text = |name: &str| form.get(name).and_then(Form::text);
-        let Some(process) = text("process") else {
-            return Err(error(line, String::from("missing event field `process`")));
-        };
-        // The nemesis is Jepsen's fault injector, not a client.
-        if process == "nemesis" {
-            continue;
+    let mut reader = TransactionReader { is_list_append, ..TransactionReader::default() };
+    let last_line = for_each_event(decode(bytes)?, &mut |event| {
+        reader.time += 1;
+        match event.kind {
+            EventType::Invoke => reader.begin(&event),
+            EventType::Ok | EventType::Fail | EventType::Info => reader.complete(&event),
         }
-        let kind = EventType::parse(text("type").unwrap_or_default())
-            .map_err(|message| error(line, message))?;
-        let ops = form.get("value").unwrap_or(&Form::Nil);
-        let parse_accesses = |symbols: &mut SymbolTable| {
-            parse_micro_ops(ops, is_list_append, symbols).map_err(|message| error(line, message))
-        };
-        time += 1;
-        if kind == EventType::Invoke {
-            let index = history.transactions.len();
-            if pending_txn_by_process.insert(process.to_string(), index).is_some() {
-                return Err(error(
-                    line,
-                    format!("process {process} already has a pending transaction"),
-                ));
-            }
-            let accesses = parse_accesses(&mut history.symbols)?;
-            let mut writes = accesses.iter().filter_map(|it| Some((it.key(), it.written_value()?)));
-            if let Some((key, value)) = writes.find(|write| !written.insert(*write)) {
-                let [key, value] = [key, value].map(|it| history.symbols.display(it));
-                let message = format!("{value} is written to {key} twice; values must be unique");
-                return Err(error(line, message));
-            }
-            let client = history.symbols.intern(process);
-            let (call_time, return_time, outcome) = (time, OPEN, TxnOutcome::Unknown);
-            let display_id = index as u32 + 1;
-            history.transactions.push(Transaction {
-                client,
-                call_time,
-                return_time,
-                outcome,
-                accesses,
-                display_id,
-            });
-            continue;
+    })?;
+    if reader.history.transactions.is_empty() {
+        let message = String::from("no transactions found");
+        return Err(HistoryParseError { line: last_line, message });
+    }
+    Ok(reader.history)
+}
+
+#[derive(Default)]
+struct TransactionReader {
+    is_list_append: bool,
+    history: TxnHistory,
+    /// The index of the transaction that each process is waiting for.
+    pending_by_process: BTreeMap<String, usize>,
+    /// Logical time: the number of client events read so far.
+    time: u32,
+    /// Every key and value written so far.
+    written: BTreeSet<(Symbol, Symbol)>,
+}
+
+impl TransactionReader {
+    fn begin(&mut self, event: &Event<'_>) -> Result<(), String> {
+        let (process, index) = (event.process, self.history.transactions.len());
+        if self.pending_by_process.insert(process.into(), index).is_some() {
+            return Err(format!("process {process} already has a pending transaction"));
         }
-        let Some(index) = pending_txn_by_process.remove(process) else {
-            return Err(error(
-                line,
-                format!("process {process} has no pending transaction to complete"),
-            ));
-        };
-        let completed_ops =
-            if kind == EventType::Ok { Some(parse_accesses(&mut history.symbols)?) } else { None };
-        let transaction = &mut history.transactions[index];
-        match (kind, completed_ops) {
-            (EventType::Fail, _) => {
-                (transaction.outcome, transaction.return_time) = (TxnOutcome::Aborted, time);
+        let symbols = &mut self.history.symbols;
+        let accesses = parse_micro_ops(event.value, self.is_list_append, symbols)?;
+        for access in &accesses {
+            if let Some(value) = access.written_value()
+                && !self.written.insert((access.key(), value))
+            {
+                let (key, value) = (symbols.display(access.key()), symbols.display(value));
+                return Err(format!("{value} is written to {key} twice; values must be unique"));
             }
-            (_, Some(completed_ops)) => {
-                let is_same_op = |(completed, invoked): (&MicroOp, &MicroOp)| {
-                    completed.key() == invoked.key()
-                        && completed.written_value() == invoked.written_value()
-                };
-                let matches_call = completed_ops.len() == transaction.accesses.len()
-                    && completed_ops.iter().zip(&transaction.accesses).all(is_same_op);
-                if !matches_call {
-                    return Err(error(
-                        line,
-                        format!(
-                            "completion by process {process} does not match its pending transaction"
-                        ),
+        }
+        self.history.transactions.push(Transaction {
+            client: symbols.intern(process),
+            call_time: self.time,
+            return_time: OPEN,
+            outcome: TxnOutcome::Unknown,
+            accesses,
+            display_id: index as u32 + 1,
+        });
+        Ok(())
+    }
+
+    fn complete(&mut self, event: &Event<'_>) -> Result<(), String> {
+        let process = event.process;
+        let Some(index) = self.pending_by_process.remove(process) else {
+            return Err(format!("process {process} has no pending transaction to complete"));
+        };
+        let transaction = &mut self.history.transactions[index];
+        transaction.outcome = match event.kind {
+            EventType::Info | EventType::Invoke => return Ok(()),
+            EventType::Fail => TxnOutcome::Aborted,
+            EventType::Ok => {
+                // The completion repeats the transaction, with the values that it read.
+                let symbols = &mut self.history.symbols;
+                let completed = parse_micro_ops(event.value, self.is_list_append, symbols)?;
+                let request = |access: &MicroOp| (access.key(), access.written_value());
+                if !completed.iter().map(request).eq(transaction.accesses.iter().map(request)) {
+                    return Err(format!(
+                        "completion by process {process} does not match its pending transaction"
                     ));
                 }
-                (transaction.outcome, transaction.return_time) = (TxnOutcome::Committed, time);
-                transaction.accesses = completed_ops;
+                transaction.accesses = completed;
+                TxnOutcome::Committed
             }
-            // `info`: the outcome stays unknown.
-            (_, None) => {}
-        }
+        };
+        transaction.return_time = self.time;
+        Ok(())
     }
-    if history.transactions.is_empty() {
-        return Err(error(forms.line(), String::from("no transactions found")));
-    }
-    Ok(history)
 }
 
 fn parse_micro_ops(
@@ -140,7 +131,10 @@ fn parse_micro_ops(
         };
         let key = intern(key, symbols);
         let value = rest.first().unwrap_or(&Form::Nil);
-        accesses.push(match (function.text().unwrap_or_default(), value) {
+        accesses.push(match (function.name().unwrap_or_default(), value) {
+            ("append" | "w", Form::Nil) => {
+                return Err(String::from("cannot write nil, which stands for an unwritten key"));
+            }
             ("append", value) if is_list_append => {
                 MicroOp::Append { key, value: intern(value, symbols) }
             }

@@ -29,12 +29,8 @@ pub fn format_names() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(name, _)| name)
 }
 
-/// Uses the list-append model if any transaction appends, and the register model otherwise.
-fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, (u32, String)> {
-    // Looks for the operation's name in JSON or EDN syntax.
-    let has_appends = bytes.windows(7).any(|window| matches!(window, b"\"append" | b":append"));
-    let history =
-        reader::parse_transactions(bytes, has_appends).map_err(|it| (it.line, it.message))?;
+fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, HistoryParseError> {
+    let history = reader::parse_transactions(bytes, reader::is_list_append(bytes)?)?;
     Ok(isolation::check(&history))
 }
 
@@ -67,19 +63,15 @@ impl HistoryFileCheck {
     /// Parses a history, detecting the format if `format_name` is not a known one. Errors are
     /// `(line, message)`.
     pub fn open(format_name: &str, bytes: &[u8]) -> Result<Self, (u32, String)> {
-        let head = String::from_utf8_lossy(&bytes[..bytes.len().min(4_000)]);
-        let named = Format::ALL.into_iter().find(|(name, _)| *name == format_name);
-        let format = named.map(|(_, format)| format).or_else(|| Format::detect(&head));
-        let Some(format) = format else {
-            let names: alloc::vec::Vec<&str> = format_names().collect();
-            let message = match bytes.is_empty() {
-                true => String::from("the file is empty"),
-                false => format!("unknown history format; expected one of: {}", names.join(", ")),
-            };
-            return Err((1, message));
+        if bytes.is_empty() {
+            return Err((1, String::from("the file is empty")));
+        }
+        let to_tuple = |HistoryParseError { line, message }| (line, message);
+        let format = match Format::ALL.into_iter().find(|(name, _)| *name == format_name) {
+            Some((_, format)) => format,
+            None => Format::detect(bytes).map_err(to_tuple)?,
         };
-        let history =
-            format.read(bytes).map_err(|HistoryParseError { line, message }| (line, message))?;
+        let history = format.read(bytes).map_err(to_tuple)?;
         let history = Rc::new(history);
         let is_transaction =
             |operation: &Operation| matches!(operation.input, Input::Transaction(_));
@@ -94,8 +86,8 @@ impl HistoryFileCheck {
                 },
             )?,
         };
-        let isolation = has_transactions.then(|| check_transactions(bytes)).transpose()?;
-        Ok(Self { checker, isolation })
+        let isolation = has_transactions.then(|| check_transactions(bytes));
+        Ok(Self { checker, isolation: isolation.transpose().map_err(to_tuple)? })
     }
 
     /// Visits about `work` operations. Returns true when done.
@@ -115,8 +107,11 @@ impl HistoryFileCheck {
     #[must_use]
     pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
         let history = &**self.checker.history();
-        if let Some(report) = &self.isolation {
-            let (verdict, holds, reason) = summarize(report);
+        let is_vacuous = || !history.operations.iter().any(Operation::was_executed);
+        let summary = self.isolation.as_ref().map(summarize).or_else(|| {
+            is_vacuous().then(|| ("unknown".into(), None, "No operation succeeded.".into()))
+        });
+        if let Some((verdict, holds, reason)) = summary {
             let view = view_model::history_view(
                 &self.checker,
                 /* key */ None,
@@ -143,7 +138,7 @@ impl HistoryFileCheck {
                 )
             }
             (verdict, None) => match view_model::is_linearizable(verdict) {
-                Some(true) => String::from(view_model::LINEARIZABLE_REASON),
+                Some(true) => view_model::linearizable_reason(history).into(),
                 _ => {
                     String::from("The checker exhausted its budget, so linearizability is unknown.")
                 }
@@ -198,6 +193,15 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
             counterexample.bars.iter().all(|bar| bar.in_counterexample)
                 && counterexample.bars.len() == 3
         );
+    }
+
+    #[test]
+    fn a_history_in_which_nothing_succeeded_does_not_pass() {
+        let log = "0 :invoke :write 1\n0 :info :write 1\n1 :invoke :read nil\n1 :fail :read nil";
+        let mut check = HistoryFileCheck::open(DETECT_FORMAT, log.as_bytes()).expect("valid log");
+        while !check.advance(/* work */ 5) {}
+        let view = check.to_view(/* key */ None, /* counterexample_only */ false);
+        assert_eq!((view.verdict.as_str(), view.holds), ("unknown", None));
     }
 
     #[test]

@@ -21,7 +21,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_check::{
-    Budget, History, Input, LinearizabilityChecker, ModelKind, OPEN, Operation, Violation,
+    Budget, History, Input, LinearizabilityChecker, ModelKind, Operation, Violation,
 };
 use shardlab_sim::Trace;
 use view_model::OperationHistoryView;
@@ -122,10 +122,11 @@ impl CheckedHistory {
         &self.checker
     }
 
-    /// Whether any client got a response. Otherwise the history is vacuously linearizable.
+    /// Whether any client got a response other than a failure. Otherwise the history is vacuously
+    /// linearizable.
     fn has_responses(&self) -> bool {
-        let has_returned = |it: &Operation| it.return_time != OPEN;
-        self.history().operations.iter().any(|it| !is_initial_write(it) && has_returned(it))
+        let mut operations = self.history().operations.iter();
+        operations.any(|operation| !is_initial_write(operation) && operation.was_executed())
     }
 
     /// Whether the history is linearizable; `None` if the budget ran out. A history without
@@ -162,9 +163,9 @@ impl CheckedHistory {
             (_, Some(violation)) => violation::describe_violation(self.history(), violation, trace),
             (Some(true), None) if self.has_scans => format!(
                 "{} Scans are checked as independent single-key reads, not as snapshots.",
-                view_model::LINEARIZABLE_REASON
+                view_model::linearizable_reason(self.history())
             ),
-            (Some(true), None) => String::from(view_model::LINEARIZABLE_REASON),
+            (Some(true), None) => view_model::linearizable_reason(self.history()).into(),
             (Some(false), None) if self.history().operations.is_empty() => {
                 String::from("No client issued an operation, so there is no history to check.")
             }
@@ -189,10 +190,11 @@ impl CheckedHistory {
     }
 
     fn summary(&self) -> String {
-        let count = format!("{} operations", self.operation_count());
+        let count = shardlab_base::number::pluralize(self.operation_count(), "operation");
         match self.holds() {
             _ if self.history().operations.is_empty() => String::from("no operations"),
             Some(false) if !self.has_responses() => format!("{count}, none answered"),
+            Some(true) if !self.history().has_reads() => format!("{count}, no reads, linearizable"),
             Some(true) => format!("{count}, linearizable"),
             Some(false) => format!("{count}, not linearizable"),
             None => format!("{count}, result unknown"),

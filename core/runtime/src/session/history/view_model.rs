@@ -67,8 +67,16 @@ pub struct HistoryBarView {
     pub is_read_only: bool,
 }
 
-pub(super) const LINEARIZABLE_REASON: &str = "For each key, or group of keys linked by batches, \
- some sequential order of the operations is consistent with real time and with every response.";
+/// Explains why a history is linearizable, and says so if that proves little.
+pub(super) fn linearizable_reason(history: &History) -> &'static str {
+    if history.has_reads() {
+        "For each key, or group of keys linked by batches, some sequential order of the operations \
+         is consistent with real time and with every response."
+    } else {
+        "No read was answered, so every order of the writes is consistent with the responses. Add \
+         reads to test what the writes stored."
+    }
+}
 
 pub const MAX_HISTORY_BARS: usize = 240;
 pub const MAX_LISTED_KEYS: usize = 24;
