@@ -24,6 +24,8 @@ pub enum ScenarioError {
     KeyFile { file: String, source: fs::FileError },
     #[error("{file}: {key_file} has no keys in column `{column}`")]
     EmptyColumn { file: String, key_file: String, column: String },
+    #[error("--trace writes the events of one scenario, but {0} files were given")]
+    TraceOfSeveralFiles(usize),
     /// There are no orders of transaction steps to explore: a step with an `at` time is fixed.
     #[error("expected a valid scenario with at least two sessions whose steps have no `at` time")]
     NoInterleavings,

@@ -33,13 +33,16 @@ pub struct RunArgs {
     /// Print throughput and failures over time.
     #[arg(long, conflicts_with = "json")]
     over_time: bool,
-    /// Write every event to this file, one per line.
+    /// Write every event to this file, one per line. Only one scenario can be traced at a time.
     #[arg(long)]
     trace: Option<PathBuf>,
 }
 
 /// Returns whether all expectations hold.
 pub fn run(args: &RunArgs) -> Result<bool, BatchError<ScenarioError>> {
+    if args.trace.is_some() && args.files.len() > 1 {
+        return Err(BatchError(vec![ScenarioError::TraceOfSeveralFiles(args.files.len())]));
+    }
     check_all(&args.files, |file| run_file(file, args))
 }
 

@@ -173,19 +173,20 @@ pub(super) fn parse(
         "partition" => {
             // `a | b` cuts both directions, and `a -> b` only the messages from `a` to `b`.
             reader.next_token();
-            let left = qualify(reader.names(expected_nodes)?);
+            let left = reader.names(expected_nodes)?;
             let one_way = reader.accept("->");
             let right = if one_way || reader.accept("|") {
-                qualify(reader.names(expected_nodes)?)
+                reader.names(expected_nodes)?
             } else {
                 Vec::new()
             };
-            // An empty side stands for all other nodes.
-            let resolve_others = |side: Vec<String>| match side.as_slice() {
+            // An empty side stands for all other nodes. `others` is a keyword, so it must be
+            // recognized before the cluster's name is prefixed to the names of nodes.
+            let resolve = |side: Vec<String>| match side.as_slice() {
                 [only] if only == "others" => Vec::new(),
-                _ => side,
+                _ => qualify(side),
             };
-            let (left, right) = (resolve_others(left), resolve_others(right));
+            let (left, right) = (resolve(left), resolve(right));
             if left.is_empty() && right.is_empty() {
                 return reader.fail(String::from(
                     "one side of a partition must name nodes, as in `partition n1 -> others`",

@@ -63,6 +63,8 @@ impl KeyImport {
 
     /// Reads the file's header. A single-column file is imported immediately.
     fn open_file(self, file: File) {
+        // A read of the previous file must not finish while the user picks a column of this one.
+        self.cancel_read();
         self.columns.set(Vec::new());
         if file.size() == 0.0 {
             return self.report(NoticeLevel::Error, format!("{} is empty.", file.name()));
@@ -188,8 +190,10 @@ impl KeyImport {
                 );
             }
             store_file(&name, &column_csv).await;
-            // The player may have been closed while the file was being stored.
-            if self.player.text.is_disposed() {
+            // While the file was being stored, the import may have been cancelled or replaced, or
+            // the player closed.
+            let is_cancelled = self.generation.try_get_value().is_some_and(|now| now != generation);
+            if is_cancelled || self.player.text.is_disposed() {
                 return;
             }
             attach_file(self.player, &name, &column_csv);

@@ -41,7 +41,7 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         action("Partition", "cut", format!("partition {from} | {to}")),
         action("Partition one way", "cut", format!("partition {from} -> {to}")),
         action("Slow down", "slow", format!("slow {from} -> {to} 10x")),
-        action("Heal", "restart", "heal".to_owned()),
+        action("Heal all partitions", "restart", "heal".to_owned()),
     ];
     let endpoints = [from, to];
     view! {

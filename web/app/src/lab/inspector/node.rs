@@ -46,7 +46,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         // `partitions` are the active network partitions.
         if stores_data && player.snapshot.with(|snapshot| !snapshot.partitions.is_empty()) {
             let icon = "restart";
-            actions.push(action("Heal", icon, "heal".to_owned()));
+            actions.push(action("Heal all partitions", icon, "heal".to_owned()));
         }
         actions
     });
