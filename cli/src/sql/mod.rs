@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use shardlab::labs::sql::command;
+use shardlab::sql::limits::DEFAULT_MEMORY_LIMIT;
 use shardlab::sql::parse::scanner::scan;
 use shardlab::sql::schema_import::{ImportWarning, import_files, needs_import};
 use shardlab::sql::{Cluster, DefaultSharding, Dialect, Reply, Settings, SqlError, Value, csv};
@@ -122,6 +123,11 @@ pub struct SqlArgs {
     /// Sharding of tables without a SHARD BY clause.
     #[arg(long, visible_alias = "strategy", value_enum, default_value_t = Placement::Key)]
     pub placement: Placement,
+    /// Memory that one statement may use on one node, in megabytes. A statement that needs more
+    /// fails with SQLSTATE 53200.
+    #[arg(long, value_name = "MB", default_value_t = DEFAULT_MEMORY_LIMIT / MEGABYTE)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+    pub memory_limit: u64,
     /// Convert a schema dump to a scenario (a simulator script) instead of running it.
     #[arg(long)]
     pub scenario: bool,
@@ -168,6 +174,7 @@ pub struct SltArgs {
 }
 
 const MAX_SHARDS: usize = 4_096;
+const MEGABYTE: u64 = 1_000_000;
 
 fn settings(
     shards: usize,
@@ -184,6 +191,7 @@ fn settings(
 /// Runs statements; false if one of them failed.
 pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     let mut cluster = Cluster::new(settings(args.shards, args.engine, args.placement)?);
+    cluster.set_memory_limit(args.memory_limit.saturating_mul(MEGABYTE));
     if let Some(scale) = args.tpch {
         // `ShardKey::Order` stores line items on the same shard as their orders.
         tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::ShardKey::Order)?;

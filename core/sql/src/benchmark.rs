@@ -25,7 +25,8 @@ pub struct OrdersBenchmark(pub Cluster);
 impl OrdersBenchmark {
     #[must_use]
     pub fn new(shards: usize) -> Self {
-        let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
+        let mut cluster =
+            Cluster::new(Settings { shards, memory_limit: u64::MAX, ..Settings::default() });
         let key_constraint = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
         // `uniform(seed, low, high)` is a pseudo-random integer seeded by all three arguments.
         let sql = format!(

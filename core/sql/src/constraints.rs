@@ -1,7 +1,8 @@
 //! Type coercion and the constraints that can be checked on a single row.
 
-use crate::catalog::{Check, Table};
+use crate::catalog::{Check, Column, Index, Table};
 use crate::executor::{ColumnSlot, Executor, PhysicalExpr};
+use crate::memory::{MemoryBudget, ROW_BYTES, VALUE_BYTES, WRITE_BYTES, value_bytes, values_bytes};
 use crate::value::{CastContext, Row, Type, Value, apply_numeric_affinity};
 use crate::{Dialect, Settings, SqlError, SqlResult, SqlState};
 use alloc::format;
@@ -9,8 +10,16 @@ use alloc::vec::Vec;
 
 impl Table {
     /// The default of each column in the current transaction.
-    pub(crate) fn default_values(&self, settings: &Settings) -> SqlResult<Vec<Value>> {
-        self.columns.iter().map(|it| it.default_value(settings)).collect()
+    pub(crate) fn default_values(
+        &self,
+        settings: &Settings,
+        memory: &MemoryBudget,
+    ) -> SqlResult<Vec<Value>> {
+        let default_value = |column: &Column| {
+            let value = column.default_value(settings)?;
+            memory.charge(value_bytes(&value)).map(|()| value)
+        };
+        self.columns.iter().map(default_value).collect()
     }
 
     /// Assigns `values` to the columns of `old` at `positions`, and validates the result.
@@ -20,12 +29,13 @@ impl Table {
         positions: &[usize],
         values: &[Value],
         settings: &Settings,
+        memory: &MemoryBudget,
     ) -> SqlResult<Row> {
         let mut new = old.to_vec();
         for (position, value) in positions.iter().zip(values) {
             new[*position] = value.clone();
         }
-        self.coerce_and_validate(new, settings)
+        self.coerce_and_validate(new, settings, memory)
     }
 
     pub(crate) fn invalid_row_id(&self, column: usize) -> SqlError {
@@ -48,22 +58,26 @@ impl Table {
     }
 
     /// Coerces values to the column types and enforces NOT NULL and CHECK. The last value is the
-    /// row ID.
+    /// row ID. Every row that a statement writes is built here, so this also charges `memory` for
+    /// storing the row.
     pub(crate) fn coerce_and_validate(
         &self,
         mut row: Vec<Value>,
         settings: &Settings,
+        memory: &MemoryBudget,
     ) -> SqlResult<Row> {
         let dialect = settings.dialect;
-        let meter = settings.meter();
+        let meter = settings.meter_within(memory);
         let executor = Executor::scalar(dialect, &meter);
         for position in (0..self.columns.len()).filter(|it| self.columns[*it].generated.is_none()) {
             row[position] = self.coerce_value(position, &row[position], dialect)?;
+            memory.charge(value_bytes(&row[position]))?;
         }
         for (position, column) in self.columns.iter().enumerate() {
             if let Some(expr) = &column.generated {
                 row[position] =
                     self.coerce_value(position, &executor.evaluate(expr, &row)?, dialect)?;
+                memory.charge(value_bytes(&row[position]))?;
             }
         }
         if let (Some(position), Some(last)) = (self.rowid_alias, row.len().checked_sub(1)) {
@@ -75,9 +89,22 @@ impl Table {
         self.check_has_partition(&row)?;
         self.check_partition_bounds(&row, &executor)?;
         self.checks.iter().try_for_each(|it| self.enforce_check(it, &row, settings))?;
-        // Evaluate index expressions only to raise their errors before anything is written.
-        self.indexes.iter().try_for_each(|it| it.computed_key(&row).map(drop))?;
+        let copies = if self.is_reference() { settings.shards as u64 } else { 1 };
+        memory.charge(ROW_BYTES + VALUE_BYTES + copies * WRITE_BYTES)?;
+        for index in &self.indexes {
+            memory.charge(copies * self.index_entry_bytes(index, &row)?)?;
+        }
         Ok(row.into())
+    }
+
+    /// The memory that `row` adds to `index`. This evaluates the index's expressions, and so raises
+    /// their errors before anything is written.
+    pub(crate) fn index_entry_bytes(&self, index: &Index, row: &[Value]) -> SqlResult<u64> {
+        let computed_key = index.computed_key(row)?.unwrap_or_default();
+        // The entry of a global index is a row of a table with the same columns.
+        let global_entry_values = index.backing_table.as_ref().map_or(0, |_| self.columns.len());
+        let other_values = (index.columns.len() + global_entry_values) as u64;
+        Ok(WRITE_BYTES + other_values * VALUE_BYTES + values_bytes(&computed_key))
     }
 
     pub(crate) fn coerce_value(

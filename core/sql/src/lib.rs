@@ -49,6 +49,7 @@ pub mod executor;
 pub mod functions;
 pub mod gateway;
 pub mod limits;
+pub mod memory;
 pub mod metadata;
 pub mod operator;
 pub mod optimizer;

@@ -36,9 +36,6 @@ pub const MAX_ARRAY_ELEMENTS: usize = 2_000_000;
 /// Size of one array or record.
 pub const MAX_COMPOSITE_BYTES: u64 = 64 << 20;
 
-/// Spaces that pad the CHAR values of one result.
-pub const MAX_PADDING_BYTES: usize = 256 << 20;
-
 pub const MAX_ENUM_LABELS: usize = 2_000;
 
 /// Domains that are based on one another.
@@ -62,9 +59,8 @@ pub const DEFAULT_WORK_LIMIT: u64 = 200_000_000;
 
 pub const MAX_RECURSIVE_ITERATIONS: u64 = 100_000;
 
-/// Column values that a statement may hold in memory on one node. A long computed string counts as
-/// several values, in proportion to its size.
-pub const MAX_BUFFERED_VALUES: u64 = 50_000_000;
+/// Bytes that a statement may hold on one node. `crate::memory` describes what counts.
+pub const DEFAULT_MEMORY_LIMIT: u64 = 500_000_000;
 
 /// Per table. Each global index adds a participant to most writes.
 pub const MAX_GLOBAL_INDEXES: usize = 20;

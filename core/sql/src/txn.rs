@@ -135,6 +135,8 @@ pub struct TxnContext {
     pub read_seq: Option<u32>,
     /// The columns that the statement names, which the shard must have.
     pub named_columns: Vec<TableColumn>,
+    /// The number of shard requests in the round. Their results share the statement's memory.
+    pub fan_out: usize,
     pub settings: Settings,
 }
 

@@ -18,7 +18,7 @@ const ROUNDS: usize = 5;
 /// Returns whether the performance target is met, or true if DuckDB is not installed.
 pub(crate) fn tpch() -> bool {
     let Some(mut duck) = DuckDb::new() else { return true };
-    let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
+    let mut cluster = Cluster::new(Settings { shards: 1, memory_limit: u64::MAX, ..Settings::default() });
     cluster.run(SCHEMA).expect("failed to create tables");
     // `shard by reference` is Shardlab's syntax for a table that is copied to every shard.
     duck.query(&SCHEMA.replace(" shard by reference", ""));

@@ -75,6 +75,18 @@ pub fn generate(scale: f64) -> Result<Tables, SqlCommandError> {
 
 /// Creates the tables and fills them.
 pub fn load(cluster: &mut Cluster, tables: &Tables, key: ShardKey) -> Result<(), SqlCommandError> {
+    // Each table is loaded by one statement, whose size the scale factor already bounds.
+    let memory_limit = cluster.set_memory_limit(u64::MAX);
+    let result = load_without_limit(cluster, tables, key);
+    cluster.set_memory_limit(memory_limit);
+    result
+}
+
+fn load_without_limit(
+    cluster: &mut Cluster,
+    tables: &Tables,
+    key: ShardKey,
+) -> Result<(), SqlCommandError> {
     run_query(cluster, SCHEMA)?;
     for (name, text) in tables {
         import::copy(cluster, name, /* columns */ &[], text.clone())
@@ -128,6 +140,8 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
         // `Placement::Key` shards tables without a SHARD BY clause by their primary key.
         let mut cluster =
             Cluster::new(settings(args.shards, DialectArg::Postgresql, Placement::Key)?);
+        // The queries are known, and the larger scale factors shuffle millions of rows.
+        cluster.set_memory_limit(u64::MAX);
         load(&mut cluster, &tables, *key)?;
         println!(
             "{} shards, by {key:?}\nquery rounds rows moved bytes moved       ms   DuckDB",

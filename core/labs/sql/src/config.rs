@@ -86,6 +86,9 @@ impl ClusterConfig {
         Settings {
             shards: self.spec.shards as usize,
             local_timestamps: self.spec.local_timestamps,
+            // One process holds every replica's copy of a write, as well as the log, the trace and
+            // the checkers' copies, and that process may be a browser tab.
+            memory_limit: shardlab_sql::limits::DEFAULT_MEMORY_LIMIT / 2,
             budget: self.budget,
             bugs,
             ..Settings::default()

@@ -50,6 +50,7 @@ use super::parse::ast::{Cte, Expr, Ident, Query};
 use super::plan::{ColumnId, ColumnInfo, ColumnSet, LogicalOp, LogicalPlan, PlanExpr};
 use super::value::{Type, Value};
 use crate::clock::readings;
+use crate::memory::{MemoryBudget, value_bytes};
 use crate::shard::TableColumn;
 use crate::system_names::catalog_refusal;
 use crate::{Settings, SqlState};
@@ -89,6 +90,8 @@ pub struct Binder<'c> {
 
     /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
     row_comparison_count: usize,
+    /// The values that `eval_constant` has returned, which callers keep.
+    constant_memory: MemoryBudget,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
     next_recursive_cte_id: u32,
@@ -137,6 +140,7 @@ impl<'c> Binder<'c> {
             substatement_outputs: Vec::new(),
 
             row_comparison_count: 0,
+            constant_memory: MemoryBudget::new(settings.memory_limit),
             depth: 0,
             next_recursive_cte_id: 0,
             visible_statement_ctes,
@@ -209,9 +213,14 @@ impl<'c> Binder<'c> {
         let input_columns = &[];
         let value = compile_scalar(&bound, input_columns)
             .and_then(|compiled| evaluate_constant(&compiled, self.dialect));
-        value.map_err(|_| {
-            SqlError::at(SqlState::FeatureNotSupported, expr.span, "expected a constant expression")
-        })
+        let value = value.map_err(|error| match error.state {
+            SqlState::OutOfMemory => error,
+            _ => {
+                let message = "expected a constant expression";
+                SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
+            }
+        })?;
+        self.constant_memory.charge(value_bytes(&value)).map(|()| value)
     }
 
     fn bind_named_column(&mut self, id: ColumnId) -> PlanExpr {

@@ -19,6 +19,7 @@ use super::{
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
+use crate::memory::{MemoryBudget, ROW_BYTES, VALUE_BYTES, values_bytes};
 use crate::operator::BinaryOp;
 use crate::plan::Aggregate;
 use crate::value::{Decimal, Interval, Type, Value, binary_op, cast, coerce_to_number};
@@ -100,6 +101,9 @@ pub(super) enum Accumulator {
     Moments(Box<Moments>),
 }
 
+/// The memory of one `Accumulator`, with room for the growth of the vector that holds it.
+const ACCUMULATOR_BYTES: u64 = 96;
+
 pub(super) struct GroupStates {
     /// Concatenated keys of all groups.
     pub(super) keys: Vec<Value>,
@@ -139,12 +143,12 @@ impl GroupStates {
         additional: usize,
     ) -> SqlResult<()> {
         let sketches = aggregate.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
-        executor.charge_memory(
-            additional
-                * (aggregate.keys.len()
-                    + aggregate.calls.len()
-                    + sketches.count() * sketch::MEMORY_CHARGE),
-        )?;
+        // The keys are held by the hash table and by `keys`, and both grow by doubling.
+        let group_bytes = ROW_BYTES
+            + aggregate.keys.len() as u64 * 2 * VALUE_BYTES
+            + aggregate.calls.len() as u64 * ACCUMULATOR_BYTES
+            + sketches.count() as u64 * sketch::MEMORY_BYTES;
+        executor.charge_memory(additional as u64 * group_bytes)?;
         self.add_groups(aggregate, additional);
         Ok(())
     }
@@ -167,16 +171,22 @@ impl Executor<'_> {
         Ok(RowFlow::Continue)
     }
 
-    pub fn aggregate_to_block(&self, aggregate: &HashAggregate) -> SqlResult<RowBlock> {
+    /// Computes partial aggregates, which must also fit into `allowance`.
+    pub(crate) fn aggregate_to_block(
+        &self,
+        aggregate: &HashAggregate,
+        allowance: &MemoryBudget,
+    ) -> SqlResult<RowBlock> {
         let groups = self.build_groups(aggregate)?;
         let width = aggregate
             .calls
             .iter()
             .fold(aggregate.keys.len(), |sum, it| sum + it.function.state_width());
-        self.charge_memory(groups.group_count * width)?;
+        self.charge_memory(groups.group_count as u64 * width as u64 * VALUE_BYTES)?;
         let mut values = Vec::with_capacity(groups.group_count * width);
         for group_id in 0..groups.group_count {
             self.write_group(aggregate, &groups, group_id, &mut values)?;
+            allowance.charge(values_bytes(values.get(group_id * width..).unwrap_or_default()))?;
         }
         Ok(RowBlock { len: groups.group_count, width, values })
     }
@@ -209,7 +219,7 @@ impl Executor<'_> {
             if aggregate.mode.is_partial() {
                 state.write_partial(call.function, row);
             } else {
-                row.push(state.result(call, self.dialect)?);
+                row.push(self.charge_value(state.result(call, self.dialect)?)?);
             }
         }
         Ok(())
@@ -289,11 +299,13 @@ impl Executor<'_> {
         if value.is_null() && call.function != Aggregate::First {
             return Ok(());
         }
-        // `intern` returns (ID, whether the pair is new).
-        if call.distinct
-            && !distinct_values.intern(&[Value::Integer(group_id as i64), value.clone()]).1
-        {
-            return Ok(());
+        if call.distinct {
+            let key = [Value::Integer(group_id as i64), value.clone()];
+            let (_, is_new) = distinct_values.intern(&key);
+            if !is_new {
+                return Ok(());
+            }
+            self.charge_key(&key)?;
         }
         state.add(call.function, value, self.dialect)
     }

@@ -280,19 +280,18 @@ impl Executor<'_> {
     /// row-at-a-time path instead.
     ///
     /// A failure disables vectorization from then on. It also rolls back the meter, so that the
-    /// rerun is not charged twice. The meter tracks how many more rows the query may process, how
-    /// many values it buffers, and the lookup tables of its correlated subqueries (`probe_tables`).
+    /// rerun is not charged twice. The meter tracks how many more rows the query may process, the
+    /// memory that it holds, and the lookup tables of its correlated subqueries (`probe_tables`).
     pub(super) fn try_vectorized(&self, operation: &mut dyn FnMut() -> SqlResult<()>) -> bool {
         let meter = self.meter;
-        let (remaining_rows, buffered, probe_table_count) = (
-            meter.remaining_rows.get(),
-            meter.buffered_values.get(),
-            meter.probe_tables.borrow().len(),
-        );
+        let (remaining_rows, used_memory) = (meter.remaining_rows.get(), meter.memory.used());
+        let (probe_table_count, probe_table_bytes) =
+            (meter.probe_tables.borrow().len(), meter.probe_table_bytes.get());
         let succeeded = !meter.force_row_mode.get() && operation().is_ok();
         if !succeeded {
             meter.remaining_rows.set(remaining_rows);
-            meter.buffered_values.set(buffered);
+            meter.memory.restore(used_memory);
+            meter.probe_table_bytes.set(probe_table_bytes);
             meter.probe_tables.borrow_mut().truncate(probe_table_count);
             meter.force_row_mode.set(true);
         }

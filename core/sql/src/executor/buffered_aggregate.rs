@@ -2,6 +2,7 @@
 
 use super::window::compare_keys;
 use super::{Executor, KeyInterner, PhysicalAggregate, regression};
+use crate::memory::{row_bytes, values_bytes};
 use crate::operator::BinaryOp;
 use crate::plan::Aggregate;
 use crate::value::array::subscript_error;
@@ -11,8 +12,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Bytes of input that count as one value against the memory limit.
-const BYTES_PER_VALUE: u64 = 16;
+/// An input is held in the buffer, in the result while that is built, and in the finished result.
+const COPIES_PER_INPUT: u64 = 3;
 
 #[derive(Clone, Debug)]
 pub(super) struct BufferedInput {
@@ -31,9 +32,9 @@ impl Executor<'_> {
             call.second_argument.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))?;
         let sort_keys = call.order_by.iter().map(|(key, ..)| self.evaluate(key, row));
         let sort_keys = sort_keys.collect::<SqlResult<Vec<_>>>()?;
-        let size = (first.size_bytes() + second.size_bytes()) / BYTES_PER_VALUE;
-        self.charge_memory(2 + sort_keys.len() + size as usize)?;
-        Ok(BufferedInput { args: [first, second], sort_keys })
+        let args = [first, second];
+        self.charge_memory(COPIES_PER_INPUT * values_bytes(&args) + row_bytes(&sort_keys))?;
+        Ok(BufferedInput { args, sort_keys })
     }
 }
 

@@ -21,7 +21,7 @@ impl Executor<'_> {
     }
 
     /// A lower bound on the number of rows that `plan` produces; 0 if unknown.
-    fn min_rows(&self, plan: &PhysicalPlan) -> u64 {
+    pub(super) fn min_rows(&self, plan: &PhysicalPlan) -> u64 {
         let rows = match plan {
             PhysicalPlan::Project(input, _) => return self.min_rows(input),
             PhysicalPlan::Join(join) if join.keys.is_empty() && join.residual.is_empty() => {

@@ -4,14 +4,15 @@
 //! `Correlated` one runs for each outer row. A `Chain` is a run of left-associative operators, such
 //! as `a + b - c`.
 //!
-//! The executor counts work as a number of rows processed, and memory as a number of `Value`s held.
-//! A long string costs far more than a typical row or value, so it is charged as several.
+//! The executor counts work as a number of rows processed. Matching a long string costs far more
+//! than a typical row, so it is charged as several.
 
-use super::{ColumnSlot, Executor, OuterRow, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
+use super::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
-use crate::operator::Comparison;
+use crate::memory::{MemoryBudget, value_bytes};
+use crate::operator::{BinaryOp, Comparison};
 use crate::plan::{Expr, Function};
 use crate::value::{
     Type, Value, apply_numeric_affinity, binary_op, cast, check_integer_range, coerce_to_number,
@@ -23,14 +24,33 @@ use alloc::format;
 const LONG_STRING_BYTES: usize = 1024;
 /// Bytes matched by LIKE that count as one row of work.
 const LIKE_BYTES_PER_ROW: u64 = 16;
-/// Bytes of a long string that count as one value against the memory limit.
-const STRING_BYTES_PER_VALUE: usize = 8;
+/// The bytes by which constant folding may enlarge a plan at one operator.
+const MAX_FOLDING_GROWTH: u64 = 1024;
+/// A cast may enlarge its operand by this factor, as when it parses the text of an array.
+const MAX_CAST_EXPANSION: u64 = 64;
 
 pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
     let meter = ResourceMeter::new(crate::limits::DEFAULT_WORK_LIMIT);
     let executor =
         Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
     executor.evaluate(expr, &[])
+}
+
+/// Evaluates a constant that is to replace `expr` in a plan. Plans are outside the memory budget, so
+/// this fails if the value is much larger than the literals that it is computed from. The caller
+/// then leaves `repeat('x', 1000000)`, for example, to the executor.
+pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
+    fn literal_bytes(expr: &PhysicalExpr) -> u64 {
+        let mut bytes = expr.literal().map_or(0, value_bytes);
+        expr.for_each_child(&mut |child| bytes += literal_bytes(child));
+        bytes
+    }
+    let value = evaluate_constant(expr, dialect)?;
+    let is_cast = matches!(expr, Expr::Cast(operand, _) | Expr::Convert(operand, _)
+        if operand.literal().is_some());
+    let expansion = if is_cast { MAX_CAST_EXPANSION } else { 1 };
+    let allowance = MemoryBudget::new(MAX_FOLDING_GROWTH + expansion * literal_bytes(expr));
+    allowance.require(value_bytes(&value)).map(|()| value)
 }
 
 fn compare(op: Comparison, left: &Value, right: &Value) -> Option<bool> {
@@ -183,8 +203,7 @@ impl Executor<'_> {
                 SubPlan::Materialized(stage) => !self.stage_output(*stage)?.rows().is_empty(),
                 SubPlan::Correlated { plan, .. } => {
                     let mut found = false;
-                    let outer = OuterRow { row, parent: self.outer };
-                    Executor { outer: Some(&outer), ..*self }.execute(plan, &mut |_| {
+                    self.run_correlated(plan, row, &mut |_| {
                         found = true;
                         Ok(RowFlow::Stop)
                     })?;
@@ -244,8 +263,7 @@ impl Executor<'_> {
             SubPlan::Correlated { plan, .. } => plan,
         };
         let mut found = Some(false);
-        let outer = OuterRow { row, parent: self.outer };
-        Executor { outer: Some(&outer), ..*self }.execute(plan, &mut |row| {
+        self.run_correlated(plan, row, &mut |row| {
             let matches = super::stage_output::matches_in_row(value, row.values);
             if matches != Some(false) {
                 found = matches;
@@ -279,6 +297,9 @@ impl Executor<'_> {
                 let mut value = self.evaluate(first, row)?;
                 for (op, next) in rest {
                     let next = self.evaluate_ref(next, row, &mut scratch)?;
+                    if *op == BinaryOp::Concat {
+                        self.require_working_memory([&value, next])?;
+                    }
                     value = self.charge_value(binary_op(*op, &value, next, self.dialect)?)?;
                 }
                 Ok(value)
@@ -307,10 +328,14 @@ impl Executor<'_> {
                 otherwise.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))
             }
             Expr::Cast(operand, data_type) => {
-                self.charge_value(cast(&self.evaluate(operand, row)?, *data_type, self.dialect)?)
+                let operand = self.evaluate(operand, row)?;
+                self.require_working_memory([&operand])?;
+                self.charge_value(cast(&operand, *data_type, self.dialect)?)
             }
             Expr::Convert(operand, target) => {
-                target.cast(&self.evaluate(operand, row)?, self.dialect)
+                let operand = self.evaluate(operand, row)?;
+                self.require_working_memory([&operand])?;
+                self.charge_value(target.cast(&operand, self.dialect)?)
             }
             // `Coerce` is an integer overflow check in PostgreSQL, and type affinity in SQLite.
             Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
@@ -345,6 +370,7 @@ impl Executor<'_> {
                     values.push(self.evaluate(arg, row)?);
                 }
                 self.charge_array_arguments(*function, &values)?;
+                self.require_working_memory(&values)?;
                 self.charge_value(match function {
                     Function::Builtin(builtin) => {
                         builtin.call_in(&self.meter.call_context, &values)?
@@ -359,23 +385,6 @@ impl Executor<'_> {
                 Some(truth) => Value::Boolean(truth),
             }),
         }
-    }
-
-    /// Charges long strings against the memory limit.
-    pub(super) fn charge_value(&self, value: Value) -> SqlResult<Value> {
-        match &value {
-            Value::Text(text) if text.len() > LONG_STRING_BYTES => {
-                self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?;
-            }
-            Value::Array(_) | Value::Jsonb(_) if value.size_bytes() > LONG_STRING_BYTES as u64 => {
-                self.charge_memory(value.size_bytes() as usize / STRING_BYTES_PER_VALUE)?;
-            }
-            Value::Bytes(bytes) if bytes.len() > LONG_STRING_BYTES => {
-                self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?;
-            }
-            _ => {}
-        }
-        Ok(value)
     }
 
     /// Checks each intermediate integer against the range of `data_type`, which is SMALLINT or
@@ -422,9 +431,7 @@ impl Executor<'_> {
                 }
             }
             SubPlan::Correlated { plan, .. } => {
-                let outer = OuterRow { row, parent: self.outer };
-                let inner = Executor { outer: Some(&outer), ..*self };
-                inner.execute(plan, &mut |row| accept_row(row.values))?;
+                self.run_correlated(plan, row, &mut |row| accept_row(row.values))?;
             }
         }
         Ok(value.unwrap_or(Value::Null))

@@ -231,6 +231,8 @@ pub(super) struct SlidingAggregate<'c> {
     /// The frame that `state` and `cached_result` currently cover.
     ranges: FrameRanges,
     cached_result: Option<Value>,
+    /// The memory that `state` and `distinct_values` have been charged.
+    charged_bytes: u64,
 }
 
 impl<'c> SlidingAggregate<'c> {
@@ -242,6 +244,7 @@ impl<'c> SlidingAggregate<'c> {
             distinct_values: KeyInterner::default(),
             ranges: [0..0, 0..0, 0..0],
             cached_result: None,
+            charged_bytes: 0,
         }
     }
 
@@ -273,8 +276,10 @@ impl<'c> SlidingAggregate<'c> {
         } else {
             (self.state, self.distinct_values) =
                 (Accumulator::new(self.call.function), KeyInterner::default());
+            executor.meter.memory.release(core::mem::take(&mut self.charged_bytes));
             ranges.clone()
         };
+        let used_memory = executor.meter.memory.used();
         // The whole frame is one aggregation group.
         let group_id = 0;
         for pos in ranges_to_add.into_iter().flatten() {
@@ -288,6 +293,7 @@ impl<'c> SlidingAggregate<'c> {
                 &mut self.distinct_values,
             )?;
         }
+        self.charged_bytes += executor.meter.memory.used().saturating_sub(used_memory);
         if let Accumulator::Buffered(inputs) = &self.state {
             executor.charge_rows(inputs.len())?;
         }

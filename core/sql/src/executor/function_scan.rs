@@ -44,7 +44,8 @@ impl Executor<'_> {
             return Ok((Box::new(core::iter::once(self.evaluate(call, &[]))), 1));
         };
         let args = args.iter().map(|it| self.evaluate(it, &[])).collect::<SqlResult<Vec<_>>>()?;
-        Ok((builtin.call_set(&args)?, builtin.output_columns().len()))
+        self.require_working_memory(&args)?;
+        Ok((builtin.call_set(&args, &self.meter.memory)?, builtin.output_columns().len()))
     }
 }
 

@@ -142,6 +142,7 @@ impl Executor<'_> {
             }
             let (key_id, is_new) = table.keys.intern(&key);
             if is_new {
+                self.charge_key(&key)?;
                 table.chain_heads.push(pos as u32);
                 chain_tails.push(pos as u32);
             } else {

@@ -1,6 +1,6 @@
 //! Lateral joins.
 
-use super::{Executor, OuterRow, PhysicalPlan, RowFlow, RowRef, RowSink, SubPlan};
+use super::{Executor, PhysicalPlan, RowFlow, RowRef, RowSink, SubPlan};
 use crate::error::SqlResult;
 use crate::value::Value;
 use alloc::vec::Vec;
@@ -39,9 +39,7 @@ impl Executor<'_> {
                     }
                 }
                 SubPlan::Correlated { plan, .. } => {
-                    let outer = OuterRow { row: left.values, parent: self.outer };
-                    let executor = Executor { outer: Some(&outer), ..*self };
-                    executor.execute(plan, &mut |row| emit_joined(row.values))?;
+                    self.run_correlated(plan, left.values, &mut |row| emit_joined(row.values))?;
                 }
             }
             if !is_unmatched || !preserve_unmatched {

@@ -20,6 +20,7 @@ mod function_scan;
 mod join;
 mod key_interner;
 mod lateral;
+mod memory;
 mod probe;
 mod random;
 mod regression;
@@ -39,6 +40,7 @@ pub use aggregate::{AggregateMode, HashAggregate, PhysicalAggregate};
 pub use batch::visit_scanned_columns;
 pub use column_vector::ColumnVector;
 pub use evaluate::evaluate_constant;
+pub(crate) use evaluate::evaluate_for_folding;
 pub(crate) use function::call as call_function;
 pub use join::{HashJoin, JoinType};
 pub use key_interner::KeyInterner;
@@ -51,7 +53,7 @@ pub use window::PhysicalWindow;
 
 use super::dialect::Dialect;
 use super::error::{SqlError, SqlResult};
-use super::limits;
+use super::memory::{MemoryBudget, ROW_BYTES, row_bytes};
 use super::parse::ast::SetOperator;
 use super::plan::Expr;
 use super::shard::{AccessPath, ReadView, ScanRole};
@@ -189,7 +191,11 @@ pub struct ResourceMeter {
     /// The work limit: a statement that processes more rows fails.
     max_rows: u64,
     call_context: crate::functions::CallContext,
-    buffered_values: Cell<u64>,
+    /// What the statement held before this meter was made, and what operators have charged since.
+    memory: MemoryBudget,
+    long_values: RefCell<memory::LongValues>,
+    /// The part of `memory` that `probe_tables` take.
+    probe_table_bytes: Cell<u64>,
     /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
     sequence_calls: RefCell<sequence_calls::Replay>,
@@ -222,16 +228,12 @@ impl ResourceMeter {
 
     #[must_use]
     pub fn new(max_rows: u64) -> Self {
-        Self::with_prior_usage(max_rows, 0, 0)
-    }
-
-    /// Continues from earlier usage.
-    #[must_use]
-    pub fn with_prior_usage(max_rows: u64, rows_processed: u64, buffered_values: u64) -> Self {
         Self {
-            remaining_rows: Cell::new(max_rows.saturating_sub(rows_processed)),
+            remaining_rows: Cell::new(max_rows),
             max_rows,
-            buffered_values: Cell::new(buffered_values),
+            memory: MemoryBudget::default(),
+            long_values: RefCell::default(),
+            probe_table_bytes: Cell::new(0),
             probe_tables: RefCell::default(),
             call_context: Default::default(),
             sequence_calls: RefCell::default(),
@@ -247,8 +249,14 @@ impl ResourceMeter {
     }
 
     #[must_use]
-    pub fn buffered_values(&self) -> u64 {
-        self.buffered_values.get()
+    pub(crate) fn with_memory(self, memory: MemoryBudget) -> Self {
+        Self { memory, ..self }
+    }
+
+    /// Continues from the work of earlier steps.
+    #[must_use]
+    pub(crate) fn with_rows_processed(self, rows: u64) -> Self {
+        Self { remaining_rows: Cell::new(self.max_rows.saturating_sub(rows)), ..self }
     }
 
     #[must_use]
@@ -305,28 +313,31 @@ impl<'r> Executor<'r> {
             .hint("check for a missing join condition")
     }
 
-    fn charge_memory(&self, values: usize) -> SqlResult<()> {
-        let buffered_values = self.meter.buffered_values.get() + values as u64;
-        self.meter.buffered_values.set(buffered_values);
-        if buffered_values > limits::MAX_BUFFERED_VALUES {
-            let message = format!(
-                "out of memory: statement buffers more than {} values",
-                limits::MAX_BUFFERED_VALUES
-            );
-            return Err(SqlError::new(SqlState::OutOfMemory, message));
-        }
-        Ok(())
+    pub fn collect_rows(&self, plan: &PhysicalPlan) -> SqlResult<Vec<Row>> {
+        self.collect_rows_within(plan, &MemoryBudget::new(u64::MAX))
     }
 
-    pub fn collect_rows(&self, plan: &PhysicalPlan) -> SqlResult<Vec<Row>> {
+    /// Collects rows that must also fit into `allowance`, a second budget for the result alone.
+    pub(crate) fn collect_rows_within(
+        &self,
+        plan: &PhysicalPlan,
+        allowance: &MemoryBudget,
+    ) -> SqlResult<Vec<Row>> {
         self.reject_oversized_cross_join(plan)?;
-        let mut rows = Vec::new();
+        // A result that is certain not to fit fails before any time is spent on it.
+        self.require_memory(self.min_rows(plan).saturating_mul(ROW_BYTES))?;
+        let keep = |rows: &mut Vec<Row>, row: RowRef<'_>| {
+            let bytes = row_bytes(row.values);
+            self.charge_memory(bytes)?;
+            allowance.charge(bytes)?;
+            rows.push(row.materialize());
+            SqlResult::Ok(())
+        };
+        let (mut rows, allowance_used) = (Vec::new(), allowance.used());
         let mut collect_batches = || {
             let mut scratch = Vec::new();
             self.for_each_batch(plan, &batch::columns_for_whole_rows(plan), &mut |batch| {
-                self.charge_memory(batch.len * batch.width())?;
-                rows.extend((0..batch.len).map(|pos| batch.row(pos, &mut scratch).materialize()));
-                Ok(())
+                (0..batch.len).try_for_each(|pos| keep(&mut rows, batch.row(pos, &mut scratch)))
             })
         };
         if batch::has_join(plan)
@@ -337,11 +348,8 @@ impl<'r> Executor<'r> {
         }
         // Run row by row instead, discarding any output of a failed vectorized attempt.
         rows.clear();
-        self.execute(plan, &mut |row| {
-            self.charge_memory(row.values.len())?;
-            rows.push(row.materialize());
-            Ok(RowFlow::Continue)
-        })?;
+        allowance.restore(allowance_used);
+        self.execute(plan, &mut |row| keep(&mut rows, row).map(|()| RowFlow::Continue))?;
         Ok(rows)
     }
 
@@ -433,7 +441,7 @@ impl<'r> Executor<'r> {
                     if !is_new {
                         return Ok(RowFlow::Continue);
                     }
-                    self.charge_memory(row.values.len())?;
+                    self.charge_key(row.values)?;
                     sink(row)
                 })
             }
@@ -447,7 +455,7 @@ impl<'r> Executor<'r> {
                     if !is_new {
                         return Ok(RowFlow::Continue);
                     }
-                    self.charge_memory(key.len())?;
+                    self.charge_key(&key)?;
                     sink(row)
                 })
             }

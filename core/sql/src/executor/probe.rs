@@ -8,6 +8,7 @@ use super::{
     ColumnSlot, ColumnVector, Executor, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink,
 };
 use crate::error::SqlResult;
+use crate::memory::{ROW_BYTES, VALUE_BYTES};
 use crate::operator::Comparison;
 use crate::plan::Expr;
 use crate::shard::{AccessPath, Chunk};
@@ -129,7 +130,7 @@ impl Executor<'_> {
         for (number, chunk) in (0..).zip(chunks) {
             self.charge_rows(chunk.rows.len())?;
             let batch = self.filter_batch(&probe.filters, Batch::from_chunk(chunk))?;
-            self.charge_memory(batch.len * keys.len())?;
+            self.charge_memory(batch.len as u64 * (ROW_BYTES + keys.len() as u64 * VALUE_BYTES))?;
             for (vector, (_, key)) in keys.iter_mut().zip(&probe.keys) {
                 vector.append(&self.evaluate_vector(key, &batch)?);
             }
@@ -148,6 +149,8 @@ impl Executor<'_> {
         if let Some(pos) = tables.borrow().iter().position(|it| Rc::ptr_eq(&it.0, probe)) {
             return Ok(pos);
         }
+        let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
+        let other_bytes = budget.used().saturating_sub(probe_bytes.get());
         let mut table = None;
         if let Some(chunks) = self.full_scan_chunks(&probe.input) {
             // If vectorized execution fails or is disabled, `table` stays `None`.
@@ -163,6 +166,7 @@ impl Executor<'_> {
                 ProbeTable::Rows(self.build_hash_table(&input, &probe.keys)?.into())
             }
         };
+        probe_bytes.set(budget.used().saturating_sub(other_bytes));
         let mut tables = tables.borrow_mut();
         tables.push((Rc::clone(probe), table));
         Ok(tables.len() - 1)

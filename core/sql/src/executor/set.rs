@@ -26,7 +26,7 @@ impl Executor<'_> {
                             if !is_new {
                                 return Ok(RowFlow::Continue);
                             }
-                            self.charge_memory(row.values.len())?;
+                            self.charge_key(row.values)?;
                         }
                         sink(row)
                     })?;
@@ -42,7 +42,7 @@ impl Executor<'_> {
                 self.execute(first, &mut |row| {
                     let (id, is_new) = keys.intern(row.values);
                     if is_new {
-                        self.charge_memory(row.values.len())?;
+                        self.charge_key(row.values)?;
                         multiplicity.push(0);
                     }
                     multiplicity[id] = if operator.all { multiplicity[id] + 1 } else { 1 };

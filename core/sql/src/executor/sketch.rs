@@ -10,11 +10,8 @@ const REGISTERS: usize = 4_096;
 /// A 16-bit register index and an 8-bit rank.
 const SPARSE_ENTRY_BYTES: usize = 3;
 
-/// The nominal size of one SQL value, for converting bytes to a number of values.
-const NOMINAL_VALUE_BYTES: usize = 16;
-/// A statement's memory limit counts buffered SQL values rather than bytes. A sketch, with one byte
-/// per register, counts as this many values.
-pub(super) const MEMORY_CHARGE: usize = REGISTERS / NOMINAL_VALUE_BYTES;
+/// A sketch takes one byte per register.
+pub(super) const MEMORY_BYTES: u64 = REGISTERS as u64;
 
 #[derive(Clone, Debug)]
 pub(super) struct Sketch(HyperLogLog);

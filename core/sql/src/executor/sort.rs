@@ -5,6 +5,7 @@
 use super::batch::has_join;
 use super::{Executor, PhysicalPlan, RowFlow, RowRef, RowSink};
 use crate::error::SqlResult;
+use crate::memory::row_bytes;
 use crate::value::{Row, Value};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -127,14 +128,17 @@ impl<'k> TopK<'k> {
         let capacity = self
             .limit
             .map_or(usize::MAX, |limit| limit.saturating_mul(2).max(MIN_TOP_K_BUFFER_ROWS));
-        if self.rows.len() >= capacity {
+        // Wide rows are discarded sooner, so that a small limit needs little memory.
+        let is_large = self.limit.is_some_and(|limit| self.rows.len() / 2 >= limit)
+            && executor.require_memory(4 * row_bytes(row.values)).is_err();
+        if self.rows.len() >= capacity || is_large {
             sort_rows(&mut self.rows, self.keys);
-            self.rows.truncate(self.limit.unwrap_or(usize::MAX));
+            for (_, dropped) in self.rows.drain(self.limit.unwrap_or(0).min(self.rows.len())..) {
+                executor.meter.memory.release(row_bytes(&dropped));
+            }
             self.cutoff = self.rows.last().map(|(_, row)| Rc::clone(row));
         }
-        if self.limit.is_none() {
-            executor.charge_memory(row.values.len())?;
-        }
+        executor.charge_memory(row_bytes(row.values))?;
         self.rows.push((self.next_sequence, row.materialize()));
         self.next_sequence += 1;
         Ok(())

@@ -14,6 +14,7 @@ use super::join::NO_ENTRY;
 use super::{Executor, HashJoin, JoinType, PhysicalExpr, PhysicalPlan};
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
+use crate::memory::{ROW_BYTES, VALUE_BYTES};
 use crate::shard::Chunk;
 use crate::value::Value;
 use alloc::vec;
@@ -114,7 +115,8 @@ impl Executor<'_> {
         let (mut build_columns, mut len) =
             (vec![ColumnVector::default(); columns.len() + keys.len()], 0);
         self.for_each_batch(source, &required, &mut |batch| {
-            self.charge_memory(batch.len * batch.width())?;
+            let values_per_row = build_columns.len() as u64;
+            self.charge_memory(batch.len as u64 * (ROW_BYTES + values_per_row * VALUE_BYTES))?;
             len += batch.len;
             let mut vectors: Vec<_> = columns.iter().map(|pos| batch.column(*pos)).collect();
             vectors.append(&mut self.evaluate_vectors(&mut keys.iter().map(|it| &it.1), batch)?);

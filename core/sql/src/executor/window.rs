@@ -7,6 +7,7 @@ use super::frame::{SlidingAggregate, WindowPartition};
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink};
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
+use crate::memory::value_bytes;
 use crate::plan::{WindowFrame, WindowFunction};
 use crate::value::{Row, Value};
 use alloc::vec;
@@ -44,9 +45,12 @@ impl Executor<'_> {
         let rows = self.collect_rows(input)?;
         let mut columns = Vec::with_capacity(windows.len());
         for window in windows {
-            // The memory limit counts buffered SQL values, and a window adds one per row.
-            self.charge_memory(rows.len())?;
-            columns.push(self.evaluate_window(&rows, window)?);
+            // A window's sort keys and frames are dropped once its column is complete.
+            let used_memory = self.meter.memory.used();
+            let column = self.evaluate_window(&rows, window)?;
+            self.meter.memory.restore(used_memory);
+            column.iter().try_for_each(|value| self.charge_memory(value_bytes(value)))?;
+            columns.push(column);
         }
         let mut output = Vec::new();
         for (pos, row) in rows.iter().enumerate() {
@@ -67,7 +71,8 @@ impl Executor<'_> {
         for (pos, row) in rows.iter().enumerate() {
             let exprs =
                 window.partition_by.iter().chain(window.order_by.iter().map(|(expr, ..)| expr));
-            let keys = exprs.map(|expr| self.evaluate(expr, row)).collect::<SqlResult<_>>()?;
+            let keys = exprs.map(|expr| self.evaluate(expr, row)).collect::<SqlResult<Vec<_>>>()?;
+            self.charge_key(&keys)?;
             keyed_rows.push(KeyedRow { row_index: pos, keys });
         }
         keyed_rows.sort_by(|left, right| {

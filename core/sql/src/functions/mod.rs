@@ -30,6 +30,7 @@ pub(crate) use string::{to_lower, to_upper};
 use crate::Dialect;
 use crate::executor::call_function;
 use crate::limits::MAX_TEXT_BYTES;
+use crate::memory::{MemoryBudget, row_bytes};
 use crate::plan::Function;
 use crate::value::{Type, Value};
 use crate::{SqlError, SqlResult, SqlState};
@@ -206,10 +207,12 @@ impl Builtin {
     }
 
     /// Calls a set-returning function.
-    pub(crate) fn call_set(&self, args: &[Value]) -> SqlResult<ValueStream> {
+    pub(crate) fn call_set(&self, args: &[Value], memory: &MemoryBudget) -> SqlResult<ValueStream> {
         match (self.body, self.skips_call(args)) {
             (Body::Set { rows, .. }, false) => {
-                Ok(Box::new(rows(args)?.into_iter().flatten().map(Ok)))
+                let rows = rows(args)?;
+                rows.iter().try_for_each(|row| memory.charge(row_bytes(row)))?;
+                Ok(Box::new(rows.into_iter().flatten().map(Ok)))
             }
             (Body::Stream(open), false) => open(args),
             _ => Ok(Box::new(core::iter::empty())),

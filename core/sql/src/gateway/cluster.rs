@@ -63,6 +63,11 @@ impl Cluster {
         )
     }
 
+    /// Changes `Settings::memory_limit` for later statements, and returns the previous limit.
+    pub fn set_memory_limit(&mut self, bytes: u64) -> u64 {
+        core::mem::replace(&mut self.gateway.settings.memory_limit, bytes)
+    }
+
     /// Continues from copies of a networked cluster's state, as if its controller had failed over.
     #[must_use]
     pub fn from_parts(

@@ -4,6 +4,7 @@ use super::Reply;
 use super::control::no_transaction_error;
 use super::transaction::Transaction;
 use crate::limits::MAX_CURSORS;
+use crate::memory::row_bytes;
 use crate::parse::ast::Ident;
 use crate::parse::cursor::{CursorCommand, FetchDirection};
 use crate::txn::protocol_error;
@@ -25,6 +26,8 @@ pub(super) struct Cursors {
 #[derive(Clone, Debug, Default)]
 struct Cursor {
     result: Rc<Reply>,
+    /// The memory of `result`.
+    bytes: u64,
     /// Counts from 1. The cursor can also be just before the first row or just after the last.
     position: i64,
     can_scroll: bool,
@@ -89,8 +92,14 @@ impl Cursors {
     pub(super) fn capture(&mut self, result: Reply) -> Reply {
         let Some((name, cursor)) = self.pending.take() else { return result };
         let reply = Reply { traffic: result.traffic, ..tagged("DECLARE CURSOR") };
-        self.open.insert(name, Cursor { result: result.into(), ..cursor });
+        let bytes = result.rows.iter().map(|row| row_bytes(row)).sum();
+        self.open.insert(name, Cursor { result: result.into(), bytes, ..cursor });
         reply
+    }
+
+    /// The memory of all open cursors, which later statements of the transaction cannot use.
+    pub(super) fn memory_bytes(&self) -> u64 {
+        self.open.values().map(|cursor| cursor.bytes).sum()
     }
 
     /// Applies ROLLBACK TO or RELEASE of the savepoint at `position`.

@@ -273,7 +273,9 @@ impl Gateway {
         let mut ops = self.schema_ops([SchemaOp::Define(Rc::clone(&table))]);
         if let Some(index) = index.filter(|it| is_built_from_rows(it)) {
             // Fail now if an expression raises an error on an existing row.
-            rows.iter().try_for_each(|row| index.computed_key(row).map(drop))?;
+            for row in rows {
+                self.session.memory.charge(table.index_entry_bytes(index, row)?)?;
+            }
             table.check_unique(index, rows)?;
             ops.backfill(&table, index, rows);
         } else if let (Some(row), Some(index)) = (rows.first(), index) {

@@ -395,6 +395,7 @@ impl Gateway {
                         &positions,
                         &row[width + 1..],
                         &self.settings,
+                        &self.session.memory,
                     )?;
                     // A row that changes shards locks its keys, or a concurrent probe could miss it.
                     change.writes_unique_keys |=

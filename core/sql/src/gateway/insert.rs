@@ -6,6 +6,7 @@ use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Responses};
 use crate::catalog::Table;
 use crate::functions::unsupported;
+use crate::memory::{value_bytes, values_bytes};
 use crate::metadata::{MetadataRequest, MetadataResponse};
 use crate::parse::statement::CopyData;
 use crate::value::{Row, Value, apply_numeric_affinity};
@@ -65,9 +66,11 @@ impl PendingInsert {
         if let Some(request) = self.missing_reservation(gateway, count) {
             return Ok(request.send(JobState::Insert(self)));
         }
+        let used_memory = gateway.session.memory.used();
         let rows = self.build_rows(&mut next_id, gateway);
         // An explicit row ID moves the counter past it, possibly out of the block.
         if next_id > end {
+            gateway.session.memory.restore(used_memory);
             return Ok(self.allocate(next_id, count));
         }
         gateway.row_ids.insert(self.table.created_at, next_id..end);
@@ -101,7 +104,7 @@ impl PendingInsert {
     }
 
     fn build_rows(&self, next_id: &mut i64, gateway: &mut Gateway) -> SqlResult<Vec<Row>> {
-        let defaults = self.table.default_values(&gateway.settings)?;
+        let defaults = self.table.default_values(&gateway.settings, &gateway.session.memory)?;
         let data = match &self.source {
             InsertSource::Rows(rows) => {
                 return rows
@@ -159,6 +162,7 @@ impl PendingInsert {
                     "a default that calls setval() or computes a sequence name",
                 ));
             };
+            gateway.session.memory.require(values_bytes(&row) + value_bytes(&value))?;
             row[position] = value;
         }
         let mut row_id = *next_id;
@@ -172,6 +176,6 @@ impl PendingInsert {
         }
         *next_id = row_id.saturating_add(1).max(*next_id);
         row.push(Value::Integer(row_id));
-        table.coerce_and_validate(row, &gateway.settings)
+        table.coerce_and_validate(row, &gateway.settings, &gateway.session.memory)
     }
 }

@@ -364,8 +364,8 @@ impl Job {
             matches!(metadata[..], [.., MetadataRequest::CancelSchemaChange]);
         self.awaited_shards = shards.iter().map(|(shard, _)| *shard).collect();
         self.traffic.record_requests(&shards);
-        let (context, sent_after) = (gateway.txn_context(), gateway.now);
-        JobStep::Send(Round { context, shards, metadata, sent_after })
+        let context = TxnContext { fan_out: shards.len(), ..gateway.txn_context() };
+        JobStep::Send(Round { context, shards, metadata, sent_after: gateway.now })
     }
 
     fn plan_statement(
@@ -412,7 +412,7 @@ impl Job {
             gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
         }
         read.random_seed.set(gateway.next_random_seed());
-        let step = read.advance(input.shards);
+        let step = read.advance(input.shards, &gateway.session.memory);
         self.rows_processed += read.rows_processed.take();
         match (step?, next) {
             (QueryStep::Send(requests), next) => {
@@ -436,7 +436,7 @@ impl Job {
 
     /// Follows the statement, or one of its foreign key actions, with the next action or the commit.
     fn after_result(&mut self, gateway: &mut Gateway, mut reply: Reply) -> SqlResult<JobState> {
-        pad_rows(&mut reply.rows, &self.column_types)?;
+        pad_rows(&mut reply.rows, &self.column_types, &gateway.session.memory)?;
         if let Some((_, error)) =
             self.row_count_check.take().filter(|(count, _)| *count != reply.rows.len())
         {

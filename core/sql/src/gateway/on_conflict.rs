@@ -305,7 +305,13 @@ impl WriteExecution {
                     updated_row_ids.intern(&row_id_of(old));
                     self.changes.before_update.push(Rc::clone(old));
                     self.changes.deleted_locations.push((*shard, old.last().map_or(0, as_row_id)));
-                    let new = table.updated_row(old, positions, evaluated, &gateway.settings)?;
+                    let new = table.updated_row(
+                        old,
+                        positions,
+                        evaluated,
+                        &gateway.settings,
+                        &gateway.session.memory,
+                    )?;
                     self.changes.after_update.push(Rc::clone(&new));
                     new
                 }

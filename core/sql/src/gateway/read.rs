@@ -10,7 +10,8 @@ use super::explain::StageStats;
 use super::recursion::RecursionState;
 use crate::distributed_planner::{DistributedPlan, Exchange, ExplainNode, Stage, StageKind};
 use crate::error::SqlResult;
-use crate::executor::{Executor, PhysicalPlan, StageOutput};
+use crate::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
+use crate::memory::{MemoryBudget, values_bytes};
 use crate::metadata::PredicateLock;
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::value::{Row, Type};
@@ -32,6 +33,8 @@ pub(super) struct QueryExecution {
     pub(super) column_types: Vec<Type>,
     /// The output of each completed stage.
     stage_outputs: Vec<Option<Rc<StageOutput>>>,
+    /// The memory that has been charged for each entry of `stage_outputs`.
+    stage_bytes: Vec<u64>,
     /// Half-open range of the stages awaiting responses.
     pending_stages: Range<usize>,
     /// Stage and shard of each outstanding request.
@@ -57,6 +60,7 @@ impl QueryExecution {
     pub(super) fn new(distributed_plan: DistributedPlan, settings: Settings) -> Self {
         let stage_outputs = vec![None; distributed_plan.stages.len()];
         Self {
+            stage_bytes: vec![0; stage_outputs.len()],
             distributed_plan,
             column_types: Vec::new(),
             stage_outputs,
@@ -90,19 +94,25 @@ impl QueryExecution {
         Self { stage_stats: Some(Vec::new()), ..self }
     }
 
-    /// Runs until shard requests are needed or the result is complete.
-    pub(super) fn advance(&mut self, responses: Vec<ShardResponse>) -> SqlResult<QueryStep> {
-        self.collect_responses(responses)?;
+    /// Runs until shard requests are needed or the result is complete. The outputs of the stages
+    /// are charged to `memory` while the query runs, and the result stays charged afterwards.
+    pub(super) fn advance(
+        &mut self,
+        responses: Vec<ShardResponse>,
+        memory: &MemoryBudget,
+    ) -> SqlResult<QueryStep> {
+        self.collect_responses(responses, memory)?;
         let mut stage_index = self.pending_stages.end;
         while let Some(stage) = self.distributed_plan.stages.get(stage_index) {
             match &stage.kind {
                 StageKind::Local(fragment) => {
-                    let rows = self.run_locally(fragment)?;
-                    self.stage_outputs[stage_index] =
-                        Some(Rc::new(StageOutput::new(rows, stage.builds_hash_set)));
+                    let rows = self.run_locally(fragment, memory)?;
+                    self.store_output(stage_index, rows, Vec::new(), memory)?;
                     stage_index += 1;
                 }
-                StageKind::Iterate { .. } => stage_index = self.iterate_recursion(stage_index)?,
+                StageKind::Iterate { .. } => {
+                    stage_index = self.iterate_recursion(stage_index, memory)?;
+                }
                 // Inside a recursive CTE, a loop-invariant stage keeps its first result.
                 StageKind::Remote { .. } if self.stage_outputs[stage_index].is_some() => {
                     stage_index += 1;
@@ -128,20 +138,53 @@ impl QueryExecution {
                         return Ok(QueryStep::Send(requests));
                     }
                     // Every shard was pruned, so these stages complete with no rows.
-                    self.collect_responses(Vec::new())?;
+                    self.collect_responses(Vec::new(), memory)?;
                     stage_index += count;
                 }
             }
         }
         self.pending_stages = stage_index..stage_index;
-        self.run_locally(&self.distributed_plan.root).map(QueryStep::Rows)
+        let rows = self.run_locally(&self.distributed_plan.root, memory)?;
+        (0..self.stage_outputs.len()).for_each(|stage| self.drop_output(stage, memory));
+        memory.charge_rows(&rows)?;
+        Ok(QueryStep::Rows(rows))
+    }
+
+    /// Records the output of a stage, in place of any earlier one.
+    fn store_output(
+        &mut self,
+        stage: usize,
+        rows: Vec<Row>,
+        partial_aggregates: Vec<RowBlock>,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
+        self.drop_output(stage, memory);
+        let builds_hash_set = self.distributed_plan.stages[stage].builds_hash_set;
+        let used_before = memory.used();
+        memory.charge_rows(&rows)?;
+        if builds_hash_set {
+            // The hash set holds a copy of each row.
+            memory.charge_rows(&rows)?;
+        }
+        for row in partial_aggregates.iter().flat_map(RowBlock::rows) {
+            memory.charge(values_bytes(row))?;
+        }
+        self.stage_bytes[stage] = memory.used() - used_before;
+        let output = StageOutput::new(rows, builds_hash_set).with_blocks(partial_aggregates);
+        self.stage_outputs[stage] = Some(Rc::new(output));
+        Ok(())
+    }
+
+    fn drop_output(&mut self, stage: usize, memory: &MemoryBudget) {
+        self.stage_outputs[stage] = None;
+        memory.release(core::mem::take(&mut self.stage_bytes[stage]));
     }
 
     /// Finishes one iteration of a recursive CTE and returns the stage to run next.
     ///
     /// `work_table` is the stage whose output holds the previous iteration's rows. The stages from
     /// there to `stage_index` are the loop body; those in `loop_invariant_stages` run only once.
-    fn iterate_recursion(&mut self, stage_index: usize) -> SqlResult<usize> {
+    fn iterate_recursion(&mut self, stage_index: usize, memory: &MemoryBudget) -> SqlResult<usize> {
         let StageKind::Iterate {
             physical_plan: fragment,
             work_table_stage,
@@ -168,8 +211,7 @@ impl QueryExecution {
         let mut new_rows = Vec::new();
         if !limit_reached(recursion) {
             let meter = recursion
-                .meter(self.settings.work_limit)
-                .with_budget(self.settings.budget)
+                .meter(&self.settings, memory)
                 .with_random_seed(next_seed(&self.random_seed));
             let executor = Executor {
                 dialect: self.settings.dialect,
@@ -181,7 +223,7 @@ impl QueryExecution {
             let before = meter.rows_processed();
             new_rows = executor.collect_rows(fragment)?;
             self.rows_processed.update(|rows| rows + meter.rows_processed() - before);
-            recursion.add_iteration(&mut new_rows, *union_all, &meter)?;
+            recursion.add_iteration(&mut new_rows, *union_all, &meter, memory)?;
         }
         if new_rows.is_empty() || limit_reached(recursion) {
             let rows = core::mem::take(&mut recursion.rows);
@@ -189,15 +231,18 @@ impl QueryExecution {
             self.stage_outputs[stage_index] = Some(Rc::new(StageOutput::new(rows, NO_HASH_SET)));
             return Ok(stage_index + 1);
         }
-        for stage in (work_table + 1..stage_index).filter(|it| !loop_invariant_stages.contains(it))
-        {
-            self.stage_outputs[stage] = None;
-        }
+        let is_recomputed = |stage: &usize| !loop_invariant_stages.contains(stage);
+        let recomputed: Vec<usize> = (work_table + 1..stage_index).filter(is_recomputed).collect();
+        recomputed.into_iter().for_each(|stage| self.drop_output(stage, memory));
         self.stage_outputs[work_table] = Some(Rc::new(StageOutput::new(new_rows, NO_HASH_SET)));
         Ok(work_table + 1)
     }
 
-    fn collect_responses(&mut self, responses: Vec<ShardResponse>) -> SqlResult<()> {
+    fn collect_responses(
+        &mut self,
+        responses: Vec<ShardResponse>,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
         let outstanding = core::mem::take(&mut self.outstanding);
         if let Some(stage_stats) = &mut self.stage_stats {
             for (&(stage, shard), response) in outstanding.iter().zip(&responses) {
@@ -211,7 +256,6 @@ impl QueryExecution {
         }
         let mut responses = responses.into_iter();
         for stage_index in self.pending_stages.clone() {
-            let stage = &self.distributed_plan.stages[stage_index];
             let (mut rows, mut partial_aggregates) = (Vec::new(), Vec::new());
             for _ in
                 outstanding.iter().filter(|(requested_stage, _)| *requested_stage == stage_index)
@@ -225,9 +269,7 @@ impl QueryExecution {
                     _ => return Err(crate::txn::protocol_error()),
                 }
             }
-            self.stage_outputs[stage_index] = Some(Rc::new(
-                StageOutput::new(rows, stage.builds_hash_set).with_blocks(partial_aggregates),
-            ));
+            self.store_output(stage_index, rows, partial_aggregates, memory)?;
         }
         Ok(())
     }
@@ -289,8 +331,9 @@ impl QueryExecution {
         partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, NO_HASH_SET))).collect()
     }
 
-    fn run_locally(&self, fragment: &PhysicalPlan) -> SqlResult<Vec<Row>> {
-        let meter = self.settings.meter().with_random_seed(next_seed(&self.random_seed));
+    fn run_locally(&self, fragment: &PhysicalPlan, memory: &MemoryBudget) -> SqlResult<Vec<Row>> {
+        let meter =
+            self.settings.meter_within(memory).with_random_seed(next_seed(&self.random_seed));
         let executor = Executor {
             stage_outputs: &self.stage_outputs,
             ..Executor::scalar(self.settings.dialect, &meter)

@@ -1,9 +1,11 @@
 //! Accumulated results of a recursive CTE under semi-naive evaluation.
 
+use super::Settings;
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{KeyInterner, ResourceMeter};
 use crate::limits;
+use crate::memory::MemoryBudget;
 use crate::value::Row;
 use alloc::format;
 use alloc::vec::Vec;
@@ -16,8 +18,6 @@ pub(super) struct RecursionState {
     iterations: u64,
     /// Total over all iterations.
     rows_processed: u64,
-    /// Column values materialized over all iterations, as a measure of memory use.
-    buffered_values: u64,
 }
 
 impl RecursionState {
@@ -29,12 +29,12 @@ impl RecursionState {
                 seen.intern(row);
             });
         }
-        Self { rows: base.to_vec(), seen, iterations: 0, rows_processed: 0, buffered_values: 0 }
+        Self { rows: base.to_vec(), seen, iterations: 0, rows_processed: 0 }
     }
 
-    /// Returns a meter for the next iteration. All iterations share `work_limit`.
-    pub(super) fn meter(&self, work_limit: u64) -> ResourceMeter {
-        ResourceMeter::with_prior_usage(work_limit, self.rows_processed, self.buffered_values)
+    /// Returns a meter for the next iteration. All iterations share the work limit.
+    pub(super) fn meter(&self, settings: &Settings, memory: &MemoryBudget) -> ResourceMeter {
+        settings.meter_within(memory).with_rows_processed(self.rows_processed)
     }
 
     /// Records an iteration's output and cost. Unless `union_all` is set, removes the rows that
@@ -44,9 +44,9 @@ impl RecursionState {
         iteration_rows: &mut Vec<Row>,
         union_all: bool,
         meter: &ResourceMeter,
+        memory: &MemoryBudget,
     ) -> SqlResult<()> {
         self.rows_processed = meter.rows_processed();
-        self.buffered_values = meter.buffered_values();
         self.iterations += 1;
         if self.iterations > limits::MAX_RECURSIVE_ITERATIONS {
             let message = format!(
@@ -61,6 +61,11 @@ impl RecursionState {
                 let (_, is_new) = self.seen.intern(row);
                 is_new
             });
+        }
+        memory.charge_rows(iteration_rows)?;
+        if !union_all {
+            // The deduplication set holds a copy of each row.
+            memory.charge_rows(iteration_rows)?;
         }
         self.rows.extend(iteration_rows.iter().cloned());
         Ok(())

@@ -11,6 +11,7 @@ use crate::bind::DeferredOutputs;
 use crate::catalog::Catalog;
 use crate::executor::{Evaluation, Executor, PhysicalExpr};
 use crate::limits::MAX_SEQUENCE_CALLS;
+use crate::memory::payload_bytes;
 use crate::metadata::{MetadataRequest, MetadataResponse, SequenceId, SequenceUpdate};
 use crate::parse::relation_name;
 use crate::sequence::{Position, Sequence, SequenceFunction};
@@ -119,7 +120,10 @@ impl SequenceCalls {
                 &mut self.results,
                 (row_count - self.finished_rows) as i64,
             )? {
-                CallStep::Done(value) => Rc::make_mut(row)[*position] = value,
+                CallStep::Done(value) => {
+                    gateway.session.memory.charge(payload_bytes(&value))?;
+                    Rc::make_mut(row)[*position] = value;
+                }
                 CallStep::Request(request) => {
                     return Ok(request.send(JobState::CallSequences(self)));
                 }
@@ -155,7 +159,7 @@ impl Gateway {
     ) -> SqlResult<CallStep> {
         let seed = self.next_random_seed();
         while results.len() <= MAX_SEQUENCE_CALLS {
-            let meter = self.settings.meter().with_random_seed(seed);
+            let meter = self.settings.meter_within(&self.session.memory).with_random_seed(seed);
             let (function, args) =
                 match Executor::scalar(self.settings.dialect, &meter).resume(expr, row, results)? {
                     Evaluation::Done(value) => return Ok(CallStep::Done(value)),

@@ -4,6 +4,7 @@ use crate::bugs::PlantedBugs;
 use crate::dialect::Dialect;
 use crate::executor::ResourceMeter;
 use crate::limits;
+use crate::memory::MemoryBudget;
 use shardlab_base::{BudgetRef, Time};
 
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +14,8 @@ pub struct Settings {
     pub default_sharding: DefaultSharding,
     /// Maximum number of rows a node may process for one statement.
     pub work_limit: u64,
+    /// Maximum number of bytes that a node may hold for one statement.
+    pub memory_limit: u64,
     /// Keep the EXPLAIN tree of every query for display.
     pub keep_explain_trees: bool,
     /// An optional callback that is told of a statement's progress and may cancel the statement.
@@ -27,7 +30,12 @@ pub struct Settings {
 
 impl Settings {
     pub(crate) fn meter(&self) -> ResourceMeter {
-        ResourceMeter::new(self.work_limit).with_budget(self.budget)
+        self.meter_within(&MemoryBudget::new(self.memory_limit))
+    }
+
+    /// A meter for one step of a statement that already holds the memory charged to `memory`.
+    pub(crate) fn meter_within(&self, memory: &MemoryBudget) -> ResourceMeter {
+        ResourceMeter::new(self.work_limit).with_budget(self.budget).with_memory(memory.clone())
     }
 }
 
@@ -56,6 +64,7 @@ impl Default for Settings {
             dialect: Dialect::default(),
             default_sharding: DefaultSharding::default(),
             work_limit: limits::DEFAULT_WORK_LIMIT,
+            memory_limit: limits::DEFAULT_MEMORY_LIMIT,
             keep_explain_trees: false,
             budget: None,
             local_timestamps: false,

@@ -16,6 +16,7 @@ use super::snapshot::SnapshotPhase;
 use super::survey::SurveyPhase;
 use super::write::WriteExecution;
 use super::{Gateway, Reply};
+use crate::memory::MemoryBudget;
 use crate::metadata::MetadataRequest;
 use crate::parse::ast::{CteBody, Ident};
 use crate::parse::cursor::CursorCommand;
@@ -87,6 +88,8 @@ impl Gateway {
         may_skip_oracle: bool,
     ) -> SqlResult<JobState> {
         self.session.expire_local_variables();
+        self.session.memory = MemoryBudget::new(self.settings.memory_limit);
+        self.session.memory.charge(self.session.txn.cursors.memory_bytes())?;
         self.session.footprint.start_statement(self.session.txn.in_block);
         if !self.session.txn.in_block {
             self.session.txn.modes.level = self.session.variables.default_isolation();

@@ -10,6 +10,7 @@ use super::sequence_calls::SessionSequences;
 use super::state::JobState;
 use super::substatements::CompoundStatement;
 use super::{Footprint, Gateway, PreparedStatements};
+use crate::memory::MemoryBudget;
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
 use crate::parse::statement::{IsolationLevel, TransactionModes};
 use crate::shard::{ShardRequest, TableColumn};
@@ -47,6 +48,8 @@ pub(super) struct Session {
     pub(super) txn_started_at: Time,
     pub(super) statement_started_at: Time,
     pub(super) trace: TxnTrace,
+    /// The memory that the running statement holds between its steps.
+    pub(super) memory: MemoryBudget,
 }
 
 impl Session {
@@ -292,6 +295,7 @@ impl Gateway {
             read_seq: txn.compound.as_ref().map(|it| it.start_seq),
             named_columns: txn.named_columns.clone(),
             settings: self.settings,
+            fan_out: 1,
         }
     }
 

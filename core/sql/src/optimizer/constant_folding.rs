@@ -3,7 +3,7 @@
 use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
-use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan, evaluate_constant};
+use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan, evaluate_for_folding};
 use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value};
 use alloc::boxed::Box;
@@ -38,7 +38,7 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
         return expr;
     }
     match compile_scalar(&expr, /* columns */ &[])
-        .and_then(|compiled| evaluate_constant(&compiled, dialect))
+        .and_then(|compiled| evaluate_for_folding(&compiled, dialect))
     {
         // Keep the expression: a NULL literal is untyped.
         Ok(Value::Null)

@@ -6,7 +6,7 @@
 use super::compile_scalar;
 use super::key_lists::as_key_list;
 use crate::dialect::Dialect;
-use crate::executor::evaluate_constant;
+use crate::executor::evaluate_for_folding;
 use crate::operator::Comparison;
 use crate::plan::{ColumnInfo, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Type, Value};
@@ -168,7 +168,7 @@ impl Simplifier<'_> {
         if expr.literal().is_none()
             && is_constant(expr)
             && let Ok(compiled) = compile_scalar(expr, /* columns */ &[])
-            && let Ok(value) = evaluate_constant(&compiled, self.dialect)
+            && let Ok(value) = evaluate_for_folding(&compiled, self.dialect)
         {
             *expr = Expr::Literal(value);
         }

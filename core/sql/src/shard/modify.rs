@@ -8,6 +8,7 @@ use super::{
 use crate::SqlResult;
 use crate::catalog::Table;
 use crate::executor::{Executor, PhysicalExpr, PhysicalPlan};
+use crate::memory::{MemoryBudget, row_bytes};
 use crate::txn::{TxnContext, protocol_error};
 use crate::value::{Row, Value};
 use alloc::rc::Rc;
@@ -45,21 +46,28 @@ impl Modification {
         row: &Row,
         context: &TxnContext,
         receipt: &mut Receipt,
+        memory: &MemoryBudget,
     ) -> SqlResult<RowWrite> {
         let (old, rest) = row.split_at(self.row_id_position + 1);
         let (values, joined) = rest.split_at(self.assigned.as_ref().map_or(0, Vec::len));
         let write = match &self.assigned {
-            Some(positions) => {
-                RowWrite::Put(self.table.updated_row(old, positions, values, &context.settings)?)
-            }
+            Some(positions) => RowWrite::Put(self.table.updated_row(
+                old,
+                positions,
+                values,
+                &context.settings,
+                memory,
+            )?),
             None => RowWrite::Delete,
         };
         if let Some(exprs) = &self.returning {
             let input = [write.row().map_or(old, |new| new), joined].concat();
-            let meter = context.settings.meter();
+            let meter = context.settings.meter_within(memory);
             let executor = Executor::scalar(context.settings.dialect, &meter);
             let values = exprs.iter().map(|it| executor.evaluate(it, &input));
-            receipt.returned.push((self.row_id(row), values.collect::<SqlResult<Row>>()?));
+            let returned = values.collect::<SqlResult<Row>>()?;
+            memory.charge(row_bytes(&returned))?;
+            receipt.returned.push((self.row_id(row), returned));
         }
         if self.returns_images {
             receipt.images.push(old.into());
@@ -110,12 +118,13 @@ impl ShardStore {
             );
         }
         let mut receipt = Receipt { modified_rows: rows.len(), ..Receipt::default() };
+        let memory = self.memory_allowance(context);
         let mut write = TableWrite { table, rows: Vec::with_capacity(rows.len()) };
         for (position, row) in rows.iter().enumerate() {
             report_write_progress(context.settings.budget, position)?;
             write.rows.push((
                 modification.row_id(row),
-                modification.apply_to(row, context, &mut receipt)?,
+                modification.apply_to(row, context, &mut receipt, &memory)?,
             ));
         }
         effects.rows_processed += rows.len() as u64;

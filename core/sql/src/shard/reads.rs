@@ -13,6 +13,7 @@ use crate::executor::{
     AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, StageOutput, may_satisfy,
     visit_scanned_columns,
 };
+use crate::memory::MemoryBudget;
 use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, protocol_error, restart_error};
 use crate::value::Row;
 use alloc::borrow::Cow;
@@ -232,13 +233,33 @@ impl ShardStore {
             stage_outputs: &stages,
             ..Executor::scalar(context.settings.dialect, meter)
         };
+        let allowance = self.memory_allowance(context);
         match fragment {
             // Partial aggregate states go to the gateway in one block instead of row by row.
             PhysicalPlan::Aggregate(aggregate) if aggregate.mode == AggregateMode::PartialBlock => {
-                executor.aggregate_to_block(aggregate).map(ShardResponse::PartialAggregates)
+                executor
+                    .aggregate_to_block(aggregate, &allowance)
+                    .map(ShardResponse::PartialAggregates)
             }
-            _ => executor.collect_rows(fragment).map(ShardResponse::Rows),
+            _ => executor.collect_rows_within(fragment, &allowance).map(ShardResponse::Rows),
         }
+    }
+
+    /// The memory that this shard's result or writes may take.
+    ///
+    /// All shards of a round may live in one process, and the gateway can add up their results only
+    /// after they exist. Each shard is therefore limited to twice an equal share of the statement's
+    /// budget. An amount in proportion to the shard's own data is added, so that a query does not
+    /// fail merely because most of its rows are on one shard.
+    pub(super) fn memory_allowance(&self, context: &TxnContext) -> MemoryBudget {
+        const BYTES_PER_STORED_ROW: u64 = 1024;
+        let limit = context.settings.memory_limit;
+        let share = (limit / context.fan_out.max(1) as u64).saturating_mul(2);
+        let stored = self.partitions.values();
+        let for_stored_rows: u64 = stored
+            .map(|partition| 2 * partition.bytes + BYTES_PER_STORED_ROW * partition.len() as u64)
+            .sum();
+        MemoryBudget::new(limit.min(share.saturating_add(for_stored_rows)))
     }
 
     /// Builds the column vectors that a fragment scans. Tables with an overlay are scanned by row.

@@ -1,15 +1,16 @@
 //! Restores the trailing spaces of CHAR(n) values, which are held without them.
 
+use crate::SqlResult;
 use crate::functions::{Builtin, INT, TEXT};
+use crate::memory::MemoryBudget;
 use crate::value::{Row, Type, Value};
-use crate::{SqlError, SqlResult, SqlState, limits};
 use alloc::format;
 use alloc::rc::Rc;
 
 /// Pads a string to a length. Only the binder calls it.
 pub(crate) static BLANK_PAD: Builtin =
     Builtin::scalar("blank_pad", &[TEXT, INT], TEXT, |args| match args {
-        [text, Value::Integer(length)] => pad(text, *length as usize, &mut 0),
+        [text, Value::Integer(length)] => pad(text, *length as usize, &MemoryBudget::default()),
         _ => Ok(Value::Null),
     });
 
@@ -21,30 +22,22 @@ pub(crate) fn observes_padding(function: &str) -> bool {
     ) || ["to_json", "json_build", "jsonb_build"].iter().any(|it| function.starts_with(it))
 }
 
-fn pad(value: &Value, length: usize, added_bytes: &mut usize) -> SqlResult<Value> {
+fn pad(value: &Value, length: usize, memory: &MemoryBudget) -> SqlResult<Value> {
     if let Value::Array(array) = value {
-        return array
-            .try_map(array.element_type, |it| pad(it, length, added_bytes))
-            .map(Value::from);
+        return array.try_map(array.element_type, |it| pad(it, length, memory)).map(Value::from);
     }
     let Value::Text(text) = value else { return Ok(value.clone()) };
     let missing = length.saturating_sub(text.chars().count());
-    *added_bytes += missing;
-    if *added_bytes > limits::MAX_PADDING_BYTES {
-        let message =
-            format!("result has more than {} bytes of padding", limits::MAX_PADDING_BYTES);
-        return Err(SqlError::new(SqlState::OutOfMemory, message));
-    }
+    memory.charge(missing as u64)?;
     Ok(Value::text(&format!("{text}{}", " ".repeat(missing))))
 }
 
 /// Pads the rows that a client receives.
-pub(crate) fn pad_rows(rows: &mut [Row], types: &[Type]) -> SqlResult<()> {
-    let mut added_bytes = 0;
+pub(crate) fn pad_rows(rows: &mut [Row], types: &[Type], memory: &MemoryBudget) -> SqlResult<()> {
     for (position, data_type) in types.iter().enumerate() {
         let Type::Char(Some(length)) = data_type.element().unwrap_or(*data_type) else { continue };
         for value in rows.iter_mut().filter_map(|row| Rc::make_mut(row).get_mut(position)) {
-            *value = pad(value, length as usize, &mut added_bytes)?;
+            *value = pad(value, length as usize, memory)?;
         }
     }
     Ok(())

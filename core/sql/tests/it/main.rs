@@ -6,6 +6,7 @@ mod data;
 mod fuzz;
 mod hashing;
 mod import;
+mod memory;
 mod pushdown;
 mod resharding;
 mod routing;

@@ -128,7 +128,7 @@ impl SchemaEdit<'_> {
         for row in &mut rows {
             let mut values = row.to_vec();
             values.insert(position, self.next_default(&table.columns[position])?);
-            *row = table.coerce_and_validate(values, &settings)?;
+            *row = table.coerce_and_validate(values, &settings, &self.gateway.session.memory)?;
         }
         *self.rewrite(table) = rows;
         self.add_constraints(table, element)

@@ -7,6 +7,7 @@ use crate::constraints::references;
 use crate::executor::{Executor, PhysicalExpr};
 use crate::functions::unsupported;
 use crate::gateway::dml::column_position;
+use crate::memory::value_bytes;
 use crate::optimizer::has_volatile_call;
 use crate::parse::TypeName;
 use crate::parse::ast::{Expr, ExprKind, Ident};
@@ -128,6 +129,7 @@ impl SchemaEdit<'_> {
             }
             None => StoredExpr::constant(Value::Null),
         };
+        self.gateway.session.memory.charge(column.default.expr.literal().map_or(0, value_bytes))?;
         column.is_identity = has_volatile_call(&column.default.expr);
         Ok(())
     }
@@ -213,10 +215,13 @@ impl SchemaEdit<'_> {
         let default = column.default_source.clone();
         self.set_default_expr(column, default.as_deref())?;
         let (settings, meter) = (self.gateway.settings, self.gateway.settings.meter());
-        for row in self.rewrite(table) {
+        let mut rows = core::mem::take(self.rewrite(table));
+        let memory = &self.gateway.session.memory;
+        for row in &mut rows {
             let value = Executor::scalar(settings.dialect, &meter).evaluate(&expr, row)?;
-            *row = table.updated_row(row, &[position], &[value], &settings)?;
+            *row = table.updated_row(row, &[position], &[value], &settings, memory)?;
         }
+        *self.rewrite(table) = rows;
         self.validate_keys(table)
     }
 }

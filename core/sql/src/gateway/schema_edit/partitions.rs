@@ -7,6 +7,7 @@ use crate::executor::Executor;
 use crate::functions::unsupported;
 use crate::gateway::dml::{as_row_id, column_positions};
 use crate::gateway::time_partitions::check_partitioned_index;
+use crate::memory::value_bytes;
 use crate::parse::ast::{Expr, ExprKind, Ident};
 use crate::parse::schema::{BoundSpec, PartitionStrategy};
 use crate::parse::statement::CreateTable;
@@ -153,7 +154,9 @@ impl SchemaEdit<'_> {
     }
 
     fn eval_bound(&self, expr: &Expr, data_type: Type) -> SqlResult<Value> {
-        self.binder().cast_value(&self.binder().eval_constant(expr)?, data_type)
+        let value = self.binder().eval_constant(expr)?;
+        self.gateway.session.memory.charge(value_bytes(&value))?;
+        self.binder().cast_value(&value, data_type)
     }
 
     fn bind_range_limit(&self, key: &PartitionKey, exprs: &[Expr]) -> SqlResult<Vec<RangeValue>> {
@@ -220,12 +223,14 @@ impl SchemaEdit<'_> {
             return Ok(());
         }
         // Generated row IDs are positive, so the attached rows get negative ones.
-        let merged = self.rewrite(&root);
+        let mut merged = core::mem::take(self.rewrite(&root));
+        let memory = &self.gateway.session.memory;
         let lowest = merged.iter().filter_map(|it| it.last()).map(as_row_id).fold(0, i64::min);
         for (row, row_id) in rows.iter().zip(lowest.saturating_sub(rows.len() as i64)..) {
             let values = row[..root.columns.len()].iter().cloned().chain([Value::Integer(row_id)]);
-            merged.push(root.coerce_and_validate(values.collect(), &settings)?);
+            merged.push(root.coerce_and_validate(values.collect(), &settings, memory)?);
         }
+        *self.rewrite(&root) = merged;
         self.validate_keys(&root)
     }
 

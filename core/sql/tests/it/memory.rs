@@ -1,0 +1,166 @@
+//! Every way in which a statement can ask for memory ends in error 53200, and a statement that
+//! needs little at any one time is not refused for running long.
+
+use shardlab_sql::{Cluster, Settings, SqlState};
+use shardlab_testkit_sql::{reply, rows};
+
+/// Small enough that each test exceeds it quickly.
+const LIMIT: u64 = 4_000_000;
+
+/// A cluster with 1,000 rows in `t`.
+fn small_cluster(shards: usize) -> Cluster {
+    let mut cluster = Cluster::new(Settings { shards, memory_limit: LIMIT, ..Settings::default() });
+    reply(
+        &mut cluster,
+        "create table t (a int primary key, b text);
+         insert into t select i, 'v' from generate_series(1, 1000) i",
+    );
+    cluster
+}
+
+/// Joins `count` copies of `template`, in which `#` stands for the number of the copy.
+fn repeated(template: &str, count: usize) -> String {
+    let copies = (1..=count).map(|number| template.replace('#', &number.to_string()));
+    copies.collect::<Vec<_>>().join(", ")
+}
+
+/// Statements that need far more than `LIMIT`, each in a different place.
+fn greedy_statements() -> Vec<String> {
+    let many = "generate_series(1, 1000000) i";
+    let long = "repeat('x', 100000)";
+    let long_per_row = "repeat('x', 100000 + a)";
+    vec![
+        // Many rows.
+        "select i from generate_series(1, 1000000000) i".into(),
+        format!("select i from {many} where i > 0"),
+        format!("select count(*) from (select i from {many} order by -i offset 1) s"),
+        format!("select count(*) from (select i from {many} order by -i limit 900000) s"),
+        format!("select count(*) from (select distinct i from {many}) s"),
+        format!("select count(*) from (select i from {many} group by i) s"),
+        format!("select count(distinct i) from {many}"),
+        format!("select count(*) from (select i from {many} except select 1) s"),
+        format!("select count(*) from {many} join generate_series(1, 1000000) j on i = j"),
+        format!("select max(n) from (select row_number() over (order by i) n from {many}) s"),
+        format!("select cardinality(array_agg(i)) from {many}"),
+        format!("select count(*) from t where a + 0 in (select i from {many})"),
+        "with recursive r (n) as (select 1 union all select n from r, generate_series(1, 2))
+         select count(*) from r"
+            .into(),
+        "select * from t x, t y".into(),
+        // Long values.
+        format!("select {long} from t"),
+        format!("select {long_per_row} from t"),
+        format!("select {}", repeated("repeat('x', 100000 + #)", 300)),
+        format!("select length(concat({}))", repeated(long, 90)),
+        format!("select length(string_agg({long}, '')) from t"),
+        format!("select count(*) from (select max({long_per_row}) from t group by a) s where random() < 2
+                 union all select length(max(m)) from (select max({long_per_row}) m from t group by a) s"),
+        "with recursive r (s) as (select 'x'::text union all select s || s from r)
+         select count(*) from r"
+            .into(),
+        "select b::char(100000) from t".into(),
+        "select count(*) from string_to_table(repeat('x', 500000), null)".into(),
+        // Writes.
+        format!("insert into t select 1000 + i from {many}"),
+        "insert into t select 1000 + i from generate_series(1, 20000) i".into(),
+        format!("update t set b = {long_per_row}"),
+        format!("update t set a = a + 1000, b = {long_per_row}"),
+        format!("update t set b = 'w' returning {long_per_row}"),
+        format!("delete from t returning {long_per_row}"),
+        format!("insert into t select a from t on conflict (a) do update set b = {long}"),
+        // Schema changes.
+        format!("alter table t add c text generated always as ({long_per_row}) stored"),
+        "alter table t add c text default repeat('x', 100000) || random()::text".into(),
+        format!("alter table t alter b type text using {long_per_row}"),
+        format!("create index on t (({long_per_row}))"),
+        format!("create table u as select {long_per_row} as b from t"),
+        format!("create table u ({})", repeated("c# text default repeat('x', 100000)", 300)),
+    ]
+}
+
+#[test]
+fn a_statement_that_needs_too_much_memory_fails_and_changes_nothing() {
+    let mut wrong = Vec::new();
+    for shards in [1, 4] {
+        let original = small_cluster(shards);
+        for sql in greedy_statements() {
+            let mut cluster = original.clone();
+            let state = cluster.run(&sql).err().map(|error| error.state);
+            if state != Some(SqlState::OutOfMemory) {
+                wrong.push(format!("{shards} shards, {state:?}: {sql:.150}"));
+                continue;
+            }
+            let totals = rows(&mut cluster, "select count(*), sum(a), max(t::text) from t");
+            assert_eq!(totals, ["1000|500500|(999,v)"], "{sql:.150}");
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn generated_columns_and_index_keys_are_charged_to_the_insert() {
+    for definition in [
+        "create table u (a int, b text generated always as (repeat('x', 100000 + a)) stored)",
+        "create table u (a int, b text default repeat('x', 100000))",
+        "create table u (a int); create index on u ((repeat('x', 100000 + a)))",
+    ] {
+        let mut cluster = small_cluster(2);
+        reply(&mut cluster, definition);
+        let error = cluster.run("insert into u (a) select a from t").err();
+        assert_eq!(error.map(|error| error.state), Some(SqlState::OutOfMemory), "{definition}");
+    }
+}
+
+#[test]
+fn memory_that_is_no_longer_used_returns_to_the_budget() {
+    // Each of these allocates several times `LIMIT` in total.
+    for (sql, expected) in [
+        ("select sum(length(repeat('x', 20000 + a))) from t", "20500500"),
+        ("select length(max(repeat('x', 20000 + a))) from t", "21000"),
+        ("select length(s) from (select repeat('x', 20000 + a) s from t order by s limit 1) x", "20001"),
+        (
+            "select sum((select count(distinct i) from generate_series(a, a + 99) i)) from t",
+            "100000",
+        ),
+        (
+            "select count(*) from t, lateral (select distinct i from generate_series(a, a + 99) i) s",
+            "100000",
+        ),
+        (
+            "select sum(cardinality(w)) from (select array_agg(a) over (order by a rows 99 preceding) w
+             from t where a <= 400) s",
+            "35050",
+        ),
+    ] {
+        for shards in [1, 4] {
+            assert_eq!(rows(&mut small_cluster(shards), sql), [expected], "{sql}");
+        }
+    }
+}
+
+#[test]
+fn each_statement_has_a_fresh_budget_apart_from_open_cursors() {
+    let (mut cluster, query) = (small_cluster(1), "select repeat('x', 1000 + a) from t");
+    for _ in 0..5 {
+        assert_eq!(reply(&mut cluster, query).rows.len(), 1000);
+    }
+    reply(&mut cluster, "begin");
+    let declare = |number| cluster.run(&format!("declare c{number} cursor for {query}")).err();
+    assert_eq!((0..5).find_map(declare).map(|error| error.state), Some(SqlState::OutOfMemory));
+}
+
+#[test]
+fn many_shards_do_not_multiply_the_budget_or_refuse_skewed_data() {
+    let mut cluster = small_cluster(64);
+    // The rows of `skewed` take more than an equal share of the budget, and are all on one shard.
+    reply(
+        &mut cluster,
+        "create table skewed (k int, b text) shard by hash (k);
+         insert into skewed select 1, repeat('x', 500) from t",
+    );
+    assert_eq!(reply(&mut cluster, "select * from skewed").rows.len(), 1000);
+    // Each shard's result would fit into the whole budget, but the shard stops at its share.
+    let error = cluster.run("select repeat('x', 50000 + a) from t").expect_err("50 MB of results");
+    assert_eq!(error.state, SqlState::OutOfMemory);
+    assert!(!error.message.contains("4 MB"), "{}", error.message);
+}
