@@ -193,6 +193,8 @@ pub struct Context<'a, M: Machine> {
     pub wall: Time,
     /// Number of writes completed since boot. Writes complete in issue order.
     pub completed_writes: u32,
+    /// The CPU time that this node is charged for each entry of a message that it receives.
+    pub entry_cost: Duration,
     pub rng: &'a mut Rng,
     sink: EffectSink<'a, M>,
 }
@@ -200,7 +202,7 @@ pub struct Context<'a, M: Machine> {
 impl<'a, M: Machine> Context<'a, M> {
     /// Collects effects in `effects`. The wall clock equals `now`.
     pub fn new(id: NodeId, now: Time, rng: &'a mut Rng, effects: &'a mut Vec<Effect<M>>) -> Self {
-        Self { id, now, wall: now, completed_writes: 0, rng, sink: EffectSink::List(effects) }
+        Self::with_sink(id, now, rng, EffectSink::List(effects))
     }
 
     /// Passes each effect to a callback. `wall` and `completed_writes` hold placeholders, so the
@@ -211,7 +213,11 @@ impl<'a, M: Machine> Context<'a, M> {
         rng: &'a mut Rng,
         on_effect: &'a mut dyn FnMut(Effect<M>),
     ) -> Self {
-        Self { id, now, wall: now, completed_writes: 0, rng, sink: EffectSink::Callback(on_effect) }
+        Self::with_sink(id, now, rng, EffectSink::Callback(on_effect))
+    }
+
+    fn with_sink(id: NodeId, now: Time, rng: &'a mut Rng, sink: EffectSink<'a, M>) -> Self {
+        Self { id, now, wall: now, completed_writes: 0, entry_cost: Duration::ZERO, rng, sink }
     }
 
     pub fn emit(&mut self, effect: Effect<M>) {
@@ -284,6 +290,7 @@ impl<'a, M: Machine> Context<'a, M> {
             now,
             wall,
             completed_writes,
+            entry_cost: self.entry_cost,
             rng,
             sink: EffectSink::Callback(&mut outer),
         })

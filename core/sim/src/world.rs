@@ -386,6 +386,7 @@ impl<M: Machine> World<M> {
             let mut ctx = Context::new(node, now, &mut slot.rng, &mut self.effects);
             ctx.wall = slot.clock.wall(self.now);
             ctx.completed_writes = slot.completed_writes;
+            ctx.entry_cost = slot.cpu.as_ref().map_or(Duration::ZERO, |cpu| cpu.per_entry);
             machine.step(input, &mut ctx);
             if !self.effects.is_empty() {
                 self.run_new_effects(node, cause, out);

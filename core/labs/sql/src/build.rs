@@ -3,7 +3,7 @@
 use crate::command::{self, Command};
 use crate::config::ClusterConfig;
 use crate::geography::{Geography, Placement};
-use crate::parts::Deployment;
+use crate::parts::{Deployment, admission};
 use crate::{Process, Request, Spec, keywords};
 use alloc::format;
 use alloc::rc::Rc;
@@ -198,6 +198,7 @@ impl Setup for Spec {
             clients,
             caches,
             workers,
+            deployments: Vec::new(),
             bugs: builder.bugs().collect(),
             // Before the first event, the trace hash depends only on the seed.
             workload_seed: builder.world().trace_hash(),
@@ -223,13 +224,8 @@ impl Setup for Spec {
         builder: &mut Builder<'_, Process>,
     ) {
         let existing = builder.nodes_with_role(Role::Storage).len();
-        config.layout.apply_change(
-            change,
-            self.replicas,
-            builder,
-            &|_| Rc::clone(config),
-            Request::Controller,
-        );
+        let request = admission::placement_request(config);
+        config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), request);
         for node in builder.nodes_with_role(Role::Storage).into_iter().skip(existing) {
             self.set_default_costs(node, builder);
         }
@@ -302,14 +298,22 @@ impl CommandHooks for Spec {
         node: NodeId,
     ) -> Option<Request> {
         match command {
-            Command::Admin(command) => config
-                .layout
-                .admin_command(command, &cluster, node)
-                .map(|(id, command)| Request::Controller(id, command)),
+            Command::Admin(command) => {
+                let request = match command {
+                    ShardAdminCommand::Drain { drained: true, .. } => {
+                        admission::placement_request(config)
+                    }
+                    _ => Request::Controller,
+                };
+                let (id, command) = config.layout.admin_command(command, &cluster, node)?;
+                Some(request(id, command))
+            }
+            Command::Deploy(part) => admission::deployment_request(part, config, cluster, node),
             _ if node != config.clients => None,
-            Command::Deploy(part) => Some(Request::Deploy(Rc::clone(part))),
             Command::Run(run) => Some(Request::Run(run.clone())),
-            Command::Workload(spec) => Some(Request::Workload(spec.clone())),
+            Command::Workload(spec) => {
+                Some(admission::after_recovery(Request::Workload(spec.clone()), config, cluster))
+            }
         }
     }
 

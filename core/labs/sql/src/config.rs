@@ -3,6 +3,7 @@
 use crate::Spec;
 use crate::bugs::Bug;
 use crate::geography::Geography;
+use crate::parts::Deployment;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -22,6 +23,9 @@ pub struct ClusterConfig {
     pub clients: NodeId,
     pub caches: Rc<[NodeId]>,
     pub workers: Rc<[NodeId]>,
+    /// The parts that the scenario has deployed so far. Only the runtime's copy of the configuration
+    /// is kept up to date, so that the list survives the crash of any node.
+    pub(crate) deployments: Vec<Rc<Deployment>>,
     /// The longest round trip between any two nodes, which scales the default timeouts.
     pub round_trip: Duration,
     /// With follower reads, the round trip from each gateway to each initial storage node.

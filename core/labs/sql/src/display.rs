@@ -201,6 +201,8 @@ pub fn request(request: &Request) -> String {
         ),
         Request::Controller(_, command) => sharding::controller_command(command),
         Request::Deploy(part) => abbreviate(&part.text),
+        Request::Refuse(reason) => abbreviate(reason),
+        Request::Recover(_, next) => self::request(next),
         Request::Run(command) => format!("{}: {}", command.client, abbreviate(&command.text)),
     }
 }

@@ -56,7 +56,10 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     ("cold-read", "latency of a read from partitions in the cold tier: cold-read 100ms"),
     ("partial", "return results without the rows of unresponsive shards, marked as partial"),
-    ("memory", "memory for rows per storage node, beyond which reads use the disk: memory 100kB"),
+    (
+        "memory",
+        "memory per storage node for rows and their 8-byte IDs, beyond which reads use the disk: memory 100kB",
+    ),
     ("row", "processing time per row: row 1us"),
     ("timeout", "statement timeout: timeout 1s"),
 ];

@@ -48,6 +48,9 @@ impl Machine for Process {
     }
 
     fn step(&mut self, input: Input<Self>, ctx: &mut ProcessContext<'_>) {
+        if let Input::Request { request: Request::Refuse(reason), .. } = input {
+            return ctx.trace(SqlEvent::PartError(reason));
+        }
         match self {
             Self::Server(node) => server::step(node, input, ctx),
             Self::Gateway(gateway) => gateway.step(input, ctx),

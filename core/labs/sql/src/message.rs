@@ -302,9 +302,16 @@ pub enum Request {
     /// A controller command and its unique ID.
     Controller(u64, Rc<ControllerCommand>),
     Deploy(Rc<Deployment>),
+    /// Stands in for a command that would do harm. The recipient raises this text as an alert.
+    Refuse(Rc<str>),
+    /// Restarts the parts that `clients` has forgotten in a crash, and then runs the request.
+    Recover(Rc<[Rc<Deployment>]>, Rc<Self>),
 }
 
-tagged!(Request { 0 Run(payload), 1 Workload(payload), 2 Controller(id, command), 3 Deploy(payload) });
+tagged!(Request {
+    0 Run(payload), 1 Workload(payload), 2 Controller(id, command), 3 Deploy(payload),
+    4 Refuse(payload), 5 Recover(parts, request),
+});
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {

@@ -2,6 +2,8 @@
 //!
 //! The simulator charges for messages, so the node sends itself `Message::Work`. Long work is sliced
 //! to let heartbeats and other requests interleave, as they would under a preemptive scheduler.
+//!
+//! A row costs the node's current `entry` time, which the cluster's `row` option only presets.
 
 use crate::Message;
 use crate::machine::ProcessContext;
@@ -15,7 +17,6 @@ const MIN_WORK: Duration = Duration::micros(100);
 /// Results that are computed, but held back until their work has been charged.
 #[derive(Clone, Debug)]
 pub(crate) struct WorkQueue<T> {
-    time_per_row: Duration,
     uncharged_rows: u64,
     last_id: u64,
     /// Each result with the rows that remain after its current slice.
@@ -23,8 +24,8 @@ pub(crate) struct WorkQueue<T> {
 }
 
 impl<T> WorkQueue<T> {
-    pub(crate) fn new(time_per_row: Duration) -> Self {
-        Self { time_per_row, uncharged_rows: 0, last_id: 0, pending: BTreeMap::new() }
+    pub(crate) fn new() -> Self {
+        Self { uncharged_rows: 0, last_id: 0, pending: BTreeMap::new() }
     }
 
     /// Returns `result` if it need not wait.
@@ -35,7 +36,7 @@ impl<T> WorkQueue<T> {
         ctx: &mut ProcessContext<'_>,
     ) -> Option<T> {
         self.uncharged_rows += rows;
-        if self.uncharged_rows.saturating_mul(self.time_per_row.0) < MIN_WORK.0 {
+        if self.uncharged_rows.saturating_mul(ctx.entry_cost.0) < MIN_WORK.0 {
             return Some(result);
         }
         self.last_id += 1;
@@ -49,7 +50,7 @@ impl<T> WorkQueue<T> {
         if *remaining == 0 {
             return self.pending.remove(&id).map(|(_, result)| result);
         }
-        let rows = (TIME_SLICE.0 / self.time_per_row.0).clamp(1, *remaining);
+        let rows = (TIME_SLICE.0 / ctx.entry_cost.0.max(1)).clamp(1, *remaining);
         *remaining -= rows;
         ctx.send(ctx.id, Message::Work { id, rows });
         None

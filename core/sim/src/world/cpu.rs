@@ -50,7 +50,7 @@ struct QueuedMessage<M: Machine> {
 #[derive(Clone, Debug)]
 pub(super) struct CpuQueue<M: Machine> {
     per_message: Duration,
-    per_entry: Duration,
+    pub(super) per_entry: Duration,
     queue: VecDeque<QueuedMessage<M>>,
     /// Start and end of the current service interval.
     in_service: Option<(Time, Time)>,

@@ -72,10 +72,7 @@ impl Clients {
 
     pub(crate) fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
         match input {
-            Input::Request { request: Request::Run(command), .. } => self.run(&command, ctx),
-            Input::Request { request: Request::Workload(spec), .. } => {
-                self.set_workload(spec.as_deref(), ctx);
-            }
+            Input::Request { request, .. } => self.on_request(&request, ctx),
             Input::Message { message: Message::Result { connection, seq, outcome }, .. } => {
                 outcome.catalog.iter().for_each(|catalog| self.parts.on_catalog(catalog));
                 self.pool.on_result(connection, seq, outcome, ctx.now);
@@ -83,9 +80,8 @@ impl Clients {
             Input::Message { from, message: Message::Pong(epoch) } => {
                 self.pool.on_pong(from, epoch, ctx);
             }
-            Input::Request { request: Request::Deploy(part), .. } => self.parts.deploy(&part, ctx),
-            Input::Message { message: Message::Deploy(parts), .. } => {
-                self.parts.on_announcement(&parts, ctx);
+            Input::Message { from, message: Message::Deploy(parts) } => {
+                self.parts.on_announcement(from, &parts, ctx);
             }
             Input::Message { from, message: Message::Part(id, payload) } => {
                 self.parts.with_part(id, ctx, |part, cx| part.on_message(from, &*payload, cx));
@@ -112,6 +108,26 @@ impl Clients {
         }
     }
 
+    fn on_request(&mut self, request: &Request, ctx: &mut ProcessContext<'_>) {
+        match request {
+            Request::Run(command) => self.run(command, ctx),
+            Request::Workload(spec) => match self.parts.workload_refusal() {
+                Some(reason) => ctx.trace(SqlEvent::PartError(reason)),
+                None => self.set_workload(spec.as_deref(), ctx),
+            },
+            Request::Deploy(part) => self.parts.deploy(part, ctx),
+            Request::Recover(parts, next) => {
+                self.parts.catch_up(parts, ctx);
+                self.on_request(next, ctx);
+            }
+            Request::Controller(..) | Request::Refuse(_) => {}
+        }
+    }
+
+    pub(crate) fn part_count(&self) -> usize {
+        self.parts.part_count()
+    }
+
     fn run_parts(&mut self, ctx: &mut ProcessContext<'_>) {
         while let Some(output) = self.parts.poll(|session| self.pool.in_block(session), ctx) {
             match output {
@@ -135,6 +151,12 @@ impl Clients {
     }
 
     fn submit(&mut self, client: u32, sql: Rc<str>, ctx: &mut ProcessContext<'_>) {
+        // The set-up is exempt, because it is how a scenario places its tables.
+        if client != ADMIN_CLIENT
+            && let Some(error) = self.parts.resharding_error(&sql)
+        {
+            return self.parts.respond(Caller::Workload(client), Err(error));
+        }
         let session = ClientId::Workload(client);
         // The set-up and the audits run beside the metadata service.
         let controller = self.config.layout.controllers.first().filter(|_| client == ADMIN_CLIENT);
@@ -200,6 +222,7 @@ impl Clients {
             (false, false) if ctx.now.since(since) > self.config.statement_timeout() => {
                 Some(StatementResult::TimedOut(Vec::new()))
             }
+            (false, false) => self.parts.resharding_error(&next.text).map(StatementResult::Error),
             _ => None,
         };
         self.pool.enqueue(&client, next.text, since);

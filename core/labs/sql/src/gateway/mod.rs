@@ -58,7 +58,7 @@ impl Gateway {
             admission: admission::Admission::new(ctx.now),
             tasks: BTreeMap::new(),
             last_task_id: nonce / 2,
-            work: WorkQueue::new(config.spec.time_per_row),
+            work: WorkQueue::new(),
         };
         config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
         gateway.on_tick(ctx);

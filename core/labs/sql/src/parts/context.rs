@@ -1,5 +1,6 @@
 //! The effects that are available to a part.
 
+use super::takeover::Peers;
 use super::{Payload, Sql};
 use crate::clients::ClientId;
 use crate::config::ClusterConfig;
@@ -60,14 +61,13 @@ impl Call {
 pub(super) enum Action {
     /// Runs a statement on this session, or else on any idle one.
     Execute(Option<ClientId>, Sql, Caller),
-    /// Runs a statement without offering it to any part.
-    Bypass(Call),
     Respond(Caller, PartResult),
     Locate(ClientId, RegionId),
 }
 
 pub struct PartContext<'a, 'b> {
     pub config: &'a ClusterConfig,
+    pub(super) peers: &'a Peers,
     pub(super) part: PartId,
     pub(super) actions: &'a mut VecDeque<Action>,
     pub(super) process: &'a mut ProcessContext<'b>,
@@ -85,11 +85,29 @@ impl PartContext<'_, '_> {
         self.node() == self.config.clients
     }
 
-    /// The worker to which the part is assigned. Parts take turns in the order of deployment.
+    /// The part's home worker. Parts take turns in the order of deployment.
     #[must_use]
     pub fn worker(&self) -> Option<NodeId> {
         let workers = &self.config.workers;
         Some(workers[usize::from(self.part.0).checked_rem(workers.len())?])
+    }
+
+    #[must_use]
+    pub fn is_worker(&self) -> bool {
+        self.config.workers.contains(&self.node())
+    }
+
+    /// Whether this node should run the part now: it is the worker `home`, or it comes after `home`
+    /// and all workers in between are silent. `None` stands for the part's default home.
+    #[must_use]
+    pub fn is_on_duty(&self, home: Option<NodeId>) -> bool {
+        let (workers, home) = (&self.config.workers, home.or(self.worker()));
+        let first = workers.iter().position(|worker| Some(*worker) == home).unwrap_or(0);
+        let mut successors = workers[first..].iter().chain(&workers[..first]).copied();
+        let is_up = |worker: &NodeId| {
+            *worker == self.node() || !self.peers.is_silent(*worker, self.now(), self.config)
+        };
+        successors.find(is_up) == Some(self.node())
     }
 
     #[must_use]
@@ -110,14 +128,6 @@ impl PartContext<'_, '_> {
     /// the part must roll back.
     pub fn execute(&mut self, session: u32, sql: impl Into<Sql>, token: u64) {
         self.submit(Some(ClientId::Part(self.part, session)), sql.into(), token);
-    }
-
-    /// Continues a transaction block like `execute`, but no later part can rewrite the statement.
-    pub fn execute_verbatim(&mut self, session: u32, sql: impl Into<Sql>, token: u64) {
-        let (session, caller) =
-            (ClientId::Part(self.part, session), Caller::Part(self.part, token));
-        let call = Call { sql: sql.into(), in_block: true, region: None, session, caller };
-        self.actions.push_back(Action::Bypass(call));
     }
 
     /// Connects one of the part's own sessions to the gateways of a region.

@@ -2,7 +2,8 @@
 
 use super::context::Action;
 use super::prepared::PreparedStatements;
-use super::{Call, Caller, Deployment, Part, PartContext, PartId, PartResult};
+use super::takeover::Peers;
+use super::{Call, Caller, Deployment, Part, PartContext, PartId, PartResult, admission};
 use crate::clients::ClientId;
 use crate::config::ClusterConfig;
 use crate::geography::RegionId;
@@ -10,11 +11,16 @@ use crate::machine::ProcessContext;
 use crate::{Message, SqlEvent};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_sql::SqlError;
 use shardlab_sql::catalog::Catalog;
 
-const MAX_PARTS: usize = 64;
+/// These kinds of part keep the hot keys or the current release only in the memory of `clients`.
+/// Without that state, statements would miss salted increments or leave copies and columns stale.
+const UNRECOVERABLE: [&str; 3] = ["salt", "copy", "migrate-column"];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
@@ -24,6 +30,9 @@ pub(crate) struct Host {
     /// Keyed by layer first, which is the order in which the parts see statements.
     parts: BTreeMap<(usize, PartId), Box<dyn Part>>,
     actions: VecDeque<Action>,
+    peers: Peers,
+    /// A part whose state on this node was lost in a crash.
+    lost_part: Option<Rc<Deployment>>,
     pub(crate) limits: Rc<super::limits::Limits>,
     /// The part and token of the statement on each shared session.
     shared_sessions: Vec<Option<(PartId, u64)>>,
@@ -50,6 +59,8 @@ impl Host {
             limits: Rc::default(),
             prepared: PreparedStatements::default(),
             catalog: Rc::default(),
+            peers: Peers::default(),
+            lost_part: None,
             deployments,
             parts,
             actions,
@@ -58,48 +69,80 @@ impl Host {
         }
     }
 
+    pub(crate) fn part_count(&self) -> usize {
+        self.deployments.len()
+    }
+
     /// Handles a scenario command on the clients' node, which distributes it.
     pub(crate) fn deploy(&mut self, new: &Rc<Deployment>, ctx: &mut ProcessContext<'_>) {
-        let is_duplicate =
-            self.deployments.iter().any(|it| (it.layer, &it.name) == (new.layer, &new.name));
-        if is_duplicate || self.deployments.len() == MAX_PARTS {
-            let reason = if is_duplicate {
-                "it is already deployed"
-            } else {
-                "the cluster has too many parts"
-            };
-            return ctx.trace(SqlEvent::PartError(
-                alloc::format!("ignored `{}`: {reason}", new.text).into(),
-            ));
-        }
-        for conflict in self.deployments.iter().filter_map(|it| new.describe_conflict(it)) {
-            ctx.trace(SqlEvent::PartError(conflict));
-        }
         ctx.trace(SqlEvent::Deployed(Rc::clone(new)));
         self.start(new, ctx);
         self.announce(ctx);
     }
 
-    /// Repeated periodically, because the other nodes forget their parts when they crash.
+    /// Repeated periodically, because nodes forget their parts when they crash. Normally `clients`
+    /// announces. The others stand in while it is silent, and workers that could take over from each
+    /// other announce to show that they are up.
     pub(crate) fn announce(&self, ctx: &mut ProcessContext<'_>) {
-        if ctx.id == self.config.clients && !self.deployments.is_empty() {
+        let (config, own) = (&self.config, ctx.id);
+        let is_announcer = own == config.clients
+            || self.peers.is_silent(config.clients, ctx.now, config)
+            || config.workers.len() > 1 && config.workers.contains(&own);
+        if is_announcer && !self.deployments.is_empty() {
             let message = Message::Deploy(self.deployments[..].into());
-            self.config
-                .application_nodes()
-                .skip(1)
-                .for_each(|node| ctx.send(node, message.clone()));
+            for node in config.application_nodes().filter(|node| *node != own) {
+                ctx.send(node, message.clone());
+            }
         }
     }
 
-    pub(crate) fn on_announcement(&mut self, all: &[Rc<Deployment>], ctx: &mut ProcessContext<'_>) {
-        all.iter().skip(self.deployments.len()).for_each(|it| self.start(it, ctx));
+    pub(crate) fn on_announcement(
+        &mut self,
+        from: NodeId,
+        all: &[Rc<Deployment>],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        self.catch_up(all, ctx);
+        self.peers.on_heard(from, ctx.now);
+    }
+
+    /// Starts the parts that this node lacks. `clients` lacks some only after a crash.
+    pub(crate) fn catch_up(&mut self, all: &[Rc<Deployment>], ctx: &mut ProcessContext<'_>) {
+        for deployment in all.iter().skip(self.deployments.len()) {
+            let part = PartId(self.deployments.len() as u16);
+            self.start(deployment, ctx);
+            if ctx.id == self.config.clients {
+                self.with_part(part, ctx, |state, _| state.on_recovery());
+                if UNRECOVERABLE.contains(&deployment.kind().command.0) {
+                    self.lost_part = Some(Rc::clone(deployment));
+                }
+            }
+        }
+    }
+
+    /// The reason why a workload would get wrong answers through this node's parts.
+    pub(crate) fn workload_refusal(&self) -> Option<Rc<str>> {
+        let part = self.lost_part.as_ref()?.label();
+        Some(format!("refused the workload: `{part}` lost its state when `clients` crashed").into())
+    }
+
+    pub(crate) fn resharding_error(&self, sql: &str) -> Option<SqlError> {
+        admission::resharding_error(sql, &self.deployments)
     }
 
     fn start(&mut self, deployment: &Rc<Deployment>, process: &mut ProcessContext<'_>) {
+        if self.deployments.is_empty() {
+            self.peers = Peers::new(process.now);
+        }
         let part = PartId(self.deployments.len() as u16);
         self.deployments.push(Rc::clone(deployment));
-        let mut cx =
-            PartContext { config: &self.config, part, actions: &mut self.actions, process };
+        let mut cx = PartContext {
+            config: &self.config,
+            peers: &self.peers,
+            part,
+            actions: &mut self.actions,
+            process,
+        };
         deployment.spec.add_limits(Rc::make_mut(&mut self.limits), &mut cx);
         self.parts.extend(
             Rc::clone(&deployment.spec).start(&mut cx).map(|it| ((deployment.layer, part), it)),
@@ -128,6 +171,7 @@ impl Host {
                 &mut **state,
                 &mut PartContext {
                     config: &self.config,
+                    peers: &self.peers,
                     part,
                     actions: &mut self.actions,
                     process,
@@ -183,6 +227,7 @@ impl Host {
                 call,
                 &mut PartContext {
                     config: &self.config,
+                    peers: &self.peers,
                     part,
                     actions: &mut self.actions,
                     process,
@@ -200,7 +245,6 @@ impl Host {
         loop {
             match self.actions.pop_front()? {
                 Action::Locate(session, region) => return Some(Output::Locate(session, region)),
-                Action::Bypass(call) => return Some(Output::Database(call)),
                 Action::Execute(session, sql, caller) => {
                     let session = session.unwrap_or_else(|| self.acquire_session(caller));
                     if let Some(call) = self.route(

@@ -2,6 +2,7 @@
 
 use super::{KINDS, PartSpec};
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::text::{KeywordDoc, ParseResult, Reader, ReferenceSection};
@@ -96,10 +97,14 @@ impl Deployment {
         self.kind().command.0 == keyword && *self.name == *name
     }
 
-    pub(super) fn describe_conflict(&self, other: &Self) -> Option<Rc<str>> {
+    /// The keyword and the name, as in `cache posts`.
+    pub(super) fn label(&self) -> String {
+        alloc::format!("{} {}", self.kind().command.0, self.name)
+    }
+
+    pub(super) fn describe_conflict(&self, other: &Self) -> Option<String> {
         let reason = self.spec.conflict(other).or_else(|| other.spec.conflict(self))?;
-        let [a, b] = [self, other].map(|it| alloc::format!("{} {}", it.kind().command.0, it.name));
-        Some(alloc::format!("`{a}` conflicts with `{b}`: {reason}").into())
+        Some(alloc::format!("it conflicts with `{}`, because {reason}", other.label()))
     }
 
     #[must_use]

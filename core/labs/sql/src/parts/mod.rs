@@ -4,6 +4,7 @@
 //! application nodes (`clients`, `cache1`, `worker1`, ...), and reaches the database only through SQL.
 //! Its [`Observer`] derives metrics and a verdict from the trace.
 
+pub(crate) mod admission;
 mod backup;
 mod buffer;
 mod cache;
@@ -24,6 +25,7 @@ mod residency;
 mod saga;
 pub mod shape;
 mod sql;
+mod takeover;
 mod usage;
 mod users;
 
@@ -39,6 +41,7 @@ use crate::Spec;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::any::Any;
 use core::fmt::Debug;
 use core::hash::{Hash, Hasher};
@@ -89,9 +92,14 @@ pub trait PartSpec: Debug {
     /// The reason why the part cannot run on this cluster, such as a lack of workers.
     fn misconfiguration(&self, cluster: &Spec) -> Option<String>;
 
-    /// The harm of combining the part with `other`. Both still run, and the user gets an alert.
+    /// The harm of combining the part with `other`. The later of the two is refused.
     fn conflict(&self, _other: &Deployment) -> Option<&'static str> {
         None
+    }
+
+    /// The tables that must stay on the machines where the scenario has placed them.
+    fn placed_tables(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Called on every application node, and again after it restarts. `None` if the part has no role there.
@@ -116,6 +124,9 @@ pub trait Part: DynClone + Debug {
     fn intercepted_table(&self) -> Option<&str> {
         None
     }
+
+    /// Follows `start` on `clients` if the part was already running there before a crash.
+    fn on_recovery(&mut self) {}
 
     /// Precedes every successful result on this node. Gateways can lag, so versions may decrease.
     fn on_catalog(&mut self, _catalog: &Rc<Catalog>) {}

@@ -72,7 +72,7 @@ pub(crate) fn boot(
         campaign_on_first_boot: true,
         ..ServerConfig::new(&config.layout, ctx.id, host)
     };
-    let requests = shard::Requests::new(config.spec.time_per_row);
+    let requests = shard::Requests::new();
     let handler = SqlHandler {
         config: Rc::clone(config),
         requests,

@@ -14,7 +14,7 @@ use crate::work::WorkQueue;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::{NodeId, Time};
 use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::ShardId;
@@ -65,16 +65,9 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    pub(super) fn new(time_per_row: Duration) -> Self {
+    pub(super) fn new() -> Self {
         let (floor, unanswered, parked, committing, recent_reads) = Default::default();
-        Self {
-            floor,
-            unanswered,
-            parked,
-            committing,
-            recent_reads,
-            work: WorkQueue::new(time_per_row),
-        }
+        Self { floor, unanswered, parked, committing, recent_reads, work: WorkQueue::new() }
     }
 
     pub(super) fn len(&self) -> usize {

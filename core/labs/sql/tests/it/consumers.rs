@@ -20,9 +20,10 @@ fn read_table_is_exact_after_faults_and_resharding() {
     ];
     sweep(&scale::seeds(3, 1..=100), |seed| {
         let (crash, resharding) = (600 + seed * 137 % 2_000, RESHARDINGS[seed as usize % 3]);
+        let workers = 1 + seed % 2;
         let text = format!(
             r#"seed {seed}
-sql 3 shards, 3 machines, 3 replicas, 2 gateways, 1 worker
+sql 3 shards, 3 machines, 3 replicas, 2 gateways, {workers} workers
 {WORKLOAD}, setup "create table t (id int primary key, k int); create table sums (k int primary key, n int)"
 at 300ms consumer c, from t, poll 40ms, batch 4,
   apply "with d as (select k, id from inserted union all select k, -id from deleted)"
@@ -65,13 +66,7 @@ expect standby-recovery-time < 4s
 "#
         );
         let session = run_headless(LABS, &text);
-        let mut violations = violations(&session);
-        // A new shard can put the standby's cursor on n1. The copy must then still be consistent,
-        // but cannot take over.
-        if counters(&session, ["shard-count"]) != [4] {
-            violations.retain(|it| !it.starts_with("standby-"));
-        }
-        (counters(&session, ["standby-lost-writes"]), violations)
+        (counters(&session, ["standby-lost-writes"]), violations(&session))
     });
     assert!(scale::is_replay() || lost > 0);
 }

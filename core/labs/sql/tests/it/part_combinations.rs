@@ -1,6 +1,9 @@
 //! Parts that share a table or a workload.
 
+use crate::LABS;
 use crate::cases::check;
+use crate::part_failures::assert_alert;
+use shardlab_testkit::{events, run_to_end};
 
 const TRAFFIC: &str = r#"sql 3 shards, 1 worker, 1 cache
     at 50ms ann: run "create table posts (id int primary key, author int, likes int, created_at int)"
@@ -40,13 +43,28 @@ fn an_expired_row_loses_its_copies_and_sub_keys() {
 }
 
 #[test]
-fn a_consumer_backfills_the_stored_rows_of_a_salted_table() {
-    check(&format!(
-        "{TRAFFIC}
-        at 200ms salt posts, key 1, counter likes
-        at 900ms {CONSUMER}
-        expect exactly-once-effects"
-    ));
+fn the_later_of_two_conflicting_parts_is_refused() {
+    const SALT: &str = "salt posts, key 1, counter likes";
+    const MIGRATION: &str = r#"migrate-column posts, old likes, new "n bigint""#;
+    const STANDBY: &str = "standby spare, from posts, into log";
+    for pair in [
+        [SALT, CONSUMER],
+        [SALT, STANDBY],
+        [SALT, "backup posts"],
+        [SALT, MIGRATION],
+        ["buffer posts", MIGRATION],
+        ["copy posts, key 1", MIGRATION],
+        [STANDBY, MIGRATION],
+    ] {
+        for [first, second] in [pair, [pair[1], pair[0]]] {
+            let traffic = TRAFFIC.lines().map(str::trim).collect::<Vec<_>>().join("\n");
+            let text = format!("{traffic}\nat 200ms {first}\nat 210ms {second}\nat 220ms stop\n");
+            let session = run_to_end(LABS, &text);
+            assert_alert(&session, "it conflicts with");
+            let deployed = events(&session).iter().filter(|event| event.kind == "deployed").count();
+            assert_eq!(deployed, 1, "{text}");
+        }
+    }
 }
 
 #[test]

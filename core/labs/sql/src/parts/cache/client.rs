@@ -1,7 +1,7 @@
 //! The application's side of the cache: get, and on a miss, fetch from the database and set.
 
 use super::CacheSpec;
-use super::invalidator::{Invalidator, written_rows};
+use super::invalidator::{Invalidator, RETRANSMIT, written_rows};
 use super::protocol::{Event, Fill, Message, Query};
 use crate::parts::keyed::Key;
 use crate::parts::shape::{Operation, Shape};
@@ -49,9 +49,11 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(spec: Rc<CacheSpec>, now: Time) -> Self {
-        let (reads, fetches, unresponsive, invalidator) = Default::default();
-        // Replies from before a restart must match no read.
-        Self { spec, last_id: now.0 << 16, reads, fetches, unresponsive, invalidator }
+        let (reads, fetches, unresponsive) = Default::default();
+        // Replies from before a restart must match no read or invalidation.
+        let last_id = now.0 << 16;
+        let invalidator = Invalidator::new(&spec, last_id);
+        Self { spec, last_id, reads, fetches, unresponsive, invalidator }
     }
 
     fn start_read(&mut self, call: Call, key: Key, cx: &mut PartContext<'_, '_>) {
@@ -150,6 +152,9 @@ impl Part for Client {
         use Message::{Hit, Miss, Wait};
         self.unresponsive.remove(&from);
         let Some(message) = message.get::<Message>() else { return };
+        if let Message::Invalidated(ids) = message {
+            return self.invalidator.on_acknowledged(from, ids);
+        }
         let (Hit { read: id, .. } | Miss { read: id, .. } | Wait { read: id }) = *message else {
             return;
         };
@@ -166,6 +171,9 @@ impl Part for Client {
     }
 
     fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_, '_>) {
+        if id == RETRANSMIT {
+            return self.invalidator.retransmit(cx);
+        }
         let Some(read) = self.reads.remove(&id) else { return };
         if !read.is_backing_off {
             self.unresponsive.insert(read.node);

@@ -1,5 +1,9 @@
 //! Sends invalidations once a write may have committed. Any earlier, a reader could refill the old value.
+//!
+//! An invalidation is retransmitted until its cache node acknowledges it, or until every entry that it
+//! could concern has expired. Applying one twice costs at most a miss.
 
+use super::CacheSpec;
 use super::protocol::{Message, Written};
 use crate::clients::ClientId;
 use crate::parts::keyed::Key;
@@ -9,16 +13,36 @@ use crate::parts::{Call, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_sql::catalog::Catalog;
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::parse::ast::ExprKind;
 use shardlab_sql::parse::statement::{ConflictTarget, Statement, TransactionControl};
 
-#[derive(Clone, Debug, Default)]
+/// The timer of retransmissions. The client's other timers are the IDs of reads.
+pub(super) const RETRANSMIT: u64 = u64::MAX;
+
+/// An invalidation that a cache node has yet to acknowledge.
+#[derive(Clone, Debug)]
+struct Unacknowledged {
+    written: Written,
+    sent_at: Time,
+}
+
+#[derive(Clone, Debug)]
 pub(super) struct Invalidator {
+    ttl: Duration,
+    last_id: u64,
+    /// Keyed by cache node and sequence number.
+    unacknowledged: BTreeMap<(NodeId, u64), Unacknowledged>,
     uncommitted: BTreeMap<ClientId, Vec<Written>>,
     committing: BTreeMap<u64, (Call, Vec<Written>)>,
 }
 
 impl Invalidator {
+    pub(super) fn new(spec: &CacheSpec, first_id: u64) -> Self {
+        let (unacknowledged, uncommitted, committing) = Default::default();
+        Self { ttl: spec.ttl, last_id: first_id, unacknowledged, uncommitted, committing }
+    }
+
     pub(super) fn on_call(
         &mut self,
         call: Call,
@@ -50,11 +74,45 @@ impl Invalidator {
         cx: &mut PartContext<'_, '_>,
     ) {
         let Some((call, writes)) = self.committing.remove(&token) else { return };
-        // A row may be cached under keys that the statement does not name, and thus on any node.
-        for &node in &*cx.config.caches {
-            writes.iter().for_each(|it| cx.send(node, Message::Invalidate(it.clone())));
+        if self.unacknowledged.is_empty() {
+            cx.set_timer(RETRANSMIT, cx.config.retransmit_timeout());
+        }
+        for written in writes {
+            self.last_id += 1;
+            // A row may be cached under keys that the statement does not name, and thus on any node.
+            for &node in &*cx.config.caches {
+                cx.send(node, Message::Invalidate([(self.last_id, written.clone())].into()));
+                let pending = Unacknowledged { written: written.clone(), sent_at: cx.now() };
+                self.unacknowledged.insert((node, self.last_id), pending);
+            }
         }
         cx.respond(&call, result);
+    }
+
+    pub(super) fn on_acknowledged(&mut self, node: NodeId, ids: &[u64]) {
+        for id in ids {
+            self.unacknowledged.remove(&(node, *id));
+        }
+    }
+
+    /// Sends each cache node its overdue invalidations in one message.
+    pub(super) fn retransmit(&mut self, cx: &mut PartContext<'_, '_>) {
+        let (now, timeout) = (cx.now(), cx.config.retransmit_timeout());
+        // A fetch that began before the write can still store the old value a statement timeout later.
+        let lifetime = self.ttl + cx.config.statement_timeout();
+        self.unacknowledged.retain(|_, pending| now.since(pending.sent_at) <= lifetime);
+        let mut overdue: BTreeMap<NodeId, Vec<(u64, Written)>> = BTreeMap::new();
+        for (&(node, id), pending) in &self.unacknowledged {
+            if now.since(pending.sent_at) >= timeout {
+                overdue.entry(node).or_default().push((id, pending.written.clone()));
+            }
+        }
+        for (node, writes) in overdue {
+            cx.send(node, Message::Invalidate(writes));
+        }
+        if !self.unacknowledged.is_empty() {
+            cx.set_timer(RETRANSMIT, timeout);
+        }
     }
 }
 

@@ -5,6 +5,8 @@ use crate::parts::keyed::Key;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, MessageClass};
 use shardlab_sql::shard::ValueVisitor;
 use shardlab_sql::{Reply, Value};
@@ -69,7 +71,9 @@ pub(super) enum Message {
         lease: Option<u64>,
         fill: Option<Rc<Fill>>,
     },
-    Invalidate(Written),
+    /// The writes by their sequence numbers, which `Invalidated` echoes.
+    Invalidate(Vec<(u64, Written)>),
+    Invalidated(Vec<u64>),
     Ping,
     Pong,
 }
@@ -82,6 +86,7 @@ impl Payload for Message {
             Self::Miss { .. } | Self::Wait { .. } => "cache miss",
             Self::Set { .. } => "cache set",
             Self::Invalidate(_) => "invalidate",
+            Self::Invalidated(_) => "invalidated",
             Self::Ping | Self::Pong => "keep-alive",
         }
     }
@@ -95,7 +100,11 @@ impl Payload for Message {
             Self::Wait { .. } => "miss; another reader holds the lease".into(),
             Self::Set { query, fill: None, .. } => format!("failed to fetch {}", query.key),
             Self::Set { query, .. } => format!("set {}", query.key),
-            Self::Invalidate(written) => format!("invalidate {}", written.key()),
+            Self::Invalidate(writes) => match &writes[..] {
+                [(_, written)] => format!("invalidate {}", written.key()),
+                _ => format!("invalidate the rows of {}", pluralize(writes.len(), "write")),
+            },
+            Self::Invalidated(ids) => format!("applied {}", pluralize(ids.len(), "invalidation")),
             Self::Ping => "probe an unresponsive cache node".into(),
             Self::Pong => "the cache node is up".into(),
         }
@@ -126,7 +135,7 @@ impl Payload for Message {
     fn class(&self) -> MessageClass {
         match self {
             Self::Get { .. } => MessageClass::Request,
-            Self::Hit { .. } => MessageClass::Response,
+            Self::Hit { .. } | Self::Invalidated(_) => MessageClass::Response,
             Self::Miss { .. } | Self::Wait { .. } => MessageClass::Reject,
             Self::Set { .. } | Self::Invalidate(_) => MessageClass::Data,
             Self::Ping | Self::Pong => MessageClass::Heartbeat,

@@ -118,7 +118,10 @@ impl Part for Server {
                 cx.send(from, reply);
             }
             Some(Message::Set { query, lease, fill }) => self.set(query, *lease, fill.as_ref(), cx),
-            Some(Message::Invalidate(written)) => self.invalidate(written, cx),
+            Some(Message::Invalidate(writes)) => {
+                writes.iter().for_each(|(_, written)| self.invalidate(written, cx));
+                cx.send(from, Message::Invalidated(writes.iter().map(|(id, _)| *id).collect()));
+            }
             Some(Message::Ping) => cx.send(from, Message::Pong),
             _ => {}
         }

@@ -141,7 +141,7 @@ impl PartSpec for Consumer {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
-        if !self.subscription.runs_here(cx) {
+        if !cx.is_worker() {
             return None;
         }
         let is_atomic = !self.at_least_once && !cx.config.has_bug(Bug::CursorAfterEffects);

@@ -12,7 +12,9 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::find_identifier;
+use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::{SqlError, SqlState};
 
 const PROBE: u64 = 0;
@@ -89,7 +91,7 @@ impl Router {
     }
 }
 
-/// The role of every application node except the clients'. One of them also copies the rows.
+/// The role of every application node except the clients'. The worker on duty also copies the rows.
 #[derive(Clone, Debug)]
 pub(super) struct Follower {
     router: Router,
@@ -139,6 +141,9 @@ pub(super) struct Monitor {
     is_copy_ready: bool,
     /// Final, because a promotion with an unknown outcome may have stopped the copier.
     is_promoting: bool,
+    /// Whether the copy's sharding rule spreads it without regard to the source's machines.
+    is_copy_scattered: bool,
+    has_warned: bool,
 }
 
 impl Monitor {
@@ -151,6 +156,8 @@ impl Monitor {
             suspicion: None,
             is_copy_ready: false,
             is_promoting: false,
+            is_copy_scattered: false,
+            has_warned: false,
         }
     }
 
@@ -159,6 +166,8 @@ impl Monitor {
             let cursor = self.router.spec.subscription.cursor_table(&cx.config.spec);
             let sql = match token {
                 PROBE => self.router.spec.probe.clone(),
+                // The lock waits for a promotion from before a crash whose outcome is in doubt.
+                READ_CURSOR if self.router.route.is_none() => cursor.read() + " for update",
                 READ_CURSOR => cursor.read(),
                 _ => cursor.promote(),
             };
@@ -179,7 +188,15 @@ impl Monitor {
     }
 
     fn on_cursor(&mut self, result: PartResult, cx: &mut PartContext<'_, '_>) {
+        let is_answered = !result.as_ref().is_err_and(is_transient);
         let cursor = result.ok().and_then(|reply| Cursor::from_row(reply.rows.first()?));
+        if cursor.is_some_and(|cursor| cursor.is_promoted) {
+            return self.redirect(cx);
+        }
+        if is_answered {
+            self.router.route = Some(Route::Source);
+        }
+        self.warn_if_unprotected(is_answered, cx);
         self.is_copy_ready = cursor.is_some_and(Cursor::is_backfilled);
         if !self.is_copy_ready {
             self.suspicion = None;
@@ -195,8 +212,34 @@ impl Monitor {
         }
     }
 
+    /// Raises one alert if the standby is likely to fail together with its source, or has done so.
+    fn warn_if_unprotected(&mut self, is_cursor_up: bool, cx: &mut PartContext<'_, '_>) {
+        let Standby { subscription, copy, promote_after, .. } = &*self.router.spec;
+        let outage = cx.now().since(self.source_seen_at);
+        let problem = if self.is_copy_scattered {
+            format!(
+                "may fail with its source, because `{copy}` is spread over the shards; \
+                 place it by range or list, on a cluster that has not been resharded"
+            )
+        } else if !is_cursor_up && outage > *promote_after + cx.config.statement_timeout() {
+            "cannot take over, because its cursor is as unreachable as its source".into()
+        } else {
+            return;
+        };
+        if !core::mem::replace(&mut self.has_warned, true) {
+            cx.report_error(format!("standby `{}` {problem}", subscription.name));
+        }
+    }
+
+    fn redirect(&mut self, cx: &mut PartContext<'_, '_>) {
+        (self.router.route, self.is_promoting) = (Some(Route::Standby), true);
+        let Standby { subscription, copy, .. } = &*self.router.spec;
+        cx.trace(Redirected { from: subscription.source[..].into(), to: copy[..].into() });
+        self.announce(cx);
+    }
+
     fn announce(&self, cx: &mut PartContext<'_, '_>) {
-        let (config, route) = (cx.config, self.router.route.unwrap_or(Route::Source));
+        let (config, Some(route)) = (cx.config, self.router.route) else { return };
         config.application_nodes().skip(1).for_each(|node| cx.send(node, route));
     }
 }
@@ -204,6 +247,17 @@ impl Monitor {
 impl Part for Monitor {
     fn intercepted_table(&self) -> Option<&str> {
         Some(&self.router.spec.subscription.source)
+    }
+
+    /// The standby may have been promoted before the crash, which the cursor will tell.
+    fn on_recovery(&mut self) {
+        self.router.route = None;
+    }
+
+    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        self.is_copy_scattered = catalog.tables.get(&self.router.spec.copy).is_some_and(|copy| {
+            matches!(copy.sharding.rule, ShardingRule::Hash | ShardingRule::Split(_))
+        });
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
@@ -214,11 +268,8 @@ impl Part for Monitor {
         self.outstanding.remove(&token);
         match token {
             PROMOTE if result.is_ok() => {
-                self.router.route = Some(Route::Standby);
-                let Standby { subscription, copy, .. } = &*self.router.spec;
-                cx.trace(Redirected { from: subscription.source[..].into(), to: copy[..].into() });
+                self.redirect(cx);
                 cx.trace(FeedEvent::Promoted { source_seen_at: self.source_seen_at });
-                self.announce(cx);
             }
             _ if self.is_promoting => {}
             PROBE => self.on_probe(&result, cx),

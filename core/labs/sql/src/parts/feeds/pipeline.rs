@@ -70,7 +70,7 @@ impl Pipeline {
         is_atomic: bool,
         cx: &mut PartContext<'_, '_>,
     ) -> Self {
-        let pipeline = Self {
+        let mut pipeline = Self {
             subscription: subscription.clone(),
             sink,
             is_atomic,
@@ -89,7 +89,11 @@ impl Pipeline {
         pipeline
     }
 
-    fn start_step(&self, cx: &mut PartContext<'_, '_>) {
+    fn start_step(&mut self, cx: &mut PartContext<'_, '_>) {
+        let is_between_batches = matches!(self.steps.front(), Some(Step::Describe | Step::Fetch));
+        if is_between_batches && !self.subscription.is_on_duty(cx) {
+            self.start_over();
+        }
         let Some(step) = self.steps.front() else { return };
         let source = identifier(&self.subscription.source);
         let sql = match step {
@@ -99,8 +103,7 @@ impl Pipeline {
             Step::ReadCursor => self.cursor_table.read() + " for update",
             Step::Create(sql) | Step::Execute(sql) => sql.clone(),
             Step::ReadSnapshot => "show snapshot".into(),
-            // The feed continues from the stored rows, so salted counters must not be merged.
-            Step::Scan => return cx.execute_verbatim(0, format!("select * from {source}"), 0),
+            Step::Scan => format!("select * from {source}"),
             Step::Fetch => format!("fetch changes from {} after '{}'", self.feed(), self.position),
             Step::AdvanceCursor => {
                 self.cursor_table.advance(self.position, self.target, self.attempt)
@@ -247,9 +250,15 @@ impl Pipeline {
             self.last_reported = Some(error.state);
             cx.report_error(format!("`{}` cannot apply changes: {error}", self.subscription.name));
         }
+        self.start_over();
+        self.steps.push_front(Step::Rollback);
+    }
+
+    /// Pauses, and then resumes from the stored cursor, which another worker may have moved.
+    fn start_over(&mut self) {
         self.fetched = Rc::default();
         let pause = Step::Sleep(self.subscription.poll.min(MAX_RETRY_DELAY));
-        self.steps = [Step::Rollback, pause, Step::Describe, Step::ReadCursor].into();
+        self.steps = [pause, Step::Describe, Step::ReadCursor].into();
     }
 }
 

@@ -139,11 +139,22 @@ impl PartSpec for Standby {
         if cluster.groups() == 1 {
             return Some("a standby would fail together with its source; use `2 groups`".into());
         }
+        if cluster.follow_the_sun.is_some() {
+            return Some("`follow-the-sun` could move a standby to its source's machine".into());
+        }
         self.subscription.misconfiguration(cluster)
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        if other.is("migrate-column", &self.subscription.source) {
+            return Some("the standby's copy would lack the new column");
+        }
         self.subscription.conflict(other)
+    }
+
+    fn placed_tables(&self) -> Vec<String> {
+        let source = self.subscription.source.clone();
+        vec![source, self.copy.clone(), self.subscription.cursor_table_name()]
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
@@ -152,9 +163,8 @@ impl PartSpec for Standby {
         }
         let skips_deletes = cx.config.has_bug(Bug::StandbySkipsDeletes);
         let copier = Rc::new(Copier { table: identifier(&self.copy), skips_deletes });
-        let pipeline = self
-            .subscription
-            .runs_here(cx)
+        let pipeline = cx
+            .is_worker()
             .then(|| Pipeline::start(&self.subscription, copier, /* is_atomic */ true, cx));
         Some(Box::new(Follower::new(self, pipeline)))
     }

@@ -16,7 +16,7 @@ pub(super) const OPTIONS: &[KeywordDoc] = &[
     ("from", "the table whose changes are consumed: from posts"),
     ("poll", "pause between fetches: poll 100ms"),
     ("batch", "most changes per transaction: batch 200"),
-    ("worker", "number of the worker that runs the part: worker 1"),
+    ("worker", "number of the worker that runs the part while it is up: worker 1"),
     ("cursor-shard", "the shard that stores the cursor, by default the last: cursor-shard 0"),
 ];
 
@@ -82,9 +82,9 @@ impl Subscription {
         other.is("salt", &self.source).then_some("the table's change feed lacks salted increments")
     }
 
-    pub(super) fn runs_here(&self, cx: &PartContext<'_, '_>) -> bool {
-        let chosen = self.worker.and_then(|it| cx.config.workers.get(it as usize - 1));
-        chosen.copied().or(cx.worker()) == Some(cx.node())
+    pub(super) fn is_on_duty(&self, cx: &PartContext<'_, '_>) -> bool {
+        let home = self.worker.and_then(|number| cx.config.workers.get(number as usize - 1));
+        cx.is_on_duty(home.copied())
     }
 
     pub(super) fn feed_name(&self) -> String {

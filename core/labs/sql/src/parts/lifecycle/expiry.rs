@@ -71,7 +71,9 @@ impl PartSpec for ExpirySpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
-        cx.worker().filter(|worker| *worker == cx.node())?;
+        if !cx.is_worker() {
+            return None;
+        }
         cx.set_timer(SELECT, self.poll);
         Some(Box::new(Expiry { spec: self, cutoff: Cutoff::default() }))
     }
@@ -89,6 +91,9 @@ struct Expiry {
 
 impl Expiry {
     fn select(&self, cx: &mut PartContext<'_, '_>) {
+        if !cx.is_on_duty(None) {
+            return cx.set_timer(SELECT, self.spec.poll);
+        }
         let (table, column) = (identifier(&self.spec.table), identifier(&self.spec.column));
         let (cutoff, batch) = (self.cutoff.literal(self.spec.ttl, cx.now()), self.spec.batch);
         let sql =

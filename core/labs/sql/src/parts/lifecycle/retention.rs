@@ -83,7 +83,9 @@ impl PartSpec for RetentionSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
-        cx.worker().filter(|worker| *worker == cx.node())?;
+        if !cx.is_worker() {
+            return None;
+        }
         let retention = Retention { spec: self, cutoff: Cutoff::default() };
         retention.apply_rule(0, cx);
         Some(Box::new(retention))
@@ -106,7 +108,9 @@ impl Retention {
         let rules = [("drop", self.spec.drop_after), ("archive", self.spec.cold_after)];
         let rule =
             rules.into_iter().filter_map(|(verb, age)| Some((verb, age?))).nth(index as usize);
-        let Some((verb, age)) = rule else { return cx.set_timer(0, self.spec.poll) };
+        let Some((verb, age)) = rule.filter(|_| cx.is_on_duty(None)) else {
+            return cx.set_timer(0, self.spec.poll);
+        };
         let (table, cutoff) = (identifier(&self.spec.table), self.cutoff.literal(age, cx.now()));
         cx.execute(0, format!("alter table {table} {verb} partitions before {cutoff}"), index);
     }

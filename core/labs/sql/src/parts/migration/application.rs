@@ -5,11 +5,10 @@ use super::{Event, Migration, Release};
 use crate::clients::ClientId;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
-use shardlab_sql::SqlState;
 use shardlab_sql::shard::MISSING_ON_SHARD;
+use shardlab_sql::{SqlError, SqlState};
 
 /// A write with an unknown outcome counts as running for this long: twice a gateway's lease.
 const IN_DOUBT_TICKS: u64 = 20;
@@ -22,7 +21,6 @@ pub(super) struct Application {
     in_doubt_until: BTreeMap<Release, Time>,
     calls: BTreeMap<u64, Call>,
     last_token: u64,
-    has_reported: bool,
 }
 
 impl Application {
@@ -44,13 +42,16 @@ impl Part for Application {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         let pinned = self.transactions.get(&call.session).filter(|_| call.in_block);
         let release = pinned.copied().unwrap_or(self.release);
-        self.transactions.insert(call.session.clone(), release);
-        let sql = rewrite(&call.sql, &self.spec, release).unwrap_or_else(|UnsupportedInsert| {
-            if !core::mem::replace(&mut self.has_reported, true) {
-                cx.report_error(format!("dual writes need a column list and VALUES: {}", call.sql));
+        let sql = match rewrite(&call.sql, &self.spec, release) {
+            Ok(sql) => sql,
+            // Running the statement unchanged would write a value that the migration then drops.
+            Err(UnsupportedInsert) => {
+                let message = "during dual writes, an INSERT needs a column list and VALUES";
+                cx.respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, message)));
+                return None;
             }
-            None
-        });
+        };
+        self.transactions.insert(call.session.clone(), release);
         self.last_token += 1;
         cx.forward(&call, sql.map_or_else(|| call.sql.clone(), Into::into), self.last_token);
         self.calls.insert(self.last_token, call);

@@ -18,7 +18,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::Dialect;
-use shardlab_sql::parse::parse as parse_sql;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::parse::{find_identifier, parse as parse_sql};
 
 pub(super) const KIND: PartKind = PartKind {
     command: (
@@ -146,6 +147,33 @@ struct Migration {
 impl Migration {
     fn reserve_statement(&self) -> String {
         format!("alter table {} reserve column {} {}", self.table, self.new, self.new_type)
+    }
+
+    /// The reason why the migration would lose data in `table`, or could never finish. The new column
+    /// inherits nothing, so whatever the old one enforces or supplies would vanish with it.
+    fn obstacle(&self, table: &Table) -> Option<String> {
+        let Self { old, new, .. } = self;
+        if table.column_position(new).is_some() {
+            return Some(format!("the column `{new}` already exists"));
+        }
+        let position = table.column_position(old)?;
+        let column = &table.columns[position];
+        let is_constrained = table.foreign_keys.iter().any(|key| key.columns.contains(&position))
+            || table.checks.iter().any(|check| !find_identifier(&check.text, old).is_empty());
+        let property = if table.sharding.columns.contains(&position) {
+            "is part of the shard key"
+        } else if column.not_null {
+            "is NOT NULL"
+        } else if column.default_source.is_some() || column.generated.is_some() {
+            "has a default or is generated"
+        } else if is_constrained {
+            "has a constraint"
+        } else if table.indexes.iter().any(|index| index.references_column(position)) {
+            "is indexed"
+        } else {
+            return None;
+        };
+        Some(format!("`{old}` {property}, which would not carry over to `{new}`"))
     }
 
     fn validate(&self) -> Result<(), String> {

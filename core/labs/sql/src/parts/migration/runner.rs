@@ -12,6 +12,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::value::Row;
 use shardlab_sql::{Reply, SqlError, SqlState, Value};
 
@@ -52,6 +53,7 @@ pub(super) struct Runner {
     is_last_wave: bool,
     tasks: BTreeMap<u64, Task>,
     has_reported: bool,
+    catalog: Rc<Catalog>,
 }
 
 impl Runner {
@@ -149,6 +151,15 @@ impl Runner {
         self.run(CLUSTER_TOKEN, Purpose::AwaitTable, sql, cx);
     }
 
+    /// Takes the first step, unless the table's definition rules out the migration.
+    fn begin(&mut self, cx: &mut PartContext<'_, '_>) {
+        let name = &self.spec.table;
+        match self.catalog.tables.get(name).and_then(|table| self.spec.obstacle(table)) {
+            Some(obstacle) => cx.report_error(format!("refused to migrate {name}: {obstacle}")),
+            None => self.enter_step(0, cx),
+        }
+    }
+
     /// The UPDATE rereads each row under its lock, so it cannot undo a concurrent dual write.
     fn write_batch(&mut self, shard: u64, rows: &[Row], cx: &mut PartContext<'_, '_>) {
         let Migration { table, old, new, batch, .. } = &*self.spec;
@@ -174,7 +185,7 @@ impl Runner {
         match purpose {
             Purpose::CreateCheckpoints => self.load_checkpoint(cx),
             Purpose::LoadCheckpoint => self.resume(reply.rows.first(), cx),
-            Purpose::AwaitTable => self.enter_step(0, cx),
+            Purpose::AwaitTable => self.begin(cx),
             Purpose::SaveCheckpoint => self.start_wave(cx),
             Purpose::Step => match (token, &reply.rows[..]) {
                 (CLUSTER_TOKEN, []) => self.enter_step(self.step_index + 1, cx),
@@ -226,6 +237,10 @@ impl Runner {
 }
 
 impl Part for Runner {
+    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        self.catalog = Rc::clone(catalog);
+    }
+
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
         let Some(task) = self.tasks.remove(&token) else { return };
         match result {

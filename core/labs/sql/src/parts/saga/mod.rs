@@ -211,8 +211,7 @@ impl PartSpec for SagaSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
-        cx.worker().filter(|worker| *worker == cx.node())?;
-        Some(Box::new(worker::Worker::start(self, cx)))
+        cx.is_worker().then(|| Box::new(worker::Worker::start(self, cx)) as _)
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {

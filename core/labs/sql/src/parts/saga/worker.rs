@@ -51,6 +51,9 @@ impl Part for Worker {
         if let Some(execution) = self.executions.get_mut(&token) {
             return execution.begin(cx);
         }
+        if !cx.is_on_duty(None) {
+            return cx.set_timer(POLL, self.spec.poll);
+        }
         let filter = &self.spec.filter;
         let (table, limit) = (identifier(&self.spec.table), self.spec.concurrency);
         cx.query(format!("select * from {table} where state in ('running', 'undoing'){filter} order by id limit {limit}"), POLL);
