@@ -18,6 +18,8 @@ const MIN_WORK: Duration = Duration::micros(100);
 #[derive(Clone, Debug)]
 pub(crate) struct WorkQueue<T> {
     uncharged_rows: u64,
+    /// The cost of a row when `uncharged_rows` were processed.
+    row_cost: Duration,
     last_id: u64,
     /// Each result with the rows that remain after its current slice.
     pending: BTreeMap<u64, (u64, T)>,
@@ -25,7 +27,7 @@ pub(crate) struct WorkQueue<T> {
 
 impl<T> WorkQueue<T> {
     pub(crate) fn new() -> Self {
-        Self { uncharged_rows: 0, last_id: 0, pending: BTreeMap::new() }
+        Self { uncharged_rows: 0, row_cost: Duration::ZERO, last_id: 0, pending: BTreeMap::new() }
     }
 
     /// Returns `result` if it need not wait.
@@ -35,6 +37,10 @@ impl<T> WorkQueue<T> {
         result: T,
         ctx: &mut ProcessContext<'_>,
     ) -> Option<T> {
+        // The remainder from before a change of cost is negligible, but would not be at the new cost.
+        if core::mem::replace(&mut self.row_cost, ctx.entry_cost) != ctx.entry_cost {
+            self.uncharged_rows = 0;
+        }
         self.uncharged_rows += rows;
         if self.uncharged_rows.saturating_mul(ctx.entry_cost.0) < MIN_WORK.0 {
             return Some(result);
