@@ -60,7 +60,11 @@ fn changed_costs(scenario: &Scenario) -> Vec<Duration> {
 
 /// A duration as a summary writes it.
 fn in_prose(Duration(micros): Duration) -> String {
-    if micros < 1_000 { format!(" {micros} µs") } else { format!(" {} ms", micros as f64 / 1e3) }
+    match micros {
+        0 => " free".into(),
+        1..1_000 => format!(" {micros} µs"),
+        _ => format!(" {} ms", micros as f64 / 1e3),
+    }
 }
 
 /// The ways in which a scenario could mislead its reader.

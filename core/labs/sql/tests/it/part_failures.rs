@@ -113,13 +113,13 @@ fn a_workload_is_refused_once_the_hot_keys_are_forgotten() {
         r#"sql 2 shards
         {POSTS}
         at 200ms salt posts, counter likes
-        at 200ms workload 100/s, from 300ms, 20 transactions, "update posts set likes = likes + 1 where id = 1"
+        at 200ms workload 100/s, from 300ms, 20 transactions, like "update posts set likes = likes + 1 where id = 1"
         at 1s crash clients
         at 1050ms retry driver
         at 1100ms restart clients
-        at 1200ms workload 20 transactions, "select likes from posts where id = 1"
+        at 1200ms workload 20 transactions, like "update posts set likes = likes + 1 where id = 1"
         end 2s
-        expect commits = 20"#
+        expect commits(like) = 20"#
     ));
     assert_alert(&session, "`salt posts` lost its state");
     assert_alert(&session, "`clients`, which deploys it, is down");
@@ -134,7 +134,7 @@ fn another_worker_takes_over_each_part_whose_progress_is_in_the_database() {
         // Each worker then presumes that the others are down, and runs every part.
         "at 700ms partition worker1 | worker2 worker3\nat 700ms partition worker2 | worker3",
     ] {
-        check(&format!(
+        let session = check(&format!(
             r#"sql 2 shards, 3 workers
             at 0s ann: run "create table posts (id int primary key, paid int default 0, step int default 0, state text default 'running')"
             at 0s ann: run "create table log (id int); create table sessions (created_at int)"
@@ -155,6 +155,10 @@ fn another_worker_takes_over_each_part_whose_progress_is_in_the_database() {
             expect exactly-once-effects
             expect atomic-sagas"#
         ));
+        assert!(
+            !session.alerts().iter().any(|alert| alert.text.contains("cannot apply")),
+            "{fault}"
+        );
     }
 }
 
@@ -202,11 +206,11 @@ fn an_insert_that_cannot_write_both_columns_fails() {
     let session = check(
         r#"sql 2 shards, 1 worker
         at 0s ann: run "create table t (id int primary key, a int)"
-        workload 100/s, from 100ms, for 1s, "insert into t (id, a) select :id, 5", id unique
+        workload 100/s, from 100ms, for 1s, add "insert into t (id, a) select :id, 5", id unique
         at 300ms migrate-column t, old a, new "b bigint"
         at 1900ms bob: run "select count(*) from t where b = 5"
         end 2s
-        expect result(bob) = commits"#,
+        expect result(bob) = commits(add)"#,
     );
     assert_alert(&session, "needs a column list and VALUES");
 }

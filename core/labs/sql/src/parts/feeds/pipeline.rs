@@ -129,6 +129,13 @@ impl Pipeline {
             (Step::ReadCursor, Err(error)) if error.state == SqlState::UndefinedTable => {
                 self.plan_setup();
             }
+            // Another worker has acknowledged the feed beyond this worker's position.
+            (Step::Fetch, Err(error))
+                if error.state == SqlState::InvalidParameterValue
+                    && cx.config.workers.len() > 1 =>
+            {
+                return Err(cursor_moved());
+            }
             (Step::ReadCursor, reply) => return self.resume(&reply?),
             (step, reply) => self.on_reply(&step, &reply?, cx)?,
         }
@@ -162,9 +169,7 @@ impl Pipeline {
                 self.plan_commit(inserts.collect::<Vec<_>>().chunks(self.batch_limit), cx.now())?;
             }
             Step::AdvanceCursor if reply.command_tag == "UPDATE 1" => self.position = self.target,
-            Step::AdvanceCursor => {
-                return Err(SqlError::new(SqlState::SerializationFailure, "the cursor has moved"));
-            }
+            Step::AdvanceCursor => return Err(cursor_moved()),
             Step::Commit(_) => {
                 cx.trace(FeedEvent::Committed { attempt: self.attempt });
                 self.batch_limit = (self.batch_limit * 2).min(self.subscription.batch);
@@ -260,6 +265,11 @@ impl Pipeline {
         let pause = Step::Sleep(self.subscription.poll.min(MAX_RETRY_DELAY));
         self.steps = [pause, Step::Describe, Step::ReadCursor].into();
     }
+}
+
+/// A transient error, after which the pipeline rereads the cursor without raising an alert.
+fn cursor_moved() -> SqlError {
+    SqlError::new(SqlState::SerializationFailure, "the cursor has moved")
 }
 
 impl Part for Pipeline {
