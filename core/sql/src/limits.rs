@@ -2,6 +2,10 @@
 
 pub const MAX_SQL_BYTES: usize = 16 << 20;
 
+/// Tokens in one SQL text. The syntax tree and the plan exist before a statement has a memory budget,
+/// and take about 150 bytes for each token, so this limit bounds them instead.
+pub const MAX_TOKENS: usize = 3_000_000;
+
 /// Nesting depth of an expression. Parentheses, calls, subqueries and operators of different
 /// precedence each add a level.
 pub const MAX_EXPR_DEPTH: u16 = 240;

@@ -42,6 +42,12 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
     let estimated_bytes_per_token = 4;
     let mut tokens = Vec::with_capacity(text.len() / estimated_bytes_per_token + 1);
     for token in syntax.scan(text) {
+        if tokens.len() >= limits::MAX_TOKENS {
+            let limit = limits::MAX_TOKENS;
+            let message = format!("out of memory: SQL text has more than {limit} tokens");
+            return Err(SqlError::new(SqlState::OutOfMemory, message)
+                .hint("send fewer or shorter statements at a time, or load the rows with COPY"));
+        }
         let mut start = token.start;
         // The grammar reads `x'…'`, `b'…'` and `n'…'` like a type name followed by a string.
         if token.class == Class::Text && token.text.starts_with(['x', 'X', 'b', 'B', 'n', 'N']) {
