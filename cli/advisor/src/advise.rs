@@ -2,7 +2,8 @@
 
 use crate::Result;
 use crate::inputs::{InputArgs, in_file};
-use shardlab_advisor::export::{export, report};
+use crate::terminal::{printable_json, with_printable_error};
+use shardlab_advisor::export::{export, quote::single_line, report};
 use shardlab_advisor::model::{COMMANDS, ExportFile, Report, TableDesign};
 use shardlab_advisor::{Advisor, simulate};
 use std::fs;
@@ -56,6 +57,10 @@ fn parse_share(text: &str) -> Result<f64> {
 
 /// Returns whether the design is within `--max-scatter`.
 pub fn advise(args: &AdviseArgs) -> Result<bool> {
+    with_printable_error(run(args))
+}
+
+fn run(args: &AdviseArgs) -> Result<bool> {
     let mut advisor = args.inputs.advisor()?;
     let finalists = if args.no_simulation { 0 } else { advisor.ranking.candidates.len() };
     for number in 1..=finalists {
@@ -70,7 +75,7 @@ pub fn advise(args: &AdviseArgs) -> Result<bool> {
     }
     let tables = &report.candidates[0].design.tables;
     let output = if args.json {
-        serde_json::to_string_pretty(&JsonReport { tables, report: &report })?
+        printable_json(&JsonReport { tables, report: &report })?
     } else {
         report::text(&report)
     };
@@ -101,7 +106,7 @@ fn write_export(advisor: &Advisor, report: &Report, directory: &Path) -> Result<
     export.files.push(ExportFile { name: "report.html".into(), text: report::html(report) });
     match simulate::scenario(advisor, design) {
         Ok(text) => export.files.push(ExportFile { name: "design.lab".into(), text }),
-        Err(error) => eprintln!("warning: no scenario was written: {error}"),
+        Err(error) => eprintln!("warning: no scenario was written: {}", single_line(&error)),
     }
     in_file(directory, fs::create_dir_all(directory))?;
     for file in &export.files {

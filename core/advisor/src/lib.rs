@@ -26,6 +26,7 @@ use search::Ranking;
 
 /// A ranking of designs, refined by simulating one finalist at a time.
 pub struct Advisor {
+    /// Its schema has passed `export::checked_schema`.
     pub input: Input,
     pub options: Options,
     pub analysis: Analysis,
@@ -33,9 +34,13 @@ pub struct Advisor {
 }
 
 impl Advisor {
-    /// Ranks designs on the cost model. Fails if the options do not fit the schema.
-    pub fn new(input: Input, options: Options) -> Result<Self, String> {
+    /// Ranks designs on the cost model. Fails if the input is inconsistent or has a name that
+    /// cannot be exported, or if the options do not fit the schema.
+    pub fn new(mut input: Input, options: Options) -> Result<Self, String> {
+        input::validate(&input)?;
+        // The analysis only reads SQL, so it can also use the views that cannot be exported.
         let analysis = access::analyze(&input);
+        input.schema = export::checked_schema(&input.schema);
         analysis.check_workload()?;
         let ranking = search::rank(&input, &analysis, &options)?;
         Ok(Self { input, options, analysis, ranking })

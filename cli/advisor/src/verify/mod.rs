@@ -12,6 +12,7 @@ pub use outcome::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Ve
 use crate::Result;
 use crate::inputs::InputArgs;
 use crate::servers::Package;
+use crate::terminal::{printable_json, with_printable_error};
 use shardlab_advisor::Advisor;
 use shardlab_advisor::export::postgres::Setup;
 use shardlab_advisor::model::{Design, TableDesign, Target};
@@ -86,6 +87,10 @@ impl Servers {
 
 /// Returns whether the real cluster behaved as predicted.
 pub fn verify(args: &VerifyArgs) -> Result<bool> {
+    with_printable_error(run_command(args))
+}
+
+fn run_command(args: &VerifyArgs) -> Result<bool> {
     let mut advisor = args.inputs.advisor()?;
     args.servers.programs(&advisor)?;
     if !args.inputs.has_saved_design() {
@@ -94,11 +99,7 @@ pub fn verify(args: &VerifyArgs) -> Result<bool> {
         while advisor.simulate_next() {}
     }
     let verification = Experiment::new(&advisor)?.run(&args.servers)?;
-    let output = if args.json {
-        serde_json::to_string_pretty(&verification)?
-    } else {
-        verification.to_string()
-    };
+    let output = if args.json { printable_json(&verification)? } else { verification.to_string() };
     writeln!(io::stdout(), "{output}")?;
     Ok(verification.passed)
 }
@@ -195,10 +196,7 @@ impl<'a> Experiment<'a> {
         let templates = self.advisor.input.workload.templates.iter();
         let mut checks: BTreeMap<_, _> = templates.map(|it| check(&it.sql)).enumerate().collect();
         for (template, sql) in self.dataset.transactions.iter().flatten() {
-            checks
-                .entry(*template)
-                .or_insert_with(|| check(sql))
-                .record(sql, call(*template, sql)?);
+            checks.entry(*template).or_default().record(call(*template, sql)?);
         }
         Ok(checks.into_values().collect())
     }

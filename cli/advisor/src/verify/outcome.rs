@@ -55,9 +55,9 @@ pub struct StatementCheck {
     pub not_compared: Skipped,
 }
 
+/// The shards of one call. Its arguments are left out, because they are the user's data.
 #[derive(Clone, Debug, Serialize)]
 pub struct Difference {
-    pub sql: String,
     pub predicted: Shards,
     pub observed: Shards,
 }
@@ -87,7 +87,7 @@ impl Skipped {
 }
 
 impl StatementCheck {
-    pub(super) fn record(&mut self, sql: &str, call: Call) {
+    pub(super) fn record(&mut self, call: Call) {
         let (requests, simulator_shards) = match call {
             Call::Compared { requests, simulator_shards } => (requests, simulator_shards),
             Call::Refused(reason) => return self.refused.record(reason),
@@ -100,11 +100,7 @@ impl StatementCheck {
         self.observed_shards += requests.iter().map(|it| it.1.len() as u64).sum::<u64>();
         if let Some((predicted, observed)) = requests.into_iter().find(|it| it.0 != it.1) {
             self.different += 1;
-            self.first_difference.get_or_insert_with(|| Difference {
-                sql: sql.into(),
-                predicted,
-                observed,
-            });
+            self.first_difference.get_or_insert(Difference { predicted, observed });
         }
     }
 

@@ -5,6 +5,7 @@
 
 use super::Shards;
 use crate::Result;
+use shardlab_advisor::simulate::describe_failure;
 use shardlab_sql::bind::{Binder, Scope};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::distributed_planner::{Planner, StageKind};
@@ -13,10 +14,9 @@ use shardlab_sql::optimizer::{has_subquery, optimize, push_down_filters};
 use shardlab_sql::parse::ast::{self, CteBody, Query, QueryTerm};
 use shardlab_sql::parse::statement::{Insert, Statement};
 use shardlab_sql::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
-use shardlab_sql::{Cluster, Dialect, SqlResult, Value};
+use shardlab_sql::{Cluster, Dialect, SqlError, SqlResult, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::rc::Rc;
 
 pub(super) struct Scan {
@@ -99,8 +99,9 @@ fn comparisons(condition: &PlanExpr) -> Vec<Bound<'_>> {
     Vec::from_iter(condition.as_column_comparison())
 }
 
-pub(super) fn simulator_error(error: impl Display) -> String {
-    format!("failed in the simulator: {error}")
+#[expect(clippy::needless_pass_by_value, reason = "the function is an argument of `map_err`")]
+pub(super) fn simulator_error(error: SqlError) -> String {
+    format!("failed in the simulator: {}", describe_failure(&error))
 }
 
 pub(super) fn parse(sql: &str) -> Result<Statement> {
@@ -215,7 +216,9 @@ fn bind(cluster: &Cluster, statement: &Statement) -> Result<(Vec<LogicalPlan>, R
         _ => return Err("only queries, INSERT, UPDATE and DELETE are replayed".into()),
     };
     Ok((
-        plans.map_err(|error| format!("its routing is not predicted: {error}"))?,
+        plans.map_err(|error| {
+            format!("its routing is not predicted: {}", describe_failure(&error))
+        })?,
         binder.columns.into(),
     ))
 }

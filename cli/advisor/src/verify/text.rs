@@ -1,6 +1,7 @@
 //! The comparison as text.
 
 use super::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Verification};
+use shardlab_advisor::export::quote;
 use std::fmt::{Display, Formatter, Result};
 
 const SQL_WIDTH: usize = 76;
@@ -100,8 +101,8 @@ fn statement_row(check: &StatementCheck) -> [String; 5] {
     ]
 }
 
-fn difference(Difference { sql, predicted, observed }: &Difference) -> String {
-    format!("predicted shards {predicted:?}, observed {observed:?}: {sql}")
+fn difference(Difference { predicted, observed }: &Difference) -> String {
+    format!("predicted shards {predicted:?}, observed {observed:?}")
 }
 
 fn skipped(Skipped { calls, first_reason }: &Skipped) -> Option<String> {
@@ -125,7 +126,7 @@ fn mark(is_equal: bool) -> String {
 
 /// Also removes control characters, which the input could use to command the terminal.
 fn single_line(text: &str) -> String {
-    text.replace(char::is_control, " ").split_whitespace().collect::<Vec<_>>().join(" ")
+    quote::single_line(text).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Keeps the end too, since the filters decide the routing.

@@ -3,7 +3,7 @@
 use crate::ddl;
 use crate::migration::{Deployment, sql_file, transfer};
 use crate::plan::{Plan, PlannedTable};
-use crate::quote::{identifier, identifiers, is_word_character, restricted};
+use crate::quote::{identifier, is_word_character, join, restricted};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::{Column, Kind};
 
@@ -32,7 +32,7 @@ pub(crate) fn deployment(plan: &Plan) -> Deployment {
     let mut statements = vec![String::from(KEYSPACE)];
     statements.extend(plan.with_lookups().map(create_table));
     let pipelines = transfer::all_rows(plan).into_iter().map(|rows| {
-        (rows.as_inserts(&name(rows.table), identifier, value), "cqlsh \"$TARGET\"".into())
+        (rows.as_inserts(&name(rows.table), column_name, value), "cqlsh \"$TARGET\"".into())
     });
     Deployment {
         files: vec![
@@ -52,18 +52,37 @@ fn name(table: &PlannedTable) -> String {
     format!("app.{}", identifier(&restricted(&table.name, MAX_TABLE_NAME_BYTES, is_word_character)))
 }
 
+/// cqlsh removes block comments line by line, even between quotes, and could remove a quote with
+/// them. No name or value that it reads may therefore have an asterisk or a line break.
+fn column_name(name: &str) -> String {
+    identifier(&restricted(name, usize::MAX, |symbol| symbol != '*' && !symbol.is_control()))
+}
+
+fn column_names(names: &[String]) -> String {
+    join(names, ", ", |name| column_name(name))
+}
+
+/// An expression for the literal of a text, which is hexadecimal if cqlsh could misread it.
+fn text_literal(text: &str) -> String {
+    format!(
+        "CASE WHEN {text} COLLATE \"C\" ~ '[*[:cntrl:]]' \
+         THEN 'blobAsText(0x' || encode(convert_to({text}, 'UTF8'), 'hex') || ')' ELSE {} END",
+        transfer::as_literal(text)
+    )
+}
+
 fn create_table(table: &PlannedTable) -> String {
-    let column = |it: &Column| format!("{} {}", identifier(&it.name), column_type(it.kind));
+    let column = |it: &Column| format!("{} {}", column_name(&it.name), column_type(it.kind));
     let mut parts: Vec<_> = table.columns.iter().map(column).collect();
     if let [only] = &parts[..] {
         // cqlsh's grammar has no separate key clause for a table of one column.
         return format!("CREATE TABLE {} ({only} PRIMARY KEY)", name(table));
     }
     parts.push(match table.partition_and_sort_key() {
-        ([_], _) => format!("PRIMARY KEY ({})", identifiers(table.primary_key())),
-        (partition, []) => format!("PRIMARY KEY (({}))", identifiers(partition)),
+        ([_], _) => format!("PRIMARY KEY ({})", column_names(table.primary_key())),
+        (partition, []) => format!("PRIMARY KEY (({}))", column_names(partition)),
         (partition, rest) => {
-            format!("PRIMARY KEY (({}), {})", identifiers(partition), identifiers(rest))
+            format!("PRIMARY KEY (({}), {})", column_names(partition), column_names(rest))
         }
     });
     format!("CREATE TABLE {} {}", name(table), ddl::body(&parts))
@@ -88,7 +107,8 @@ fn value(column: &Column) -> String {
     match column_type(column.kind) {
         "blob" => format!("'0x' || encode({}, 'hex')", identifier(&column.name)),
         "timestamp" => transfer::as_milliseconds(column),
-        "text" | "date" => transfer::as_literal(&transfer::as_text(column)),
+        "text" => text_literal(&transfer::as_text(column)),
+        "date" => transfer::as_literal(&transfer::as_text(column)),
         _ => transfer::as_text(column),
     }
 }

@@ -1,9 +1,9 @@
 //! Distributed, reference and local tables in Citus.
 
 use crate::ddl;
-use crate::migration::{Deployment, sql_file, transfer};
+use crate::migration::{Deployment, psql_file, transfer};
 use crate::plan::Plan;
-use crate::quote::{identifier, literal};
+use crate::quote::{identifier, postgres_literal};
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 
 const VALIDATION: &str = "Syntax only: the test suite applies exports of other schemas to plain \
@@ -32,7 +32,7 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
         statements.extend(ddl::create_table(table, ddl::columns(table), ""));
     }
     statements.extend(distribute(plan));
-    let schema = sql_file("citus.sql", "Creates and distributes the tables.", &statements);
+    let schema = psql_file("citus.sql", "Creates and distributes the tables.", &statements);
     Deployment {
         files: vec![schema, ddl::after_load(plan), transfer::to_postgres(plan)],
         validation: VALIDATION,
@@ -48,11 +48,11 @@ fn distribute(plan: &Plan) -> Vec<String> {
     let mut first_of_group = BTreeMap::new();
     let mut calls = Vec::new();
     for table in plan.with_lookups() {
-        let (name, group) = (literal(&identifier(&table.name)), &table.design.group);
+        let (name, group) = (postgres_literal(&identifier(&table.name)), &table.design.group);
         if let Some(key) = table.key().first() {
             let first = first_of_group.entry(group).or_insert_with(|| name.clone());
             let with = if *first == name || group.is_empty() { "'none'" } else { first.as_str() };
-            let key = literal(key);
+            let key = postgres_literal(key);
             calls.push(format!(
                 "SELECT create_distributed_table({name}, {key}, colocate_with => {with})"
             ));

@@ -1,7 +1,7 @@
 //! CockroachDB splits tables by primary key, so the shard key becomes that key's prefix.
 
 use crate::ddl;
-use crate::migration::{Deployment, sql_file, transfer};
+use crate::migration::{Deployment, psql_file, transfer};
 use crate::plan::Plan;
 use crate::quote::identifier;
 use alloc::{format, vec, vec::Vec};
@@ -39,8 +39,8 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
         .collect();
     Deployment {
         files: vec![
-            sql_file("cockroachdb.sql", "Creates the tables.", &statements),
-            sql_file(
+            psql_file("cockroachdb.sql", "Creates the tables.", &statements),
+            psql_file(
                 "multi-region.sql",
                 "Optional; needs a database with a primary region.",
                 &global,

@@ -1,8 +1,10 @@
 //! Definitions in PostgreSQL's dialect.
 
-use crate::migration::sql_file;
+use crate::migration::psql_file;
 use crate::plan::{Plan, PlannedTable};
-use crate::quote::{MAX_NAME_BYTES, identifier, identifiers, join, literal, restricted};
+use crate::quote::{
+    MAX_NAME_BYTES, identifier, identifiers, is_allowed_in_file, join, postgres_literal, restricted,
+};
 use crate::types::{base_name, is_scalar};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, ExportFile, Index, Kind, Relation};
@@ -20,7 +22,9 @@ pub(crate) fn body(parts: &[String]) -> String {
 pub(crate) fn column(column: &Column, sequence: Option<&String>) -> String {
     let value = match (&column.generated, sequence, &column.default) {
         (Some(expression), ..) => format!(" GENERATED ALWAYS AS ({expression}) STORED"),
-        (_, Some(sequence), _) => format!(" DEFAULT nextval({})", literal(&identifier(sequence))),
+        (_, Some(sequence), _) => {
+            format!(" DEFAULT nextval({})", postgres_literal(&identifier(sequence)))
+        }
         (.., Some(expression)) => format!(" DEFAULT ({expression})"),
         _ => String::new(),
     };
@@ -78,7 +82,7 @@ fn create_index(table: &PlannedTable, index: &Index) -> Option<String> {
 }
 
 pub(crate) fn add_foreign_key(relation: &Relation, quote: fn(&str) -> String) -> String {
-    let name = quote(&restricted(&relation.name, MAX_NAME_BYTES, |_| true));
+    let name = quote(&restricted(&relation.name, MAX_NAME_BYTES, is_allowed_in_file));
     let name = (!relation.name.is_empty()).then(|| format!("CONSTRAINT {name} "));
     let statement = format!(
         "ALTER TABLE {} ADD {}FOREIGN KEY ({})\n    REFERENCES {} ({}) {}",
@@ -104,7 +108,7 @@ pub(crate) fn create_sequences(table: &PlannedTable) -> impl Iterator<Item = Str
 /// Moves each sequence past the loaded rows, and never backwards.
 pub(crate) fn advance_sequences(table: &PlannedTable) -> impl Iterator<Item = String> {
     table.sequences.iter().map(|(column, sequence)| {
-        let sequence = literal(&identifier(sequence));
+        let sequence = postgres_literal(&identifier(sequence));
         let largest =
             format!("SELECT max({})::bigint FROM {}", identifier(column), identifier(&table.name));
         format!("SELECT setval({sequence}, greatest(nextval({sequence}), ({largest})))")
@@ -114,5 +118,5 @@ pub(crate) fn advance_sequences(table: &PlannedTable) -> impl Iterator<Item = St
 pub(crate) fn after_load(plan: &Plan) -> ExportFile {
     let statements: Vec<_> =
         plan.tables.iter().flat_map(|it| foreign_keys(it).chain(advance_sequences(it))).collect();
-    sql_file("after-load.sql", "Adds the foreign keys and advances the sequences.", &statements)
+    psql_file("after-load.sql", "Adds the foreign keys and advances the sequences.", &statements)
 }

@@ -30,7 +30,7 @@ pub(crate) fn deployment(plan: &Plan) -> Deployment {
     let requests: Value = plan.tables.iter().map(create_table).collect();
     Deployment {
         files: vec![
-            file("tables.json", format!("{requests:#}\n")),
+            file("tables.json", &format!("{requests:#}\n")),
             shell_file(
                 "create-tables.sh",
                 "Creates the tables.",

@@ -1,14 +1,20 @@
 //! Renders a sharding design for real databases, and as a runbook and a report.
+//!
+//! A schema may come from a stranger, and its export is run by a superuser. Text from the input
+//! therefore enters a file in only two ways: names and values through `quote`, and *fragments* of
+//! SQL, such as defaults and types, through `fragment`, which parses them and prints them again.
 #![no_std]
 
 extern crate alloc;
 
 mod backfill;
 mod cassandra;
+mod checked;
 mod citus;
 mod cockroachdb;
 mod ddl;
 mod dynamodb;
+pub mod fragment;
 mod migration;
 pub mod mongodb;
 mod mysql;
@@ -20,6 +26,7 @@ mod types;
 mod vitess;
 
 pub use backfill::{Backfill, backfills, migrated_schema};
+pub use checked::checked_schema;
 
 use alloc::vec::Vec;
 use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema, Target};
@@ -37,7 +44,7 @@ pub fn export(schema: &Schema, design: &Design, options: &Options) -> Export {
         Target::Cassandra => cassandra::deployment(&plan),
         Target::DynamoDb => dynamodb::deployment(&plan),
     };
-    migration::assemble(schema, design, options, &plan, deployment)
+    migration::assemble(design, options, &plan, deployment)
 }
 
 /// The constraints that the target would refuse or stop enforcing, with the export's repairs.

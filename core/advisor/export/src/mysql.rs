@@ -1,5 +1,6 @@
 //! Definitions in MySQL's dialect.
 
+use crate::fragment;
 use crate::plan::PlannedTable;
 use crate::quote::{join, mysql_identifier as identifier, mysql_literal};
 use crate::types::{base_name, modifier};
@@ -72,9 +73,8 @@ pub(crate) fn default(column: &Column) -> Option<String> {
         .filter(|it| is_type(it.1))
         .map_or(expression, |it| it.0)
         .trim();
-    let text = value.strip_prefix('\'').and_then(|it| it.strip_suffix('\''));
-    let text = text.filter(|it| !it.replace("''", "").contains('\''));
-    let bare = text.unwrap_or(value).to_lowercase();
+    let text = fragment::string_value(value);
+    let bare = text.as_deref().unwrap_or(value).to_lowercase();
     match column.kind {
         Kind::Timestamp if bare == "now()" || bare == "current_timestamp" => {
             Some("CURRENT_TIMESTAMP(6)".into())
@@ -84,7 +84,14 @@ pub(crate) fn default(column: &Column) -> Option<String> {
             Some(bare)
         }
         Kind::Text | Kind::Enum | Kind::Json | Kind::Uuid => {
-            Some(format!("({})", mysql_literal(&text?.replace("''", "'"))))
+            // MySQL does not convert a binary string to JSON by itself.
+            let literal = mysql_literal(&text?);
+            let character_set = if literal.starts_with('X') { "_utf8mb4 " } else { "" };
+            Some(format!("({character_set}{literal})"))
+        }
+        Kind::Bytes => {
+            let digits = text.as_deref()?.strip_prefix("\\x")?;
+            digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| format!("(X'{digits}')"))
         }
         _ => None,
     }

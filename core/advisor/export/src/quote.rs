@@ -18,10 +18,47 @@ pub fn identifiers<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String 
     join(names, ", ", |name| identifier(name.as_ref()))
 }
 
-/// A string literal under `standard_conforming_strings`, or in CQL.
+/// A string literal for the simulated database. Files and servers need `postgres_literal`.
 #[must_use]
 pub fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Whether a character can command a terminal, end a line or reorder the text that a reviewer sees.
+#[must_use]
+pub fn is_unprintable(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Whether a character may stand for itself in an exported file.
+pub(crate) fn is_allowed_in_file(character: char) -> bool {
+    matches!(character, '\n' | '\t') || !is_unprintable(character)
+}
+
+/// Whether a name can be exported. Most targets have no escapes in quoted names.
+#[must_use]
+pub fn is_valid_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(is_allowed_in_file)
+}
+
+/// A string literal on one line, which means the same under either setting of
+/// `standard_conforming_strings`. PostgreSQL refuses the escape that stands for NUL.
+#[must_use]
+pub fn postgres_literal(text: &str) -> String {
+    if !text.contains(|character| character == '\\' || is_unprintable(character)) {
+        return literal(text);
+    }
+    let mut escaped = String::new();
+    for character in text.chars() {
+        match character {
+            '\\' | '\n' | '\r' | '\t' => escaped.extend(character.escape_default()),
+            _ if is_unprintable(character) => {
+                escaped += &format!("\\u{:04x}", u32::from(character));
+            }
+            _ => escaped.push(character),
+        }
+    }
+    format!("E{}", literal(&escaped))
 }
 
 /// A function body between dollar quotes that it does not contain.
@@ -39,8 +76,19 @@ pub(crate) fn mysql_identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
+/// Hexadecimal digits avoid backslashes, whose meaning depends on `NO_BACKSLASH_ESCAPES`.
 pub(crate) fn mysql_literal(text: &str) -> String {
-    literal(&text.replace('\\', "\\\\"))
+    if text.contains(|character| character == '\\' || is_unprintable(character)) {
+        format!("X'{}'", hexadecimal(text.as_bytes()))
+    } else {
+        literal(text)
+    }
+}
+
+/// Two digits for each byte.
+#[must_use]
+pub fn hexadecimal(bytes: &[u8]) -> String {
+    join(bytes, "", |byte| format!("{byte:02x}"))
 }
 
 /// One word in a POSIX shell.
@@ -48,9 +96,10 @@ pub(crate) fn shell(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
 }
 
-/// Text that cannot end a line comment.
-pub(crate) fn single_line(text: &str) -> String {
-    text.replace(|c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}'), " ")
+/// Text that can neither end a line comment nor command a terminal.
+#[must_use]
+pub fn single_line(text: &str) -> String {
+    text.replace(is_unprintable, " ")
 }
 
 /// Plain text inside a line or a table cell.

@@ -1,8 +1,13 @@
 //! The contents of the user's files.
+//!
+//! A share link holds these types as JSON, so every string in them is untrusted. Fields that hold
+//! SQL must pass the export crate's `checked_schema` before they become part of a statement.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
+
+use crate::RefusedConstraint;
 
 /// A value in PostgreSQL's text format; `None` is NULL.
 pub type Cell = Option<String>;
@@ -34,6 +39,8 @@ pub struct Schema {
     pub tables: Vec<Table>,
     /// CREATE VIEW statements, without semicolons.
     pub views: Vec<String>,
+    /// The definitions that were left out because they could not be exported safely.
+    pub omitted: Vec<RefusedConstraint>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -16,7 +16,7 @@ mod statement;
 
 pub(crate) use relations::unique_keys;
 
-use crate::model::{Input, Relation};
+use crate::model::{Input, Relation, Schema};
 use alloc::{format, string::String, vec::Vec};
 
 #[derive(Clone, Debug, Default)]
@@ -105,6 +105,12 @@ impl Analysis {
              check that the files come from the same database"
         ))
     }
+}
+
+/// A test of whether the analysis can parse a template.
+pub(crate) fn syntax_check(schema: &Schema) -> impl Fn(&str) -> bool {
+    let catalog = catalog::Catalog::new(schema);
+    move |sql| rewrite::parse_template(&catalog, sql).is_ok()
 }
 
 #[must_use]

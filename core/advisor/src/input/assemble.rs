@@ -4,7 +4,7 @@ use super::formats::Contents;
 use super::rows::{TableRows, infer_table, match_header};
 use super::scanner::scan;
 use super::schema::Catalog;
-use super::{Result, count, in_file, merge};
+use super::{Result, count, in_file, merge, residue};
 use crate::model::{Input, Schema, Table};
 use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;
@@ -51,7 +51,8 @@ pub(super) fn assemble(mut files: Vec<Contents>) -> Result<Input> {
         rows.store(&mut assembler.schema.tables[table]);
     }
     for_each(&mut files, |it| assembler.add_stats(it))?;
-    let workload = merge::merge(&mut files);
+    let mut workload = merge::merge(&mut files);
+    residue::remove(&assembler.schema, &mut workload);
     Ok(Input {
         schema: assembler.schema,
         workload,

@@ -118,6 +118,31 @@ fn portable_default(sql: String, kind: Kind) -> Option<String> {
     })
 }
 
+/// MySQL's default for a binary column, in the hexadecimal format of `bytea`. As text, PostgreSQL
+/// would refuse its NUL bytes and misread its backslashes.
+fn binary_default(draft: &ColumnDraft) -> Option<String> {
+    let source_type = &draft.data_type.source;
+    if !source_type.ends_with("binary") && !source_type.ends_with("blob") {
+        return None;
+    }
+    let mut tokens = draft.default.iter().flatten().filter(|token| {
+        token.kind != TokenKind::Symbol || !matches!(token.text.as_str(), "(" | ")")
+    });
+    let (value, prefix) = (tokens.next_back()?, tokens.next_back());
+    let prefix = prefix.map_or("_", |token| token.text.as_str());
+    let digits = match value.kind {
+        _ if tokens.next().is_some() => return None,
+        TokenKind::StringLiteral if prefix == "x" => value.text.clone(),
+        // A prefix such as `_binary` names a character set.
+        TokenKind::StringLiteral | TokenKind::QuotedIdent if prefix.starts_with('_') => {
+            quote::hexadecimal(value.text.as_bytes())
+        }
+        TokenKind::Number if prefix.starts_with('_') => value.text.strip_prefix("0x")?.into(),
+        _ => return None,
+    };
+    digits.bytes().all(|digit| digit.is_ascii_hexdigit()).then(|| format!("'\\x{digits}'"))
+}
+
 pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &UserTypes) -> Column {
     let sql_type = sql_type(draft);
     let (kind, enum_labels) = match &draft.data_type.enum_values[..] {
@@ -129,7 +154,7 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
         [text] if text.kind == TokenKind::QuotedIdent => quote::literal(&text.text),
         _ => definitions.translate_default(tokens),
     });
-    let default = default.and_then(|it| portable_default(it, kind));
+    let default = binary_default(draft).or(default).and_then(|it| portable_default(it, kind));
     let generated = draft
         .generated_sql
         .as_ref()

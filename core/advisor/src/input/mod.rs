@@ -10,12 +10,14 @@ mod merge;
 mod pseudonym;
 mod recorder;
 mod redact;
+mod residue;
 mod rows;
 mod sampler;
 mod schema;
 mod statement;
 mod statistics;
 mod template;
+mod validate;
 
 use crate::model::Input;
 use alloc::format;
@@ -27,6 +29,7 @@ use formats::Contents;
 pub use redact::redact;
 use shardlab_sql::parse::scanner;
 pub use template::instantiate;
+pub(crate) use validate::validate;
 
 type Result<T> = core::result::Result<T, String>;
 

@@ -2,7 +2,7 @@
 
 use super::sampler::Sampler;
 use super::scanner::Syntax;
-use super::statement::{Statement, classify, is_application_query, split};
+use super::statement::{Statement, classify, defines_schema, is_application_query, split};
 use super::template::{Bindings, Slot, parameterize};
 use crate::model::{Call, Template};
 use alloc::collections::BTreeMap;
@@ -23,7 +23,7 @@ const MAX_CACHE_ENTRIES: usize = 2_048;
 const MAX_CACHED_SQL_BYTES: usize = 8 << 10;
 const MAX_DDL_BYTES: usize = 4 << 20;
 /// Counts the calls beyond the limits, so that they show as not understood.
-const OVERFLOW_TEMPLATE: &str = "(further statements, too many to keep)";
+pub(super) const OVERFLOW_TEMPLATE: &str = "(further statements, too many to keep)";
 
 /// A log entry, or a row of statement counters.
 #[derive(Default)]
@@ -229,7 +229,9 @@ impl Recorder {
                 session.is_in_block = statement == Statement::Begin;
             }
             Statement::Autocommit(is_on) => session.is_autocommit_off = !is_on,
-            Statement::Definition if self.logged_ddl.len() < MAX_DDL_BYTES => {
+            Statement::Definition
+                if self.logged_ddl.len() < MAX_DDL_BYTES && defines_schema(sql, event.syntax) =>
+            {
                 self.logged_ddl.extend([sql, "\n;"]);
             }
             _ => {}

@@ -29,6 +29,9 @@ pub fn redact(input: &Input) -> Input {
     input.schema.tables.iter_mut().for_each(strip_table);
     input.schema.prerequisites.retain_mut(strip_prerequisite);
     thin_sample(&mut input.workload);
+    for call in input.workload.sample.iter_mut().flatten() {
+        call.arguments.iter_mut().for_each(remove_comments);
+    }
     hide_quoted_strings(&mut input);
     for source in &mut input.sources {
         source.warnings.clear();
@@ -88,6 +91,18 @@ fn thin_sample(workload: &mut Workload) {
         }
     }
     workload.sample = sampler.into_items();
+}
+
+/// An argument of EXECUTE is the logged text, which may have comments.
+fn remove_comments(sql: &mut String) {
+    let (mut stripped, mut end) = (String::new(), None);
+    for token in scan(sql) {
+        if end.replace(token.end()).is_some_and(|end| end < token.start) {
+            stripped.push(' ');
+        }
+        stripped += token.text;
+    }
+    *sql = stripped;
 }
 
 /// MySQL's strings may be in double quotes, so quoted names that the schema lacks are renamed.

@@ -91,10 +91,15 @@ pub(super) fn match_header(tables: &[Table], file: &str, header: &[String]) -> R
         .collect();
     matches.sort_by_cached_key(|it| Reverse(score(&tables[*it])));
     match matches[..] {
-        [] => Err(format!(
-            "read as CSV rows, but no table has the columns {:.200}",
-            header.join(", ")
-        )),
+        [] => {
+            // The fields are not quoted, because the first line of a file without a header is data.
+            let is_unknown = |name| tables.iter().all(|table| position(table, name).is_none());
+            let subject = match header.iter().position(|name| is_unknown(name.as_str())) {
+                Some(field) => format!("a column named as field {}", field + 1),
+                None => "all the columns".into(),
+            };
+            Err(format!("read as CSV rows, but no table has {subject} of the first line"))
+        }
         [first, second, ..] if score(&tables[first]) == score(&tables[second]) => Err(format!(
             "the rows fit both {} and {}; name the file after its table",
             tables[first].name, tables[second].name

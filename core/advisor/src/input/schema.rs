@@ -79,6 +79,7 @@ impl Catalog {
             prerequisites,
             tables: drafts.map(|it| self.table(it, &types)).collect(),
             views: self.definitions.views(),
+            omitted: Vec::new(),
         };
         make_index_names_unique(&mut schema.tables);
         schema.prerequisites.splice(..0, self.used_sequences(&schema, templates));

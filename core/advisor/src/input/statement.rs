@@ -114,6 +114,18 @@ pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
     })
 }
 
+/// Whether DDL concerns a table or a part of its definition. The other kinds, such as CREATE
+/// SUBSCRIPTION, hold passwords, which the importer's warnings would quote.
+pub(super) fn defines_schema(sql: &str, syntax: Syntax) -> bool {
+    const MODIFIERS: [&str; 7] =
+        ["or", "replace", "unique", "unlogged", "temp", "temporary", "materialized"];
+    let object = syntax.scan(sql).skip(1).find(|token| !token.is_any(&MODIFIERS));
+    // MySQL's views can start with ALGORITHM.
+    object.is_some_and(|token| {
+        token.is_any(&["table", "index", "view", "type", "domain", "sequence", "algorithm"])
+    })
+}
+
 pub(super) fn is_statement(sql: &str) -> bool {
     classify(sql, Syntax::Postgres).is_some_and(|it| it != Statement::Unknown)
 }

@@ -4,11 +4,10 @@
 
 use super::definitions::{Indexes, UsedNames, identifiers, vendor_hash};
 use super::scope::Scope;
-use super::{Dataset, comma_separated};
+use super::{Dataset, comma_separated, describe_failure};
 use crate::export::{migrated_schema, quote};
 use crate::model::{Cell, Column, Design, Placement, Schema, Table, TableDesign, Target};
-use alloc::string::{String, ToString};
-use alloc::{format, vec::Vec};
+use alloc::{format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_sql::quote_identifier;
 use shardlab_sql::{Cluster, Settings};
@@ -96,7 +95,7 @@ impl Database {
     }
 
     pub(super) fn run(&mut self, sql: &str) -> Result<(), String> {
-        self.cluster.run(sql).map_err(|it| it.to_string())?;
+        self.cluster.run(sql).map_err(|error| describe_failure(&error))?;
         self.script.push(sql.into());
         Ok(())
     }

@@ -4,7 +4,7 @@ use super::Dataset;
 use super::database::{Database, unsharded};
 use super::replay::WorkGuard;
 use super::sample::{Limits, Sample};
-use super::scenario::{LABS, setup};
+use super::scenario::{LABS, fits_scenario, setup};
 use crate::Advisor;
 use crate::model::Design;
 use alloc::{format, string::String, vec::Vec};
@@ -66,10 +66,10 @@ fn fitting_sample(advisor: &Advisor) -> Result<Sample<'_>, String> {
 fn script(sample: &mut Sample<'_>, design: &Design) -> Result<(String, usize), String> {
     let dataset = Dataset::new(sample, design);
     let mut database = Database::load(&sample.scope, design, &dataset)?;
-    let (mut text, mut time) = setup(&database);
+    let (mut text, mut time) = setup(&database)?;
     let (mut calls, mut guard) = (0, WorkGuard::default());
     for (template, sql) in dataset.transactions.iter().flatten() {
-        if guard.run(&mut database.cluster, *template, sql).is_ok() {
+        if fits_scenario(sql) && guard.run(&mut database.cluster, *template, sql).is_ok() {
             text += &format!(
                 "at {time}ms {}\n",
                 to_scenario_line(&format!("app{}", calls % CLIENTS), sql)
@@ -84,8 +84,9 @@ fn script(sample: &mut Sample<'_>, design: &Design) -> Result<(String, usize), S
 /// Latencies in microseconds. A timeout counts, but an error does not, because it may be fast.
 fn run(text: &str, mut remaining: usize) -> Result<Vec<u64>, String> {
     let mut session = Session::open(LABS, text);
-    if let Some(error) = session.diagnostics().into_iter().find(|it| !it.is_warning) {
-        return Err(error.message);
+    if session.diagnostics().iter().any(|diagnostic| !diagnostic.is_warning) {
+        // The diagnostic would quote the scenario, which has the user's rows and arguments.
+        return Err("the statements cannot be written as a scenario".into());
     }
     let (mut latencies, mut seen) = (Vec::new(), 0);
     while remaining > 0 {

@@ -8,6 +8,7 @@ mod checks;
 mod database;
 mod dataset;
 mod definitions;
+mod failure;
 mod latency;
 mod population;
 mod replay;
@@ -21,6 +22,7 @@ mod trace;
 mod values;
 
 pub use dataset::Dataset;
+pub use failure::describe_failure;
 pub use scenario::scenario;
 
 use crate::Advisor;
@@ -68,7 +70,7 @@ fn try_measure(advisor: &Advisor, design: &Design) -> Result<Measurement, String
     let replay = Replay::run(&mut database.cluster, &dataset);
     let mut notes = sample.notes();
     notes.extend(database.notes(advisor.options.target, design));
-    notes.extend(replay.failure_note());
+    notes.extend(replay.failure_note(&advisor.input.workload.templates));
     let latency = replay.is_conclusive().then(|| latency::measure(advisor, design));
     notes.extend(latency.iter().map(|result| match result {
         Ok(latency) => latency.conditions.clone(),

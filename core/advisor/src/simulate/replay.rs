@@ -1,15 +1,15 @@
 //! Counts the shards that each call touches, by the definitions in `search`.
 
-use super::Dataset;
 use super::skew::peak_to_mean;
-use crate::model::Metrics;
+use super::{Dataset, describe_failure};
+use crate::model::{Metrics, Template};
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::{String, ToString};
-use alloc::{format, vec, vec::Vec};
+use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_sql::{Cluster, Reply};
 
 /// With fewer transactions per shard, load skew is mostly sampling noise.
 const MIN_TRANSACTIONS_PER_SHARD: u64 = 20;
+const MAX_QUOTED_CHARS: usize = 120;
 const MAX_ROWS_PROCESSED: u64 = 50_000_000;
 
 /// Bounds the work of a replay. A template that has exceeded a resource limit is not run again.
@@ -31,7 +31,7 @@ impl WorkGuard {
         cluster.run(sql).map_err(|error| {
             self.exhausted
                 .extend(matches!(&error.state.code()[..2], "53" | "54").then_some(template));
-            error.to_string()
+            describe_failure(&error)
         })
     }
 }
@@ -115,11 +115,14 @@ impl Replay {
         }
     }
 
-    pub(super) fn failure_note(&self) -> Option<String> {
-        let (_, error) = self.errors.values().max()?;
+    pub(super) fn failure_note(&self, templates: &[Template]) -> Option<String> {
+        let (template, (_, error)) = self.errors.iter().max_by_key(|(_, failures)| *failures)?;
+        let sql = &templates[*template].sql;
+        let ellipsis = if sql.chars().count() > MAX_QUOTED_CHARS { " …" } else { "" };
         let (failed, all) = (self.failed, self.failed + self.succeeded);
         Some(format!(
-            "{failed} of {all} calls failed and are left out of the shares. For example: {error}."
+            "{failed} of {all} calls failed and are left out of the shares. For example, \
+             `{sql:.MAX_QUOTED_CHARS$}{ellipsis}` failed: {error}."
         ))
     }
 }

@@ -58,6 +58,12 @@ pub(super) fn run(
     })
 }
 
+/// The start of a server's message. MongoDB quotes documents and values only after punctuation.
+fn without_values(message: &str) -> &str {
+    let is_prose = |character: char| character.is_ascii_alphanumeric() || character == ' ';
+    message.split(|character| !is_prose(character)).next().unwrap_or_default().trim_end()
+}
+
 impl Deployment<'_> {
     fn apply_export(&mut self) -> Result<()> {
         let Experiment { advisor, design, .. } = self.experiment;
@@ -84,7 +90,9 @@ impl Deployment<'_> {
             let reply = self
                 .database
                 .run(doc! { "insert": &collection, "documents": batch, "ordered": false })?;
-            reply.map_err(|error| format!("could not load {collection}: {error}"))?;
+            reply.map_err(|error| {
+                format!("could not load {collection}: {}", without_values(&error))
+            })?;
         }
         let order = self.database.shard_order(&collection)?;
         let observed_rows = self.database.counts(&collection, &order)?;
@@ -131,7 +139,7 @@ impl Deployment<'_> {
             let find = doc! { "find": name(&table), "filter": filter };
             match self.database.run(doc! { "explain": find, "verbosity": "executionStats" })? {
                 Ok(reply) => requests.push((predicted, self.executing_shards(&table, &reply)?)),
-                Err(reason) => return Ok(Call::Refused(reason)),
+                Err(reason) => return Ok(Call::Refused(without_values(&reason).into())),
             }
         }
         Ok(Call::Compared { requests, simulator_shards: None })

@@ -4,6 +4,7 @@ use crate::Result;
 use crate::servers::Cleanup;
 use crate::verify::new_database_name;
 use postgres::config::Host;
+use postgres::error::DbError;
 use postgres::{Client, Config, NoTls};
 use shardlab_advisor::export::postgres::Endpoint;
 use std::error::Error;
@@ -103,10 +104,27 @@ fn parse_url(url: &str) -> Result<Config> {
     Ok(config)
 }
 
+/// The server's messages quote the offending values, so only those of the SQLSTATE classes that
+/// concern connections, features, names and resources are shown. The detail is never shown.
+pub(super) fn describe_refusal(refusal: &DbError) -> String {
+    const CLASSES_WITHOUT_DATA: [&str; 9] = ["08", "0A", "25", "28", "3D", "42", "53", "55", "57"];
+    let code = refusal.code().code();
+    let subject = if CLASSES_WITHOUT_DATA.iter().any(|class| code.starts_with(class)) {
+        refusal.message().into()
+    } else if let Some(name) = refusal.constraint() {
+        format!("a row violates constraint {name}")
+    } else {
+        "the server refused a value".into()
+    };
+    format!("{subject} (SQLSTATE {code})")
+}
+
 /// The driver keeps the useful part of an error in its source.
 pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
+    if let Some(refusal) = error.source().and_then(|source| source.downcast_ref::<DbError>()) {
+        return describe_refusal(refusal);
+    }
     match error.source() {
-        Some(source) if source.is::<postgres::error::DbError>() => source.to_string(),
         Some(source) => format!("{error}: {source}"),
         None => error.to_string(),
     }

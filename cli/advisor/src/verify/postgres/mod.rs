@@ -12,7 +12,7 @@ use database::{Database, describe};
 use postgres::Config;
 use postgres::error::SqlState;
 use shardlab_advisor::export::postgres::setup;
-use shardlab_advisor::export::quote::{identifier, literal};
+use shardlab_advisor::export::quote::{identifier, postgres_literal};
 use shardlab_advisor::model::TableDesign;
 use shardlab_sql::{Dialect, Value};
 use std::path::Path;
@@ -76,8 +76,9 @@ impl Deployment {
     ) -> Result<TableCheck> {
         let name = identifier(&design.table);
         let count = |shard: &mut Database| {
-            let exists =
-                shard.count(&format!("pg_class WHERE oid = to_regclass({})", literal(&name)))? > 0;
+            let exists = shard
+                .count(&format!("pg_class WHERE oid = to_regclass({})", postgres_literal(&name)))?
+                > 0;
             if exists { shard.count(&name) } else { Ok(0) }
         };
         Ok(TableCheck {
@@ -103,7 +104,7 @@ impl Deployment {
                 format!(
                     "{} = {}",
                     identifier(&table.columns[*at].name),
-                    literal(&row[*at].to_text(Dialect::Postgres))
+                    postgres_literal(&row[*at].to_text(Dialect::Postgres))
                 )
             };
             table.sharding.columns.iter().map(pair).collect::<Vec<_>>().join(separator)

@@ -7,12 +7,16 @@
 //! is never sent, which keeps administrative functions in a log away from the user's servers.
 
 use super::Deployment;
+use super::database::describe_refusal;
 use super::predict::{Prediction, Predictor};
 use crate::Result;
 use crate::verify::outcome::Call;
 use crate::verify::{Experiment, Shards, StatementCheck};
 use postgres::Statement;
+use shardlab_advisor::export::fragment::logged_statement;
 use shardlab_advisor::export::quote::identifier;
+
+const NOT_SENT: &str = "it cannot be parsed, or it calls an administrative function";
 
 const OPEN_TRANSACTIONS: &str = "SELECT FROM pg_stat_activity WHERE datname = current_database() \
     AND backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()";
@@ -30,6 +34,11 @@ impl Deployment {
         let probes = probes.collect::<Result<Vec<_>>>()?;
         let mut predictor = Predictor { experiment, cluster: experiment.cluster.clone() };
         experiment.replay(|template, sql| {
+            // Both sides get the printed form, so they cannot disagree on where a string ends.
+            let sql = &match logged_statement(sql) {
+                Ok(printed) => printed,
+                Err(_) => return Ok(Call::NotCompared(NOT_SENT.into())),
+            };
             predictor.run("BEGIN")?;
             self.coordinator.client.batch_execute("BEGIN")?;
             let call = match predictor.predict(template, sql) {
@@ -77,7 +86,12 @@ fn as_refusal(error: postgres::Error) -> Result<Call> {
     let is_outage = |code: &str| code.starts_with("08") || code.starts_with("57P");
     match error.as_db_error() {
         Some(refusal) if !is_outage(refusal.code().code()) => {
-            Ok(Call::Refused(refusal.message().into()))
+            // Even a message about syntax or a name can quote an argument.
+            let reason = describe_refusal(refusal);
+            Ok(Call::Refused(match reason.split_once('"') {
+                Some((start, _)) => format!("{start}… (SQLSTATE {})", refusal.code().code()),
+                None => reason,
+            }))
         }
         _ => Err(error.into()),
     }

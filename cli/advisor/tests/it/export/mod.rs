@@ -1,8 +1,12 @@
 //! Repairs and exported files.
 
+mod attacks;
 mod cases;
+mod hostile;
+mod outputs;
 mod postgres;
 mod rehearsal;
+mod secrets;
 mod targets;
 
 use cases::{HOSTILE, fixture};

@@ -6,7 +6,7 @@ use postgres::{Client, error::SqlState};
 use shardlab_advisor::model::Target;
 use shardlab_advisor_cli::Result;
 
-const ENTER_ADDRESSES: &str = r#"SHARDS=(shard0 shard1)
+pub(super) const ENTER_ADDRESSES: &str = r#"SHARDS=(shard0 shard1)
 sed -i -E "s|shard-(.).example(.*)'app'|$PGHOST\2'shard\1'|; s/user 'app'/user 'postgres'/" coordinator.sql"#;
 
 fn migrate(rehearsal: &Rehearsal, case: &Case) -> Result<String> {

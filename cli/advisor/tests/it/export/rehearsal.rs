@@ -5,6 +5,7 @@ use postgres::{Client, NoTls};
 use shardlab_advisor::model::Target;
 use shardlab_advisor_cli::Result;
 use shardlab_advisor_cli::servers::{Package, Postgres, run};
+use shardlab_advisor_cli::verify::Servers;
 use shardlab_test_scale::report_skipped;
 use std::{fs, process::Command};
 
@@ -39,6 +40,12 @@ impl Rehearsal {
 
     pub(super) fn connect(&self, database: &str) -> Client {
         self.server.config(0).dbname(database).connect(NoTls).unwrap()
+    }
+
+    /// The options that make `shardlab verify` use this server.
+    pub(super) fn as_servers(&self) -> Servers {
+        let url = format!("host={} user=postgres", self.server.socket_dir().display());
+        Servers { connect: vec![url], ..Servers::default() }
     }
 
     pub(super) fn recreate(&self, database: &str) {

@@ -6,9 +6,9 @@ pub(crate) mod transfer;
 
 use crate::ddl;
 use crate::plan::{Plan, speaks_postgres};
-use crate::quote::{identifier, mysql_identifier};
+use crate::quote::{identifier, is_allowed_in_file, mysql_identifier};
 use alloc::{format, string::String, vec, vec::Vec};
-use shardlab_advisor_model::{Design, Export, ExportFile, Options, Schema, Target};
+use shardlab_advisor_model::{Design, Export, ExportFile, Options, Target};
 
 /// The part of a migration that depends on the target.
 pub(crate) struct Deployment {
@@ -24,21 +24,32 @@ pub(crate) struct Deployment {
     pub differences: &'static [&'static str],
 }
 
-pub(crate) fn file(name: &str, text: String) -> ExportFile {
+/// psql and the server must agree with us on where a string ends. In an encoding such as Shift JIS,
+/// the last byte of a UTF-8 character can swallow the quote after it.
+const PSQL_SETTINGS: &str = "SET client_encoding = 'UTF8';\nSET standard_conforming_strings = on;";
+
+/// Literals escape their control characters and `Advisor::new` refuses them in names. Should one
+/// remain, it is replaced here, because psql drops the rest of a line after a NUL.
+pub(crate) fn file(name: &str, text: &str) -> ExportFile {
+    let text = text.replace(|character| !is_allowed_in_file(character), "\u{fffd}");
     ExportFile { name: name.into(), text }
 }
 
+pub(crate) fn psql_file(name: &str, purpose: &str, statements: &[String]) -> ExportFile {
+    file(name, &format!("-- {purpose}\n\n{PSQL_SETTINGS}\n\n{}", ddl::script(statements)))
+}
+
+/// A file for MySQL or Cassandra.
 pub(crate) fn sql_file(name: &str, purpose: &str, statements: &[String]) -> ExportFile {
-    file(name, format!("-- {purpose}\n\n{}", ddl::script(statements)))
+    file(name, &format!("-- {purpose}\n\n{}", ddl::script(statements)))
 }
 
 pub(crate) fn shell_file(name: &str, purpose: &str, commands: &str) -> ExportFile {
-    file(name, format!("#!/bin/bash\n# {purpose}\nset -euo pipefail\n\n{commands}\n"))
+    file(name, &format!("#!/bin/bash\n# {purpose}\nset -euo pipefail\n\n{commands}\n"))
 }
 
 /// Adds the scripts for the source database and the runbook.
 pub(crate) fn assemble(
-    schema: &Schema,
     design: &Design,
     options: &Options,
     plan: &Plan,
@@ -47,26 +58,30 @@ pub(crate) fn assemble(
     let runbook = runbook::render(plan, design, options, &deployment);
     let mut files = deployment.files;
     if speaks_postgres(plan.target) && !plan.views.is_empty() {
-        files.push(sql_file(
+        files.push(psql_file(
             "views.sql",
-            "Unchanged from the source, and not validated.",
+            "The source's views, which are not adapted to the design.",
             &plan.views,
         ));
     }
-    let migrated = crate::migrated_schema(schema, design);
     let mut dialects = vec![source::Dialect {
         suffix: "",
+        file: psql_file,
         quote: identifier,
         column_type: |it| it.sql_type.clone(),
     }];
     if plan.target == Target::Vitess {
-        let column_type = crate::mysql::column_type;
-        dialects.push(source::Dialect { suffix: "-mysql", quote: mysql_identifier, column_type });
+        dialects.push(source::Dialect {
+            suffix: "-mysql",
+            file: sql_file,
+            quote: mysql_identifier,
+            column_type: crate::mysql::column_type,
+        });
     }
     for dialect in dialects {
-        files.extend(dialect.backfill(&migrated, design));
+        files.extend(dialect.backfill(&plan.source, design));
         files.push(dialect.preflight(plan));
     }
-    files.push(file("runbook.md", runbook));
+    files.push(file("runbook.md", &runbook));
     Export { files, validation: deployment.validation.into() }
 }

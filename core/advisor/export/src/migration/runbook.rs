@@ -45,7 +45,8 @@ pub(super) fn render(
 
 fn source_note(target: Target) -> &'static str {
     if target == Target::Vitess {
-        "The commands assume PostgreSQL; for MySQL, use the files with `-mysql` in their names."
+        "The commands assume PostgreSQL; for MySQL, use the files with `-mysql` in their names, and \
+         give the SQL files to `mysql --binary-mode --default-character-set=utf8mb4`."
     } else {
         "The commands assume PostgreSQL; convert a MySQL database first, for example with pgloader."
     }

@@ -1,6 +1,5 @@
 //! Scripts for the source database.
 
-use super::sql_file;
 use crate::plan::{Plan, PlannedTable};
 use crate::quote::{join, literal, single_line};
 use crate::{Backfill, backfills};
@@ -10,6 +9,8 @@ use shardlab_advisor_model::{Column, Design, ExportFile, Relation, Schema};
 pub(super) struct Dialect {
     /// Ends the names of the files.
     pub suffix: &'static str,
+    /// Makes a file of a name, a purpose and statements.
+    pub file: fn(&str, &str, &[String]) -> ExportFile,
     pub quote: fn(&str) -> String,
     pub column_type: fn(&Column) -> String,
 }
@@ -42,8 +43,12 @@ impl Dialect {
         }
         let name = |stem| format!("{stem}{}.sql", self.suffix);
         vec![
-            sql_file(&name("add-keys"), "Adds the missing shard keys to the source.", &additions),
-            sql_file(
+            (self.file)(
+                &name("add-keys"),
+                "Adds the missing shard keys to the source.",
+                &additions,
+            ),
+            (self.file)(
                 &name("backfill"),
                 "Fills the new keys, parents first. Safe to repeat.",
                 &updates,
@@ -60,7 +65,7 @@ impl Dialect {
     pub(super) fn preflight(&self, plan: &Plan) -> ExportFile {
         let counts: Vec<_> = plan.tables.iter().flat_map(|it| self.counts(it)).collect();
         let purpose = "Counts all rows, and those that do not fit the design. Scans every table.";
-        sql_file(&format!("preflight{}.sql", self.suffix), purpose, &counts)
+        (self.file)(&format!("preflight{}.sql", self.suffix), purpose, &counts)
     }
 
     fn counts(&self, table: &PlannedTable) -> Vec<String> {

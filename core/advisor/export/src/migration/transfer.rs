@@ -2,7 +2,7 @@
 
 use super::shell_file;
 use crate::plan::{Plan, PlannedTable};
-use crate::quote::{identifier, identifiers, join, literal, shell};
+use crate::quote::{identifier, identifiers, join, postgres_literal, shell};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, ExportFile, Kind, Target};
 
@@ -43,7 +43,10 @@ impl Rows<'_> {
     /// Prints each row as a JSON object of the given names and JSON expressions, except the NULLs.
     pub(crate) fn as_json(&self, fields: impl Iterator<Item = (String, String)>) -> String {
         let fields = join(fields, ", ", |(name, value)| {
-            format!("{} || ({value})::text", literal(&format!("{}:", serde_json::json!(name))))
+            format!(
+                "{} || ({value})::text",
+                postgres_literal(&format!("{}:", serde_json::json!(name)))
+            )
         });
         self.select(&format!("'{{' || array_to_string(ARRAY[{fields}]::text[], ',') || '}}'"))
     }
@@ -56,7 +59,7 @@ impl Rows<'_> {
         value: fn(&Column) -> String,
     ) -> String {
         let columns = join(&self.table.columns, ", ", |it| quote(&it.name));
-        let head = literal(&format!("INSERT INTO {into} ({columns}) VALUES ("));
+        let head = postgres_literal(&format!("INSERT INTO {into} ({columns}) VALUES ("));
         let values = join(&self.table.columns, ", ", value);
         self.select(&format!(
             "{head} || array_to_string(ARRAY[{values}]::text[], ', ', 'NULL') || ');'"

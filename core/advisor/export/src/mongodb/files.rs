@@ -40,7 +40,7 @@ pub(crate) fn deployment(plan: &Plan) -> Deployment {
     });
     Deployment {
         files: vec![
-            file("mongodb.js", format!("// Creates and shards the collections.\n\n{calls}")),
+            file("mongodb.js", &format!("// Creates and shards the collections.\n\n{calls}")),
             transfer::script(pipelines),
         ],
         validation: VALIDATION,

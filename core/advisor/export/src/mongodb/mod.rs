@@ -24,6 +24,10 @@ pub struct Command {
 /// The name of a table's collection or of a column's field.
 #[must_use]
 pub fn name(original: &str) -> String {
+    // In a JavaScript object literal, this key sets the prototype instead of a field.
+    if original == "__proto__" {
+        return "__proto__field".into();
+    }
     restricted(original, MAX_NAME_BYTES, |c| !c.is_control() && !"$.".contains(c))
 }
 

@@ -1,7 +1,7 @@
 //! Repairs shard keys and types that the target cannot distribute by.
 
 use super::{Plan, PlannedTable, speaks_postgres};
-use crate::quote::{join, literal};
+use crate::quote::{join, postgres_literal};
 use crate::types::{base_name, defined_by, widest};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
@@ -109,7 +109,7 @@ fn replace_enums(plan: &mut Plan) {
         let hashed = [table.key(), &table.design.global_indexes].concat();
         let enums: Vec<_> = table.columns_named(&hashed).filter(is_enum).cloned().collect();
         for Column { name, sql_type, enum_labels, .. } in enums {
-            let labels = join(&enum_labels, ", ", |it| literal(it));
+            let labels = join(&enum_labels, ", ", |it| postgres_literal(it));
             let domain = format!("CREATE DOMAIN {sql_type} AS text CHECK (VALUE IN ({labels}))");
             domains.insert(base_name(&sql_type), domain);
             table.refuse(

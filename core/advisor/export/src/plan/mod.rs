@@ -7,6 +7,7 @@ mod keys;
 mod lookups;
 mod unique;
 
+use crate::checked::{VIEWS, checked_schema};
 use crate::quote::{MAX_NAME_BYTES, is_word_character, restricted};
 use crate::{backfills, migrated_schema};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,8 @@ pub(crate) struct Plan {
     pub prerequisites: Vec<String>,
     pub tables: Vec<PlannedTable>,
     pub views: Vec<String>,
+    /// The checked schema with the backfilled keys, before any repair.
+    pub source: Schema,
     refused_everywhere: Option<RefusedConstraint>,
 }
 
@@ -50,13 +53,17 @@ pub(crate) struct Lookup {
 
 impl Plan {
     pub(crate) fn new(schema: &Schema, design: &Design, target: Target) -> Self {
-        let Schema { prerequisites, tables, views, .. } = migrated_schema(schema, design);
+        let mut source = migrated_schema(&checked_schema(schema), design);
+        // The other targets get no views in any case.
+        source.omitted.retain(|omission| speaks_postgres(target) || omission.table != VIEWS);
+        let Schema { prerequisites, tables, views, .. } = source.clone();
         let mut names = Names(tables.iter().map(|it| it.name.to_lowercase()).collect());
         let tables = tables.into_iter().zip(design.tables.iter().cloned());
         let tables = tables
             .map(|(definition, design)| PlannedTable { definition, design, ..Default::default() })
             .collect();
-        let mut plan = Self { target, prerequisites, tables, views, refused_everywhere: None };
+        let mut plan =
+            Self { target, prerequisites, tables, views, source, refused_everywhere: None };
         plan.derive_not_null(design);
         keys::repair(&mut plan);
         foreign_keys::repair(&mut plan);
@@ -92,7 +99,8 @@ impl Plan {
     }
 
     pub(crate) fn refused(&self) -> impl Iterator<Item = &RefusedConstraint> {
-        self.refused_everywhere.iter().chain(self.tables.iter().flat_map(|it| &it.refused))
+        let repairs = self.tables.iter().flat_map(|table| &table.refused);
+        self.source.omitted.iter().chain(&self.refused_everywhere).chain(repairs)
     }
 }
 

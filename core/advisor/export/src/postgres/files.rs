@@ -2,7 +2,7 @@
 
 use super::{Endpoint, setup_of};
 use crate::migration::transfer::{self, PSQL, apply};
-use crate::migration::{Deployment, sql_file};
+use crate::migration::{Deployment, psql_file};
 use crate::plan::Plan;
 use alloc::{format, vec, vec::Vec};
 
@@ -37,8 +37,8 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
     };
     let setup = setup_of(plan, &(0..shards).map(placeholder).collect::<Vec<_>>());
     let mut files = vec![
-        sql_file("coordinator.sql", "Enter the shards' addresses first.", &setup.coordinator),
-        sql_file(
+        psql_file("coordinator.sql", "Enter the shards' addresses first.", &setup.coordinator),
+        psql_file(
             "after-load.sql",
             "For the coordinator, after the copy.",
             &setup.coordinator_after_load,
@@ -46,8 +46,8 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
     ];
     for (shard, (tables, keys)) in setup.shards.iter().zip(&setup.shards_after_load).enumerate() {
         let purpose = "The parents in the schema `sharding` refuse rows of other shards.";
-        files.push(sql_file(&format!("shard-{shard}.sql"), purpose, tables));
-        files.push(sql_file(&format!("shard-{shard}-after-load.sql"), "Foreign keys.", keys));
+        files.push(psql_file(&format!("shard-{shard}.sql"), purpose, tables));
+        files.push(psql_file(&format!("shard-{shard}-after-load.sql"), "Foreign keys.", keys));
     }
     files.push(transfer::to_postgres(plan));
     let on_shards = |suffix| {

@@ -13,7 +13,7 @@ pub(crate) use files::deployment;
 
 use crate::ddl;
 use crate::plan::{Plan, PlannedTable};
-use crate::quote::{dollar_quoted, identifier, identifiers, literal};
+use crate::quote::{dollar_quoted, identifier, identifiers, postgres_literal};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::{Design, Schema, Target};
 
@@ -142,9 +142,11 @@ fn coordinator(plan: &Plan, endpoints: &[Endpoint]) -> Vec<String> {
 
 fn server(shard: usize, endpoint: &Endpoint, use_remote_estimate: bool) -> [String; 3] {
     let Endpoint { host, port, database, user, password } = endpoint;
-    let [host, database, user] = [host, database, user].map(|it| literal(it));
-    let password =
-        password.as_ref().map(|it| format!(", password {}", literal(it))).unwrap_or_default();
+    let [host, database, user] = [host, database, user].map(|it| postgres_literal(it));
+    let password = password
+        .as_ref()
+        .map(|it| format!(", password {}", postgres_literal(it)))
+        .unwrap_or_default();
     [
         format!(
             "CREATE SERVER shard_{shard} FOREIGN DATA WRAPPER postgres_fdw\n    \

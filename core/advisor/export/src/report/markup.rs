@@ -2,6 +2,7 @@
 
 use super::diagram::{Group, Node};
 use super::{Block, Finding, Section};
+use crate::quote::single_line;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,6 +20,7 @@ fn element(tag: &str, children: impl IntoIterator<Item = String>) -> String {
 }
 
 fn text_element(tag: &str, text: &str) -> String {
+    let text = single_line(text);
     element(tag, [text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")])
 }
 

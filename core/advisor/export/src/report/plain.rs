@@ -2,6 +2,7 @@
 
 use super::diagram::Node;
 use super::{Block, Section};
+use crate::quote::single_line;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -30,7 +31,7 @@ pub(super) fn render(sections: &[Section]) -> String {
 impl Writer {
     /// Control characters from the input must not reach the terminal.
     fn line(&mut self, text: &str) {
-        self.0 += text.replace(char::is_control, " ").trim_end();
+        self.0 += single_line(text).trim_end();
         self.0.push('\n');
     }
 

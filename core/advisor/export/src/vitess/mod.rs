@@ -41,7 +41,7 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
             files.insert(0, sql_file(&tables, "Creates the tables.", &keyspace.statements));
             create += &format!("{VTCTLD} ApplySchema --sql-file {tables} {name}\n");
         }
-        files.insert(0, file(&vschema, format!("{:#}\n", keyspace.vschema(name))));
+        files.insert(0, file(&vschema, &format!("{:#}\n", keyspace.vschema(name))));
         create += &format!("{VTCTLD} ApplyVSchema --vschema-file {vschema} {name}\n");
     }
     let mut finish = format!("{MYSQL} < after-load.sql\n");
@@ -114,7 +114,7 @@ fn value(column: &Column) -> String {
         Kind::Integer | Kind::Numeric | Kind::Float | Kind::Boolean => as_text(column),
         Kind::Bytes => format!("'X' || quote_literal(encode({name}, 'hex'))"),
         Kind::Timestamp => format!("quote_literal({name}::timestamp)"),
-        _ => as_literal(&format!(r"replace({}, '\', '\\')", as_text(column))),
+        _ => as_literal(&format!("replace({}, chr(92), repeat(chr(92), 2))", as_text(column))),
     }
 }
 

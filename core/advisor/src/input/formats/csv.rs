@@ -41,6 +41,8 @@ pub(super) fn detect_report(head: &str) -> Option<Detected> {
 pub(super) fn is_column_name(text: &str) -> bool {
     text.starts_with(|it: char| it.is_alphabetic() || it == '_')
         && text.len() < 64
+        // A file without a header starts with a row, whose values must not become names.
+        && !text.contains('@')
         && text.split(' ').count() <= 4
 }
 

@@ -136,9 +136,8 @@ impl Record<'_> {
             return Ok(None);
         }
         let number = text.parse().ok().filter(|it: &f64| it.abs() < 1e15);
-        number
-            .map(Some)
-            .ok_or_else(|| format!("expected a number for {}, found `{text:.40}`", field[0]))
+        // The field is not quoted, because it may hold data.
+        number.map(Some).ok_or_else(|| format!("expected a number for {}", field[0]))
     }
 
     /// PostgreSQL reports -1 for an unknown count.

@@ -207,6 +207,7 @@ impl<'g> Generator<'g> {
 
     fn runs(&mut self, sql: &str) -> bool {
         sql.len() <= MAX_QUERY_BYTES
+            && super::fits_scenario(sql)
             && [1, ROWS / 2, ROWS].into_iter().zip(ROWS + 1..).all(|(row, new_row)| {
                 let sql = sql.replace(ROW, &row.to_string()).replace(NEW_ROW, &new_row.to_string());
                 self.values.cluster.clone().run(&sql).is_ok()

@@ -8,6 +8,7 @@ mod generator;
 use super::database::Database;
 use super::scope::Scope;
 use crate::Advisor;
+use crate::export::quote;
 use crate::model::Design;
 use alloc::{format, string::String, vec::Vec};
 use generator::{Generator, Query, ROWS};
@@ -43,7 +44,7 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     if queries.is_empty() {
         return Err("none of the tables can be simulated".into());
     }
-    let (setup, start) = setup(&generator.database);
+    let (setup, start) = setup(&generator.database)?;
     let text = format!(
         "title    Your design for {}\n\
          summary  {} of your {} tables, with generated rows and values and without foreign keys. {traffic}\n\
@@ -61,12 +62,21 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
 
 /// Declares the cluster and runs the database's script. Also returns a time in milliseconds by
 /// which that is done.
-pub(super) fn setup(database: &Database) -> (String, usize) {
+pub(super) fn setup(database: &Database) -> Result<(String, usize), String> {
+    if !database.script.iter().all(|sql| fits_scenario(sql)) {
+        return Err("a scenario cannot hold a name that has a double quote".into());
+    }
     let shards = database.cluster.shards().len();
     let run = to_scenario_line(fill::CLIENT, &database.script.join(";\n"));
     let run = run.replace(";\" \"", &format!(";\"{INDENT}\""));
     let end = 2 * SETUP_START_MS + database.script.len() * (SETUP_MS_PER_STATEMENT + shards / 4);
-    (format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"), end)
+    Ok((format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"), end))
+}
+
+/// A double quote would end the scenario's string, and the rest of the SQL would become commands.
+/// Only one inside a name has no other spelling.
+pub(super) fn fits_scenario(sql: &str) -> bool {
+    !without_double_quotes(sql).contains('"')
 }
 
 fn workload(queries: &[Query], hot_share: Option<f64>) -> String {
@@ -102,7 +112,7 @@ fn single_line(sql: &str) -> String {
     for token in lexemes(sql, Dialect::Postgres).unwrap_or_default() {
         let range = token.as_bytes().as_ptr_range();
         line.extend(end.replace(range.end).filter(|it| *it != range.start).map(|_| ' '));
-        line += &token.replace(char::is_control, " ");
+        line += &quote::single_line(token);
     }
     line
 }

@@ -1,0 +1,160 @@
+//! Passes every SQL fragment of a schema through `fragment`.
+//!
+//! A fragment that is rejected is left out, and listed in `Schema::omitted`. The report and the
+//! runbook show that list among the repairs. A column without its default is still useful, so one
+//! exotic expression does not cost the user the whole export.
+//!
+//! Invariant: `Plan::new`, from which all definitions are rendered, starts with `checked_schema`.
+//! The patterns below name every field, so a new field does not compile until it is classified.
+
+use crate::fragment::{self, Rejection};
+use crate::types::{base_name, defined_by, widest};
+use alloc::collections::BTreeSet;
+use alloc::string::{String, ToString};
+use alloc::{format, vec::Vec};
+use shardlab_advisor_model::{Column, Index, RefusedConstraint, Relation, Schema, Table};
+
+/// Stands in place of the table in the omission of a view.
+pub(crate) const VIEWS: &str = "Views";
+const TYPES: &str = "Types and sequences";
+const LEAVE_OUT: &str =
+    "Leave it out. Review it in the source, and add it by hand if it is needed.";
+
+/// The schema with every fragment parsed and printed again, or else omitted.
+#[must_use]
+pub fn checked_schema(schema: &Schema) -> Schema {
+    let mut checked = schema.clone();
+    let Schema { prerequisites, tables, views, omitted } = &mut checked;
+    let mut checker = Checker { table: TYPES.into(), omitted, omitted_types: BTreeSet::new() };
+    checker.check_prerequisites(prerequisites);
+    for table in tables {
+        checker.check_table(table);
+    }
+    checker.table = VIEWS.into();
+    views.retain_mut(|sql| {
+        let name = defined_by(sql, "create view").unwrap_or_default();
+        checker.reprint(sql, fragment::view, &format!("View {name:.63}"))
+    });
+    checked
+}
+
+struct Checker<'a> {
+    /// The table under which omissions are listed.
+    table: String,
+    omitted: &'a mut Vec<RefusedConstraint>,
+    omitted_types: BTreeSet<String>,
+}
+
+impl Checker<'_> {
+    fn omit(&mut self, subject: &str, rejection: &Rejection, repair: &str) {
+        self.omitted.push(RefusedConstraint {
+            table: self.table.clone(),
+            constraint: subject.into(),
+            reason: rejection.to_string(),
+            repair: repair.into(),
+        });
+    }
+
+    /// Replaces `sql` with its printed form. Returns false if the caller must remove it instead.
+    fn reprint(
+        &mut self,
+        sql: &mut String,
+        print: impl FnOnce(&str) -> Result<String, Rejection>,
+        subject: &str,
+    ) -> bool {
+        print(sql)
+            .map(|printed| *sql = printed)
+            .map_err(|rejection| self.omit(subject, &rejection, LEAVE_OUT))
+            .is_ok()
+    }
+
+    fn check_prerequisites(&mut self, statements: &mut Vec<String>) {
+        let mut created = Vec::new();
+        statements.retain_mut(|sql| {
+            let name = defined_by(sql, "create type").or_else(|| defined_by(sql, "create domain"));
+            let subject = match &name {
+                Some(name) => format!("Type {name:.63}"),
+                None => "A sequence, or a change to a type".into(),
+            };
+            let is_kept =
+                self.reprint(sql, |sql| fragment::prerequisite(sql, &mut created), &subject);
+            self.omitted_types.extend(name.filter(|_| !is_kept));
+            is_kept
+        });
+    }
+
+    fn check_table(&mut self, table: &mut Table) {
+        let Table { name, columns, indexes, foreign_keys, checks, rows: _, bytes: _, sample: _ } =
+            table;
+        self.table.clone_from(name);
+        for column in columns {
+            self.check_column(column);
+        }
+        indexes.retain_mut(|index| self.check_index(index));
+        for relation in foreign_keys {
+            self.check_foreign_key(relation);
+        }
+        let mut number = 0;
+        checks.retain_mut(|condition| {
+            number += 1;
+            self.reprint(condition, fragment::expression, &format!("CHECK constraint {number}"))
+        });
+    }
+
+    fn check_column(&mut self, column: &mut Column) {
+        let Column {
+            name,
+            sql_type,
+            kind,
+            enum_labels,
+            default,
+            generated,
+            not_null: _,
+            is_serial: _,
+            stats: _,
+        } = column;
+        let printed_type = match self.omitted_types.contains(&base_name(sql_type)) {
+            true => Err(Rejection::Syntax),
+            false => fragment::data_type(sql_type),
+        };
+        *sql_type = printed_type.unwrap_or_else(|rejection| {
+            let substitute = widest(*kind);
+            self.omit(&format!("Type of {name}"), &rejection, &format!("Use {substitute}."));
+            substitute.into()
+        });
+        for (role, expression) in [("Default", default), ("Generated value", generated)] {
+            let subject = format!("{role} of {name}");
+            expression.take_if(|sql| !self.reprint(sql, fragment::expression, &subject));
+        }
+        if enum_labels.iter().any(|label| label.contains('\0')) {
+            enum_labels.retain(|label| !label.contains('\0'));
+            self.omit(&format!("A label of {name}"), &Rejection::Character, LEAVE_OUT);
+        }
+    }
+
+    /// Without its predicate, a unique index would refuse valid rows, so it is omitted as a whole.
+    fn check_index(&mut self, index: &mut Index) -> bool {
+        let Index { name, expression, predicate, columns: _, is_unique: _, is_primary: _ } = index;
+        let subject = format!("Index {name}");
+        expression.as_mut().is_none_or(|sql| self.reprint(sql, fragment::index_keys, &subject))
+            && predicate
+                .as_mut()
+                .is_none_or(|sql| self.reprint(sql, fragment::expression, &subject))
+    }
+
+    fn check_foreign_key(&mut self, relation: &mut Relation) {
+        let Relation {
+            columns,
+            actions,
+            name: _,
+            table: _,
+            parent: _,
+            parent_columns: _,
+            evidence: _,
+        } = relation;
+        let subject = format!("Actions of FOREIGN KEY ({})", columns.join(", "));
+        if !self.reprint(actions, fragment::foreign_key_actions, &subject) {
+            actions.clear();
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Parses the SQL fragments of an input and prints them again.
+//!
+//! A default, a CHECK condition or a type is text from a schema file or a share link, so it may be
+//! hostile. Pasted into `DEFAULT (…)`, the text `1); \! rm x` would end the statement and start a
+//! shell. Searching the text for such tricks is not enough, because our lexer, psql's and the
+//! server's disagree on backticks, NUL, carriage returns in comments and more.
+//!
+//! A fragment therefore passes three steps, and none of its original text is copied:
+//!
+//! 1. `tokens` decodes it into names, strings, numbers and operators, and drops its comments.
+//! 2. The engine's parser must read these tokens as exactly one expression, type or statement, and
+//!    `functions` must know everything that they call.
+//! 3. The tokens are printed in a form that every reader divides in the same way.
+//!
+//! For example, ``lower(`a`) /* x */ <> $$b\$$`` becomes `lower("a") <> E'b\\'`. The tokens are
+//! printed instead of the syntax tree, because the tree holds the engine's rewritten form of many
+//! constructs, whereas an export should keep the user's.
+//!
+//! Invariant: printing is idempotent, so checking a schema a second time changes nothing.
+
+mod functions;
+mod tokens;
+
+pub use functions::{is_harmless_function, is_system_relation};
+
+use alloc::{format, string::String, vec::Vec};
+use core::fmt;
+use shardlab_sql::Dialect;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::type_ddl::{TypeAction, TypeChange};
+use tokens::{Kind, Token, print, split_at_commas, tokenize};
+
+/// The words of a foreign key's MATCH, ON DELETE, ON UPDATE and DEFERRABLE clauses.
+const ACTION_WORDS: &str = "action cascade default deferrable deferred delete full immediate \
+    initially match no not null on restrict set simple update";
+
+/// The operators that the engine's parser needs to see. See `for_parser`.
+const BASIC_OPERATORS: &str = "+ - * / % ^ = < > <= >= <> != || =>";
+
+/// The reason why a fragment cannot be exported.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Rejection {
+    /// The text is not exactly one fragment of the expected kind.
+    Syntax,
+    /// A string or a name has a character that it cannot have on the target.
+    Character,
+    /// The fragment calls this function, or reads this system catalog.
+    Unsafe(String),
+}
+
+/// Formats a complete sentence that quotes no literal.
+impl fmt::Display for Rejection {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Syntax => write!(formatter, "Shardlab cannot parse it as PostgreSQL's SQL."),
+            Self::Character => {
+                write!(formatter, "It has a NUL character, or a name with a control character.")
+            }
+            Self::Unsafe(name) => write!(
+                formatter,
+                "It uses {name}, which is not known to be harmless when a superuser runs it."
+            ),
+        }
+    }
+}
+
+type Result<T> = core::result::Result<T, Rejection>;
+
+/// A default, a condition or a generated value.
+pub(crate) fn expression(text: &str) -> Result<String> {
+    let tokens = tokenize(text)?;
+    check_expression(&tokens)?;
+    Ok(print(&tokens))
+}
+
+/// A type with its modifiers, such as `numeric(8, 2)[]`.
+pub(crate) fn data_type(text: &str) -> Result<String> {
+    let tokens = tokenize(text)?;
+    parse_between("select cast(null as", &tokens, ")")?;
+    Ok(print(&tokens))
+}
+
+/// The keys of an expression index, each with its optional operator class and order.
+pub(crate) fn index_keys(text: &str) -> Result<String> {
+    let tokens = tokenize(text)?;
+    for mut key in split_at_commas(&tokens) {
+        for options in ["first last", "nulls", "asc desc"] {
+            if let [rest @ .., last] = key
+                && last.is_any(options)
+            {
+                key = rest;
+            }
+        }
+        if let [rest @ .., class] = key
+            && !rest.is_empty()
+            && class.name().is_some_and(|name| name.ends_with("_ops"))
+        {
+            key = rest;
+        }
+        check_expression(key)?;
+    }
+    Ok(print(&tokens))
+}
+
+/// The clauses that follow the referenced columns of a foreign key.
+pub(crate) fn foreign_key_actions(text: &str) -> Result<String> {
+    let tokens = tokenize(text)?;
+    // Other words could add a second action to the ALTER TABLE, except in SET NULL (columns).
+    if !tokens
+        .iter()
+        .all(|token| token.depth > 0 || token.is_any(ACTION_WORDS) || token.is_any("( )"))
+    {
+        return Err(Rejection::Syntax);
+    }
+    parse_between("alter table t add foreign key (a) references p (a)", &tokens, "")?;
+    Ok(print(&tokens))
+}
+
+/// A statement that defines an enum, a domain or a sequence. It may alter only the `created` types,
+/// to which it adds its own, because a superuser could also alter PostgreSQL's.
+pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<String> {
+    let tokens = tokenize(text)?;
+    functions::check_calls(&tokens)?;
+    match parse_between("", &tokens, "")? {
+        Statement::DefineSequence(sequence) if sequence.is_new => {}
+        Statement::Type(statement) => match &statement.action {
+            TypeAction::CreateEnum(name, _) | TypeAction::CreateDomain(name, ..) => {
+                created.push(name.text.clone());
+            }
+            TypeAction::Alter(name, change) if created.contains(&name.text) => match change {
+                TypeChange::Owner => return Err(Rejection::Syntax),
+                TypeChange::Rename(new_name) => created.push(new_name.text.clone()),
+                _ => {}
+            },
+            _ => return Err(Rejection::Syntax),
+        },
+        _ => return Err(Rejection::Syntax),
+    }
+    Ok(print(&tokens))
+}
+
+/// A CREATE VIEW statement.
+pub(crate) fn view(text: &str) -> Result<String> {
+    let tokens = tokenize(text)?;
+    let Statement::CreateView(_) = parse_between("", &tokens, "")? else {
+        return Err(Rejection::Syntax);
+    };
+    functions::check_calls(&tokens)?;
+    functions::check_relations(&tokens)?;
+    Ok(print(&tokens))
+}
+
+/// A logged query or DML statement, for a real server. The caller must also have run it on the
+/// simulated database, which has none of the functions that reach files or other connections.
+pub fn logged_statement(text: &str) -> Result<String> {
+    let tokens = tokenize(text)?;
+    functions::check_for_administration(&tokens)?;
+    match parse_between("", &tokens, "")? {
+        Statement::Query(_)
+        | Statement::Insert(_)
+        | Statement::Update(_)
+        | Statement::Delete(_) => Ok(print(&tokens)),
+        _ => Err(Rejection::Syntax),
+    }
+}
+
+/// The value of a fragment that is exactly one string.
+pub(crate) fn string_value(text: &str) -> Option<String> {
+    let [token] = <[Token; 1]>::try_from(tokenize(text).ok()?).ok()?;
+    (token.kind == Kind::String).then_some(token.text)
+}
+
+fn check_expression(tokens: &[Token]) -> Result<()> {
+    // In parentheses, a list or a query would also parse.
+    let is_query = tokens.iter().any(|token| token.is_any("select table"))
+        || tokens.first().is_some_and(|token| token.is_any("with"));
+    if tokens.is_empty() || is_query || split_at_commas(tokens).count() > 1 {
+        return Err(Rejection::Syntax);
+    }
+    parse_between("select (", tokens, ")")?;
+    functions::check_calls(tokens)
+}
+
+/// Parses the one statement in which `tokens` stand between two fixed texts. The tokens cannot
+/// leave their place, because their brackets are balanced and they have no semicolon.
+fn parse_between(before: &str, tokens: &[Token], after: &str) -> Result<Statement> {
+    let sql = format!("{before} {} {after}", print(&for_parser(tokens)));
+    parse_one(&sql).ok_or(Rejection::Syntax)
+}
+
+fn parse_one(sql: &str) -> Option<Statement> {
+    let statements = shardlab_sql::parse::parse(sql, Dialect::Postgres).ok()?;
+    let [(statement, _)] = <[_; 1]>::try_from(statements).ok()?;
+    Some(statement)
+}
+
+/// The parser refuses what the engine cannot run, although the target can. This replaces such
+/// syntax by syntax of the same structure.
+fn for_parser(mut tokens: &[Token]) -> Vec<Token> {
+    let mut simplified = Vec::new();
+    loop {
+        tokens = match tokens {
+            [] => return simplified,
+            [keyword, name, rest @ ..] if keyword.is_any("collate") && name.name().is_some() => {
+                rest
+            }
+            [name, arrow, rest @ ..] if name.name().is_some() && arrow.is_any("=>") => rest,
+            [token, rest @ ..] => {
+                let text = match token.kind {
+                    Kind::Operator if !token.is_any(BASIC_OPERATORS) => "+",
+                    Kind::Word if token.is_any("current_time") => "current_timestamp",
+                    Kind::Word if token.is_any("make_interval") => "concat",
+                    _ => &token.text,
+                };
+                simplified.push(Token { text: text.into(), ..*token });
+                rest
+            }
+        };
+    }
+}

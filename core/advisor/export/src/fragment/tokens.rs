@@ -1,0 +1,151 @@
+//! Decodes a fragment into tokens, and prints tokens so that all lexers read them alike.
+
+use super::{Rejection, Result, parse_one};
+use crate::quote::{identifier, is_valid_name, postgres_literal};
+use alloc::string::{String, ToString};
+use alloc::{format, vec::Vec};
+use shardlab_sql::Dialect;
+use shardlab_sql::parse::ast::{ExprKind, QueryTerm, SelectItem};
+use shardlab_sql::parse::lexemes;
+use shardlab_sql::parse::statement::Statement;
+
+/// PostgreSQL's operator characters, without the backtick.
+const OPERATOR_CHARACTERS: &str = "+-*/<>=~!@#%^&|?";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// A keyword or an unquoted name.
+    Word,
+    QuotedName,
+    String,
+    Number,
+    Operator,
+    /// A bracket, a comma, a full stop or `::`. None of them merges with a neighboring token.
+    Punctuation,
+    /// The separator in an array slice. psql would take `:name` for a variable.
+    Colon,
+}
+
+/// A token of a fragment. There is none for a semicolon, a backslash or a parameter.
+pub(super) struct Token {
+    pub kind: Kind,
+    /// Without quotes and escapes.
+    pub text: String,
+    /// The number of brackets around the token. A bracket is not inside itself.
+    pub depth: usize,
+    /// Whether the source had white space or a comment before the token.
+    pub follows_space: bool,
+}
+
+impl Token {
+    /// Whether this is one of the keywords or symbols in a list that is separated by spaces.
+    pub(super) fn is_any(&self, list: &str) -> bool {
+        !matches!(self.kind, Kind::QuotedName | Kind::String)
+            && list.split(' ').any(|word| word.eq_ignore_ascii_case(&self.text))
+    }
+
+    /// The name that PostgreSQL would look up.
+    pub(super) fn name(&self) -> Option<String> {
+        match self.kind {
+            Kind::Word => Some(self.text.to_ascii_lowercase()),
+            Kind::QuotedName => Some(self.text.clone()),
+            _ => None,
+        }
+    }
+}
+
+/// Fails unless every bracket is closed by its counterpart.
+pub(super) fn tokenize(text: &str) -> Result<Vec<Token>> {
+    let (mut tokens, mut expected_brackets, mut previous_end) = (Vec::new(), Vec::new(), None);
+    for lexeme in lexemes(text, Dialect::Postgres).map_err(|_| Rejection::Syntax)? {
+        if matches!(lexeme, ")" | "]") && expected_brackets.pop() != Some(lexeme) {
+            return Err(Rejection::Syntax);
+        }
+        let (kind, text) = decode(lexeme)?;
+        let range = lexeme.as_bytes().as_ptr_range();
+        let follows_space = previous_end.replace(range.end) != Some(range.start);
+        tokens.push(Token { kind, text, depth: expected_brackets.len(), follows_space });
+        match lexeme {
+            "(" => expected_brackets.push(")"),
+            "[" => expected_brackets.push("]"),
+            _ => {}
+        }
+    }
+    if expected_brackets.is_empty() { Ok(tokens) } else { Err(Rejection::Syntax) }
+}
+
+/// Each class is recognized by its own characters, so a lexer that accepts more changes nothing.
+fn decode(lexeme: &str) -> Result<(Kind, String)> {
+    let is_made_of = |is_allowed: fn(char) -> bool| lexeme.chars().all(is_allowed);
+    let kind = match lexeme {
+        "(" | ")" | "[" | "]" | "," | "." | "::" => Kind::Punctuation,
+        ":" => Kind::Colon,
+        _ if is_made_of(|symbol| OPERATOR_CHARACTERS.contains(symbol))
+            && !lexeme.contains("--")
+            && !lexeme.contains("/*") =>
+        {
+            Kind::Operator
+        }
+        _ if lexeme.starts_with(|first: char| first.is_ascii_digit() || first == '.') => {
+            return Ok((Kind::Number, decode_number(lexeme).ok_or(Rejection::Syntax)?));
+        }
+        _ if !lexeme.starts_with('$')
+            && is_made_of(|letter| letter.is_alphanumeric() || "_$".contains(letter)) =>
+        {
+            Kind::Word
+        }
+        _ => return decode_quoted(lexeme),
+    };
+    Ok((kind, lexeme.into()))
+}
+
+/// PostgreSQL 15 has no hexadecimal integers.
+fn decode_number(lexeme: &str) -> Option<String> {
+    match lexeme.to_ascii_lowercase().strip_prefix("0x") {
+        Some(digits) => Some(u128::from_str_radix(digits, 16).ok()?.to_string()),
+        None => lexeme.parse::<f64>().is_ok().then(|| lexeme.into()),
+    }
+}
+
+/// Lets the parser expand the many forms of quotes and escapes.
+fn decode_quoted(lexeme: &str) -> Result<(Kind, String)> {
+    let Some(Statement::Query(query)) = parse_one(&format!("select {lexeme}")) else {
+        return Err(Rejection::Syntax);
+    };
+    let QueryTerm::Select(select) = &query.first else { return Err(Rejection::Syntax) };
+    let [SelectItem::Expr(item, None)] = &*select.items else { return Err(Rejection::Syntax) };
+    let (kind, text) = match &item.kind {
+        ExprKind::Literal(value) => (Kind::String, value.to_text(Dialect::Postgres)),
+        ExprKind::Column { table: None, name } => (Kind::QuotedName, name.text.clone()),
+        _ => return Err(Rejection::Syntax),
+    };
+    let is_valid = if kind == Kind::String { !text.contains('\0') } else { is_valid_name(&text) };
+    if is_valid { Ok((kind, text)) } else { Err(Rejection::Character) }
+}
+
+/// Separates the tokens by spaces, so that no two can merge into a comment, a prefixed string or a
+/// psql variable. Only punctuation stays as close to its neighbors as it was.
+pub(super) fn print(tokens: &[Token]) -> String {
+    let mut sql = String::new();
+    let mut previous = None;
+    for token in tokens {
+        if let Some(previous) = previous.replace(token.kind) {
+            let pair = [previous, token.kind];
+            let may_touch = pair.contains(&Kind::Punctuation) && !pair.contains(&Kind::Colon);
+            if token.follows_space || !may_touch {
+                sql.push(' ');
+            }
+        }
+        match token.kind {
+            Kind::QuotedName => sql += &identifier(&token.text),
+            Kind::String => sql += &postgres_literal(&token.text),
+            _ => sql += &token.text,
+        }
+    }
+    sql
+}
+
+/// Splits at the commas outside all brackets.
+pub(super) fn split_at_commas(tokens: &[Token]) -> impl Iterator<Item = &[Token]> {
+    tokens.split(|token| token.depth == 0 && token.is_any(","))
+}

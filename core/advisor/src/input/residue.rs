@@ -1,0 +1,198 @@
+//! Removes the values that are left in a template after its literals have become parameters.
+//!
+//! Templates appear in reports and share links, so they must hold no data. The tokens of one
+//! statement do not always show what is data, but the schema and the parser do:
+//!
+//! - In `email = "jane@example.org"` from a file of unknown dialect, the quotes enclose either a
+//!   name or one of MySQL's strings. A quoted name that nothing defines is replaced.
+//! - In `ORDER BY 4711 = id` and in MySQL's `CHAR(74, 97)`, a number stands where a position or a
+//!   type modifier could. Such a number becomes one more parameter.
+//! - If a log was cut or its quotes were misread, the words of a string lie outside any quotes.
+//!   The statement then fails to parse, and it keeps only its keywords and the schema's names.
+
+use super::recorder::OVERFLOW_TEMPLATE;
+use super::scanner::{Class, Token, scan};
+use super::template::rewrite;
+use crate::access;
+use crate::export::fragment::is_harmless_function;
+use crate::model::{Schema, Workload};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, string::String, vec::Vec};
+use shardlab_sql::Dialect;
+use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS};
+use shardlab_sql::value::Type;
+
+const HIDDEN: &str = "hidden";
+/// Aliases such as `o` and `t1` make a statement readable, and are too short to be secrets.
+const MAX_ALIAS_BYTES: usize = 2;
+/// Enough for any position and for `varchar(65535)`.
+const MAX_SYNTAX_DIGITS: usize = 5;
+/// A quoted word after one of these is a name in every dialect.
+const WORDS_BEFORE_NAME: [&str; 9] =
+    [".", "::", "as", "collate", "constraint", "into", "join", "update", "with"];
+/// The keywords that the parser does not reserve, and those of the syntax that it lacks.
+const OTHER_KEYWORDS: &str = "against boolean call collate conflict current delayed div do \
+    duplicate excluded execute false first force ignore index key last lock locked match matched \
+    merge mod mode next nothing nowait nulls of only partition public quick recursive regexp rows \
+    separator share similar skip straight_join system tablesample ties true upsert use window xor";
+
+pub(super) fn remove(schema: &Schema, workload: &mut Workload) {
+    let names = schema_names(schema);
+    let parses = access::syntax_check(schema);
+    let mut added_arguments = Vec::new();
+    for template in &mut workload.templates {
+        let (sql, numbers) = extract_numbers(&hide_quoted_strings(&template.sql, &names));
+        // `#` starts a comment in MySQL, and is an operator in PostgreSQL.
+        let is_readable =
+            sql == OVERFLOW_TEMPLATE || parses(&sql) && !has_comment_text(&sql, &names);
+        template.sql = if is_readable { sql } else { hide_words(&sql, &names, &parses) };
+        added_arguments.push(numbers);
+    }
+    for call in workload.sample.iter_mut().flatten() {
+        call.arguments.extend_from_slice(&added_arguments[call.template]);
+    }
+}
+
+/// The names of the tables and columns, and those in the definitions of types and views, in lower
+/// case.
+fn schema_names(schema: &Schema) -> BTreeSet<String> {
+    let definitions = schema.prerequisites.iter().chain(&schema.views);
+    let mut names: Vec<_> =
+        definitions.flat_map(|sql| scan(sql)).filter_map(|token| token.name()).collect();
+    for table in &schema.tables {
+        names.push(table.name.clone());
+        names.extend(table.columns.iter().map(|column| column.name.clone()));
+    }
+    names.iter().map(|name| name.to_lowercase()).collect()
+}
+
+fn hide_quoted_strings(sql: &str, schema_names: &BTreeSet<String>) -> String {
+    let own_names = certain_names(sql);
+    let mut numbers = BTreeMap::new();
+    rewrite(sql, |token| {
+        let text = token.name().filter(|_| token.class == Class::QuotedName)?;
+        if own_names.contains(&text) || schema_names.contains(&text.to_lowercase()) {
+            return None;
+        }
+        let next = numbers.len() + 1;
+        Some(format!("\"{HIDDEN}{}\"", numbers.entry(text).or_insert(next)))
+    })
+}
+
+/// The names that a statement uses at least once where a string could not stand.
+fn certain_names(sql: &str) -> BTreeSet<String> {
+    let tokens: Vec<_> = scan(sql).collect();
+    let (mut names, mut is_in_insert_target, mut depth) = (BTreeSet::new(), false, 0);
+    for (position, token) in tokens.iter().enumerate().skip(1) {
+        let (previous, next) = (tokens[position - 1], tokens.get(position + 1));
+        depth += previous.nesting();
+        is_in_insert_target = (is_in_insert_target || previous.is("into"))
+            && !previous.is_any(&[")", "values", "value", "select", "set"]);
+        // Within parentheses, FROM may belong to a function, as in `trim("x" FROM "y")`.
+        let is_table =
+            previous.is("from") && depth == 0 && !tokens[position.saturating_sub(2)].is("distinct");
+        let is_name = token.class == Class::Word
+            || is_in_insert_target
+            || is_table
+            || previous.is_any(&WORDS_BEFORE_NAME)
+            || next.is_some_and(|next| next.is_any(&[".", "("]));
+        names.extend(token.name().filter(|_| is_name));
+    }
+    names
+}
+
+/// Replaces the numbers that are values with further parameters, and returns them in their order.
+fn extract_numbers(sql: &str) -> (String, Vec<String>) {
+    let tokens: Vec<_> = scan(sql).collect();
+    let parameters =
+        tokens.iter().filter_map(|token| token.text.strip_prefix('$')?.parse::<usize>().ok());
+    let last_parameter = parameters.max().unwrap_or(0);
+    let (mut numbers, mut position) = (Vec::new(), 0);
+    let sql = rewrite(sql, |token| {
+        position += 1;
+        if token.class != Class::Number || is_syntax(&tokens, position - 1) {
+            return None;
+        }
+        numbers.push(token.text.into());
+        Some(format!("${}", last_parameter + numbers.len()))
+    });
+    (sql, numbers)
+}
+
+/// Whether a number that `parameterize` has kept really is a position or a type modifier.
+fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
+    let digits = tokens[position].text;
+    let is_operand = tokens.get(position + 1).is_some_and(|next| match next.class {
+        Class::Symbol => !next.is_any(&[",", ")"]),
+        _ => next.is_any(&["in", "between", "is", "not", "like", "and", "or"]),
+    });
+    let mut earlier = tokens[..position]
+        .iter()
+        .rev()
+        .skip_while(|token| token.class == Class::Number || token.is(","));
+    // MySQL has functions with the names of these types.
+    let is_argument = earlier.next().is_some_and(|token| token.is("("))
+        && earlier.next().is_some_and(|token| token.is_any(&["char", "time", "timestamp"]))
+        && !earlier.next().is_some_and(|token| token.is_any(&["::", "as"]));
+    digits.len() <= MAX_SYNTAX_DIGITS
+        && digits.bytes().all(|digit| digit.is_ascii_digit())
+        && !is_operand
+        && !is_argument
+}
+
+fn is_known_word(word: &str, schema_names: &BTreeSet<String>) -> bool {
+    let word = word.to_lowercase();
+    let mut keywords =
+        RESERVED_KEYWORDS.into_iter().chain(STATEMENT_KEYWORDS).chain(OTHER_KEYWORDS.split(' '));
+    word.len() <= MAX_ALIAS_BYTES
+        || schema_names.contains(&word)
+        || keywords.any(|keyword| keyword == word)
+        || Type::from_name(&word, Dialect::Postgres).is_some()
+        || is_harmless_function(&word)
+}
+
+fn has_comment_text(sql: &str, schema_names: &BTreeSet<String>) -> bool {
+    let tokens: Vec<_> = scan(sql).collect();
+    tokens.iter().enumerate().any(|(position, token)| {
+        let is_unknown =
+            |word: &Token<'_>| word.class == Class::Word && !is_known_word(word.text, schema_names);
+        token.is("#")
+            && tokens.get(position + 1).is_some_and(is_unknown)
+            && !tokens.get(position + 2).is_some_and(|next| next.is_any(&[".", "("]))
+    })
+}
+
+/// In a statement that cannot be read, hides everything but keywords, the schema's names, the
+/// aliases of its tables and the name of a called procedure.
+fn hide_words(sql: &str, schema_names: &BTreeSet<String>, parses: impl Fn(&str) -> bool) -> String {
+    let tokens: Vec<_> = scan(sql).collect();
+    let is_known =
+        |token: &Token<'_>| token.name().is_some_and(|name| is_known_word(&name, schema_names));
+    let mut own_names = BTreeSet::new();
+    if let [command, procedure, ..] = &tokens[..]
+        && command.is_any(&["call", "execute"])
+    {
+        own_names.insert(procedure.text);
+    }
+    for window in tokens.windows(3) {
+        let is_column = window[2].name().is_some_and(|name| schema_names.contains(&name));
+        own_names.extend((window[1].is(".") && is_column).then_some(window[0].text));
+    }
+    let replace_with = |substitute: &str| {
+        rewrite(sql, |token| {
+            let is_kept = match token.class {
+                Class::Word | Class::QuotedName => {
+                    is_known(token) || own_names.contains(token.text)
+                }
+                // The scanner reads the letters after a parameter as a part of it.
+                Class::Parameter => token.text[1..].parse::<u16>().is_ok(),
+                Class::Symbol => true,
+                _ => false,
+            };
+            (!is_kept).then(|| substitute.into())
+        })
+    };
+    // A word keeps the parser's complaint meaningful, but must not make the statement valid.
+    let hidden = replace_with(HIDDEN);
+    if parses(&hidden) { replace_with("…") } else { hidden }
+}
