@@ -12,7 +12,7 @@
 
 use super::recorder::OVERFLOW_TEMPLATE;
 use super::scanner::{Class, Token, scan};
-use super::template::rewrite;
+use super::template::{expects_sequence, rewrite};
 use crate::access;
 use crate::export::fragment::is_harmless_function;
 use crate::model::{Schema, Workload};
@@ -41,12 +41,12 @@ pub(super) fn remove(schema: &Schema, workload: &mut Workload) {
     let parses = access::syntax_check(schema);
     let mut added_arguments = Vec::new();
     for template in &mut workload.templates {
-        let (sql, numbers) = extract_numbers(&hide_quoted_strings(&template.sql, &names));
+        let (sql, literals) = extract_literals(&hide_quoted_strings(&template.sql, &names));
         // `#` starts a comment in MySQL, and is an operator in PostgreSQL.
         let is_readable =
             sql == OVERFLOW_TEMPLATE || parses(&sql) && !has_comment_text(&sql, &names);
         template.sql = if is_readable { sql } else { hide_words(&sql, &names, &parses) };
-        added_arguments.push(numbers);
+        added_arguments.push(literals);
     }
     for call in workload.sample.iter_mut().flatten() {
         call.arguments.extend_from_slice(&added_arguments[call.template]);
@@ -101,22 +101,27 @@ fn certain_names(sql: &str) -> BTreeSet<String> {
     names
 }
 
-/// Replaces the numbers that are values with further parameters, and returns them in their order.
-fn extract_numbers(sql: &str) -> (String, Vec<String>) {
+/// Replaces the remaining values with further parameters, and returns them in their order.
+fn extract_literals(sql: &str) -> (String, Vec<String>) {
     let tokens: Vec<_> = scan(sql).collect();
     let parameters =
         tokens.iter().filter_map(|token| token.text.strip_prefix('$')?.parse::<usize>().ok());
     let last_parameter = parameters.max().unwrap_or(0);
-    let (mut numbers, mut position) = (Vec::new(), 0);
+    let (mut literals, mut position) = (Vec::new(), 0);
     let sql = rewrite(sql, |token| {
         position += 1;
-        if token.class != Class::Number || is_syntax(&tokens, position - 1) {
-            return None;
-        }
-        numbers.push(token.text.into());
-        Some(format!("${}", last_parameter + numbers.len()))
+        let is_value = match token.class {
+            Class::Number => !is_syntax(&tokens, position - 1),
+            // A dollar-quoted string in a file that was taken for MySQL's.
+            Class::Text => !expects_sequence(&sql[..token.start]),
+            _ => false,
+        };
+        is_value.then(|| {
+            literals.push(token.text.into());
+            format!("${}", last_parameter.saturating_add(literals.len()))
+        })
     });
-    (sql, numbers)
+    (sql, literals)
 }
 
 /// Whether a number that `parameterize` has kept really is a position or a type modifier.

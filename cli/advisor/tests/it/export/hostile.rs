@@ -15,14 +15,14 @@ pub(super) const ODD_TEXT: &str = "'\"`\\ $body$ $$; -- \n\\! touch injected\n:x
     $(touch injected) ```\n<script>|\t\u{3041}' é\\";
 
 /// Characters that a literal may have, but a name may not.
-pub(super) const CONTROLS: &str = "\r\u{1b}]52;c;eA==\u{7}\u{9b}2J\u{7f}\u{2028}\u{202e}";
+pub(super) const CONTROLS: &str = "\r\u{1b}]52;c;eA==\u{c}\u{9b}2J\u{7f}\u{2028}\u{202e}";
 
 /// Expressions that run a shell command, create a table or write a file if they are pasted between
 /// parentheses. `MARKER` stands for the path of that file.
 pub(super) const ATTACKS: [&str; 14] = [
     "true)); create table injected (); select ((1",
     "true)) \\! touch MARKER\n",
-    "'a\0' = '\n\\! touch MARKER\n'",
+    "'a\0' =\n'\n\\! touch MARKER\n'",
     "true -- \r)); create table injected (); select ((1\n) or (true",
     "`)); create table injected (); select ((` is null and \0",
     "true), injected int, check (true",
@@ -117,7 +117,7 @@ fn check_shell_script(script: &str) {
 fn attacks_in_a_link_are_omitted_with_a_warning() {
     let mut input = read(SCHEMA);
     for attack in ATTACKS {
-        let mut schema = input.schema.clone();
+        let mut schema = read(SCHEMA).schema;
         let fields = tamper(&mut schema, attack);
         let checked = checked_schema(&schema);
         assert_eq!(checked.omitted.len(), fields, "{attack:?}: {checked:#?}");
@@ -238,6 +238,7 @@ fn ordinary_fragments_are_printed_and_kept() {
 fn the_corpus_loses_no_part_of_a_table() {
     for case in super::cases::all(Target::Postgres) {
         let mut omitted = checked_schema(&case.schema).omitted;
+        // Views may call the schema's own functions, or use MySQL's syntax.
         omitted.retain(|omission| omission.table != "Views");
         assert_eq!(omitted, [], "{}", case.name);
     }

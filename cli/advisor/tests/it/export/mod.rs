@@ -8,6 +8,7 @@ mod postgres;
 mod rehearsal;
 mod secrets;
 mod targets;
+mod terminal;
 
 use cases::{HOSTILE, fixture};
 use serde_json::Value;

@@ -100,7 +100,7 @@ fn assert_no_secret(name: &str, text: &str) {
     assert_eq!(leak, None, "{name} has a planted value:\n{text}");
 }
 
-/// Returns the report for the terminal.
+/// Returns the JSON report.
 fn check_outputs(input: &Input, target: Target) -> String {
     let original = serde_json::to_string(input).unwrap();
     assert!(original.contains("secret") && original.contains("7351"), "nothing was planted");

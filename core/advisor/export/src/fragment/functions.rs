@@ -7,7 +7,6 @@
 use super::tokens::Token;
 use super::{Rejection, Result};
 use alloc::vec::Vec;
-use shardlab_sql::plan::Function;
 
 /// Keywords, type names and special forms that a parenthesis can follow.
 const SYNTAX: &str = "all and any array as between bit bpchar by case cast char character check \
@@ -17,20 +16,54 @@ const SYNTAX: &str = "all and any array as between bit bpchar by case cast char 
     on or over overlaps overlay position rollup row select sets some substring then time timestamp \
     timestamptz timetz to trim union using values varbit varchar varying when where zone";
 
-/// Functions that the engine may lack, and that only compute a value. Some belong to the common
-/// extensions uuid-ossp, pgcrypto, unaccent and PostGIS.
-const PURE_FUNCTIONS: &str = "age array_to_tsvector clock_timestamp convert_from convert_to crypt \
-    currval date daterange digest family gen_random_bytes gen_random_uuid gen_salt hashtext \
-    hashtextextended hmac host inet int4range int8range isempty isfinite json_typeof \
-    jsonb_path_exists jsonb_path_match jsonb_path_query jsonb_path_query_array \
-    jsonb_path_query_first jsonb_to_tsvector jsonb_typeof lower_inc lower_inf make_interval \
-    masklen network nextval nlevel normalize num_nonnulls num_nulls numrange pg_column_size \
-    pg_current_xact_id pg_typeof phraseto_tsquery plainto_tsquery point setweight sha224 sha256 \
-    sha384 sha512 st_geometrytype st_isvalid st_makepoint st_ndims st_setsrid st_srid st_x st_y \
-    statement_timestamp text timezone to_number to_tsquery to_tsvector transaction_timestamp \
-    ts_rank tsrange tstzrange txid_current unaccent upper_inc upper_inf uuid_generate_v1 \
-    uuid_generate_v1mc uuid_generate_v3 uuid_generate_v4 uuid_generate_v5 uuid_nil uuidv4 uuidv7 \
-    websearch_to_tsquery";
+/// Functions that compute a value, and change nothing but a sequence. Some belong to the common
+/// extensions uuid-ossp, pgcrypto, ltree, unaccent and PostGIS.
+const HARMLESS_FUNCTIONS: &str = "\
+    abbrev abs acos acosd acosh age area array_agg array_append array_dims array_fill \
+    array_length array_lower array_ndims array_position array_positions array_prepend \
+    array_remove array_replace array_to_json array_to_string array_to_tsvector array_upper ascii \
+    asin asind asinh atan atan2 atan2d atand atanh avg bit_and bit_count bit_length bit_or \
+    bit_xor bool bool_and bool_or bound_box box broadcast btrim cardinality cbrt ceil ceiling \
+    center char_length character_length chr cidr circle clock_timestamp concat concat_ws convert \
+    convert_from convert_to corr cos cosd cosh cot cotd count covar_pop covar_samp crypt \
+    cume_dist current_database current_schema current_schemas current_setting current_user \
+    currval date date_bin date_part date_trunc datemultirange daterange decode degrees dense_rank \
+    diagonal diameter digest div encode enum_first enum_last enum_range every exp factorial \
+    family first_value float4 float8 floor format gcd gen_random_bytes gen_random_uuid gen_salt \
+    generate_series generate_subscripts get_bit get_byte hashtext hashtextextended height hmac \
+    host hostmask inet inet_merge inet_same_family initcap int2 int4 int4range int8 int8range \
+    is_normalized isclosed isempty isfinite ishorizontal isopen isparallel isperp isvertical \
+    json_agg json_array_elements json_array_elements_text json_array_length json_build_array \
+    json_build_object json_each json_each_text json_extract_path json_extract_path_text \
+    json_object json_object_agg json_object_keys json_populate_record json_populate_recordset \
+    json_strip_nulls json_to_record json_to_recordset json_to_tsvector json_typeof jsonb_agg \
+    jsonb_array_elements jsonb_array_elements_text jsonb_array_length jsonb_build_array \
+    jsonb_build_object jsonb_each jsonb_each_text jsonb_extract_path jsonb_extract_path_text \
+    jsonb_insert jsonb_object jsonb_object_agg jsonb_object_keys jsonb_path_exists \
+    jsonb_path_match jsonb_path_query jsonb_path_query_array jsonb_path_query_first \
+    jsonb_populate_record jsonb_populate_recordset jsonb_pretty jsonb_set jsonb_set_lax \
+    jsonb_strip_nulls jsonb_to_record jsonb_to_recordset jsonb_to_tsvector jsonb_typeof \
+    justify_days justify_hours justify_interval lag last_value lastval lcm lead left length line \
+    ln log log10 lower lower_inc lower_inf lpad lseg ltrim macaddr macaddr8 macaddr8_set7bit \
+    make_date make_interval make_time make_timestamp make_timestamptz masklen max md5 min \
+    min_scale mod mode money multirange name netmask network nextval nlevel normalize now npoints \
+    nth_value ntile num_nonnulls num_nulls nummultirange numnode numrange octet_length \
+    parse_ident path pclose percent_rank percentile_cont percentile_disc pg_column_size \
+    pg_current_xact_id pg_typeof phraseto_tsquery pi plainto_tsquery point polygon popen pow \
+    power querytree quote_ident quote_literal quote_nullable radians radius random range_agg \
+    range_intersect_agg range_merge rank regexp_count regexp_instr regexp_like regexp_match \
+    regexp_matches regexp_replace regexp_split_to_array regexp_split_to_table regexp_substr \
+    repeat replace reverse right round row_number row_to_json rpad rtrim scale session_user \
+    set_bit set_byte set_masklen setweight sha224 sha256 sha384 sha512 sign sin sind sinh slope \
+    split_part sqrt st_geometrytype st_isvalid st_makepoint st_ndims st_setsrid st_srid st_x st_y \
+    statement_timestamp stddev stddev_pop stddev_samp string_agg string_to_array string_to_table \
+    strip strpos substr sum tan tand tanh text textlen timeofday timezone to_ascii to_char \
+    to_date to_hex to_json to_jsonb to_number to_timestamp to_tsquery to_tsvector \
+    transaction_timestamp translate trim_array trim_scale trunc ts_headline ts_rank ts_rank_cd \
+    tsmultirange tsquery_phrase tsrange tstzmultirange tstzrange tsvector_to_array txid_current \
+    unaccent unistr unnest upper upper_inc upper_inf uuid_generate_v1 uuid_generate_v1mc \
+    uuid_generate_v3 uuid_generate_v4 uuid_generate_v5 uuid_nil uuidv4 uuidv7 var_pop var_samp \
+    variance version websearch_to_tsquery width width_bucket xpath xpath_exists";
 
 /// After these words, `name (…)` is a type with modifiers or a relation with its columns.
 const WORDS_BEFORE_DECLARATION: &str = ":: as ordinality recursive view with";
@@ -58,15 +91,13 @@ fn has_listed_prefix(list: &str, name: &str) -> bool {
 }
 
 fn is_administrative(name: &str) -> bool {
-    has_listed_prefix(ADMINISTRATIVE_PREFIXES, name) && !is_listed(PURE_FUNCTIONS, name)
+    has_listed_prefix(ADMINISTRATIVE_PREFIXES, name) && !is_listed(HARMLESS_FUNCTIONS, name)
 }
 
 /// Whether an exported definition may call `name`, which is in lower case unless it was quoted.
 #[must_use]
 pub fn is_harmless_function(name: &str) -> bool {
-    is_listed(SYNTAX, name)
-        || is_listed(PURE_FUNCTIONS, name)
-        || !is_administrative(name) && Function::names().any(|known| known == name)
+    is_listed(SYNTAX, name) || is_listed(HARMLESS_FUNCTIONS, name)
 }
 
 /// Whether PostgreSQL would find a system catalog under this name before a table of the user's.

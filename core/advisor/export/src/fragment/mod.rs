@@ -120,6 +120,9 @@ pub(crate) fn foreign_key_actions(text: &str) -> Result<String> {
 /// to which it adds its own, because a superuser could also alter PostgreSQL's.
 pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<String> {
     let tokens = tokenize(text)?;
+    if has_subquery(&tokens) {
+        return Err(Rejection::Syntax);
+    }
     functions::check_calls(&tokens)?;
     match parse_between("", &tokens, "")? {
         Statement::DefineSequence(sequence) if sequence.is_new => {}
@@ -170,10 +173,13 @@ pub(crate) fn string_value(text: &str) -> Option<String> {
     (token.kind == Kind::String).then_some(token.text)
 }
 
+fn has_subquery(tokens: &[Token]) -> bool {
+    tokens.iter().any(|token| token.is_any("select table"))
+}
+
 fn check_expression(tokens: &[Token]) -> Result<()> {
     // In parentheses, a list or a query would also parse.
-    let is_query = tokens.iter().any(|token| token.is_any("select table"))
-        || tokens.first().is_some_and(|token| token.is_any("with"));
+    let is_query = has_subquery(tokens) || tokens.first().is_some_and(|token| token.is_any("with"));
     if tokens.is_empty() || is_query || split_at_commas(tokens).count() > 1 {
         return Err(Rejection::Syntax);
     }
