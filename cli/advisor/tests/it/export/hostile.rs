@@ -26,7 +26,7 @@ pub(super) const ATTACKS: [&str; 14] = [
     "true -- \r)); create table injected (); select ((1\n) or (true",
     "`)); create table injected (); select ((` is null and \0",
     "true), injected int, check (true",
-    "true, injected",
+    "true, injected int",
     "(select injected)",
     "'injected",
     "injected = $1",
