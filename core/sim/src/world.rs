@@ -364,6 +364,12 @@ impl<M: Machine> World<M> {
         id
     }
 
+    /// The ID that the next call of [`Self::request`] returns. Each call advances it by one.
+    #[must_use]
+    pub fn next_request_id(&self) -> RequestId {
+        RequestId(self.next_request_id)
+    }
+
     /// Whether a node has just resumed with buffered requests, which a new one must not overtake.
     fn has_queued_request(&self, node: NodeId) -> bool {
         let is_request = |it: &ScheduledEvent<M>| {
@@ -418,6 +424,10 @@ impl<M: Machine> World<M> {
         };
         if let Some(reason) = error {
             slot.last_write_error = Some(reason);
+            // Every queued fence waits for this write too, so its effects must not run either.
+            for fence in slot.pending_writes.iter_mut().filter(|pending| pending.write.is_none()) {
+                fence.deferred_effects.clear();
+            }
             let fault = SimEventKind::Fault(Fault::WriteFailed(reason));
             let cause = self.trace.write(out, self.now, node, cause, fault);
             // Unlike a full disk, an I/O error may leave the write partly or fully applied.

@@ -37,6 +37,12 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.world.now()
     }
 
+    /// See [`World::next_request_id`].
+    #[must_use]
+    pub fn next_request_id(&self) -> shardlab_base::machine::RequestId {
+        self.world.next_request_id()
+    }
+
     #[must_use]
     pub fn cluster_index(&self) -> usize {
         self.cluster_index

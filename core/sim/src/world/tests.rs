@@ -110,6 +110,20 @@ fn crash_drops_fenced_effects() {
 }
 
 #[test]
+fn failed_write_drops_fenced_effects() {
+    let (mut world, mut out) = two_nodes(Duration::millis(500));
+    world.request(NodeId(0), 42, &mut out);
+    world.request(NodeId(0), FENCE_REQUEST, &mut out);
+    let slot = &mut world.nodes[0];
+    slot.pending_writes[0].error = Some(WriteError::Failed);
+    // `Ping` would halt, which drops the fence anyway. Without it, the node ignores the failure.
+    slot.machine = None;
+    run(&mut world, Time(100_000), &mut out);
+    assert!(world.nodes[0].pending_writes.is_empty());
+    assert!(!out.iter().any(|event| matches!(event.kind, SimEventKind::Replied { .. })));
+}
+
+#[test]
 fn crash_drops_pending_write_and_reply() {
     let (mut world, mut out) = two_nodes(Duration::millis(500));
     world.request(NodeId(0), 42, &mut out);
