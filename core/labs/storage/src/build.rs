@@ -2,6 +2,7 @@
 
 use super::bugs::{self, Bug};
 use super::machine::EngineNodeConfig;
+use super::metrics::EngineMetrics;
 use super::preload;
 use super::{Process, Spec, keywords, spec};
 use alloc::format;
@@ -16,7 +17,8 @@ use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
-use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
+use shardlab_sim::Fault;
 
 #[derive(Clone, Copy, Debug)]
 pub struct EngineNode(NodeId);
@@ -128,4 +130,17 @@ impl RequestHooks for Spec {}
 
 impl InspectionHooks for Spec {}
 
-impl MetricHooks for Spec {}
+impl MetricHooks for Spec {
+    fn record_fault(
+        metrics: &mut EngineMetrics,
+        cluster: &ClusterView<'_, Process>,
+        _: NodeId,
+        fault: Fault,
+    ) {
+        match fault {
+            Fault::Crashed | Fault::Halted => metrics.on_crash(cluster.now()),
+            Fault::Wiped => metrics.on_wipe(),
+            _ => {}
+        }
+    }
+}

@@ -53,8 +53,7 @@ fn describe_operation(operation: &CompletedStorageOp) -> (&'static str, String) 
             ("scanned", format!("scans {} starting at key {key}", pluralize(found.len(), "key")))
         }
     };
-    let is_snapshot_scan = operation.mvcc.snapshot_scan_limit.is_some();
-    if is_snapshot_scan {
+    if operation.context.is_snapshot_scan {
         return (kind, format!("the snapshot reader {action} in {latency}"));
     }
     (kind, format!("worker {} {action} in {latency}", worker + 1))

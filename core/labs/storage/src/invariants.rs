@@ -44,22 +44,33 @@ impl Invariant<Process> for StorageInvariant {
     }
 
     fn vacuous_reason(self, input: StorageCheckInput<'_>) -> Option<&'static str> {
-        if self.is_durability() {
-            // The engine opens once at the start and once more per restart.
-            return (input.metrics.start_count < 2).then_some("the engine never restarted");
+        match self.is_durability() {
+            true => input.metrics.durability_untested_reason(),
+            false => input.metrics.reads_untested_reason(),
         }
-        if input.metrics.read_latency.sample_count() == 0 {
-            return Some("no reads completed");
-        }
-        (input.metrics.checked_reads == 0).then_some("the store was empty during every read")
     }
 
     fn describe(self, clusters: &[StorageCheckInput<'_>], _: &NodeTable) -> String {
+        let sum = |counter: fn(&EngineMetrics) -> u64| -> u64 {
+            clusters.iter().map(|input| counter(input.metrics)).sum()
+        };
         let count: u64 = clusters.iter().map(|input| self.violations(*input).count).sum();
         match (self.is_durability(), count) {
-            (true, 0) => String::from("no writes lost"),
+            (true, 0) => match sum(|metrics| metrics.writes_since_recovery) {
+                0 => String::from("no writes lost"),
+                untested => format!(
+                    "no writes lost; not checked: {} since the engine last started",
+                    pluralize(untested, "write")
+                ),
+            },
             (true, _) => format!("{} lost", pluralize(count, "write")),
-            (false, 0) => String::from("no incorrect reads"),
+            (false, 0) => match sum(|metrics| metrics.unchecked_reads) {
+                0 => String::from("no incorrect reads"),
+                unchecked => format!(
+                    "no incorrect reads; not checked: {} that overlapped several writes of one key",
+                    pluralize(unchecked, "read")
+                ),
+            },
             (false, _) => pluralize(count, "incorrect read"),
         }
     }

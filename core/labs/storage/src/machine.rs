@@ -5,7 +5,7 @@
 //! timers, trace events and disk I/O. Effects issued after a `persist` in the same step are held
 //! back until that write completes.
 
-use super::message::{CompletedStorageOp, EngineEvent, MvccInfo, RecoveryReport, Timer};
+use super::message::{CompletedStorageOp, EngineEvent, OpContext, RecoveryReport, Timer};
 use super::workload::EngineWorkload;
 use super::{Message, Request};
 use alloc::boxed::Box;
@@ -38,8 +38,14 @@ pub struct EngineDisk {
 #[derive(Clone, Debug)]
 pub struct WriteBatch(Vec<FileChange>);
 
-/// A worker's current operation and its start time.
-type InFlightOp = Option<(StorageOp, Time)>;
+/// A worker's current operation.
+#[derive(Clone, Copy, Debug)]
+struct InFlightOp {
+    op: StorageOp,
+    started_at: Time,
+    /// The value of `Process::acked_writes` when the operation began.
+    acked_writes_at_start: u64,
+}
 
 #[derive(Clone, Debug)]
 pub struct Process {
@@ -52,9 +58,11 @@ pub struct Process {
     /// The files including writes that are not durable yet.
     files: Files,
     keys: KeyGenerator,
-    workers: Vec<InFlightOp>,
+    workers: Vec<Option<InFlightOp>>,
     pending_reads: Vec<BlockRead>,
     started_ops: u64,
+    /// Number of writes acknowledged since the node started.
+    acked_writes: u64,
     inserted_keys: u32,
     /// Each worker's pending write of a read-modify-write.
     follow_up: Vec<Option<StorageOp>>,
@@ -138,7 +146,8 @@ impl Process {
 
     fn submit(&mut self, worker: u32, op: StorageOp, read_ts: Option<Timestamp>, ctx: Ctx<'_, '_>) {
         let Some(in_flight) = self.workers.get_mut(worker as usize) else { return };
-        *in_flight = Some((op, ctx.now));
+        *in_flight =
+            Some(InFlightOp { op, started_at: ctx.now, acked_writes_at_start: self.acked_writes });
         let mut out = EngineOutput::default();
         match self.mvcc.as_mut().map(|mvcc| mvcc.submit(&mut self.engine, worker, op, read_ts)) {
             Some(Ok(output)) => out = output,
@@ -162,16 +171,19 @@ impl Process {
         }
         for (worker, response, io_cost) in responses {
             let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
-            let Some((op, started_at)) = in_flight else { continue };
+            let Some(InFlightOp { op, started_at, acked_writes_at_start }) = in_flight else {
+                continue;
+            };
             let bytes_written = core::mem::take(&mut self.unreported_bytes_written);
             let bytes_read = core::mem::take(&mut self.unreported_bytes_read);
             let (latency, file_bytes) = (ctx.now.since(started_at), self.files.bytes());
-            let EngineWorkload { workers: snapshot_reader_index, scan_length, .. } =
-                self.config.workload;
-            let mvcc_info = MvccInfo {
+            let context = OpContext {
                 version_count: self.mvcc().map(Mvcc::version_count),
-                snapshot_scan_limit: (worker == snapshot_reader_index).then_some(scan_length),
+                scan_limit: if let StorageOp::Scan { limit, .. } = op { limit } else { 0 },
+                is_snapshot_scan: worker == self.config.workload.workers,
+                overlapping_writes: self.acked_writes - acked_writes_at_start,
             };
+            self.acked_writes += u64::from(op.is_write());
             let completed = CompletedStorageOp {
                 worker,
                 key: op.key(),
@@ -181,7 +193,7 @@ impl Process {
                 bytes_written,
                 bytes_read,
                 file_bytes,
-                mvcc: mvcc_info,
+                context,
             };
             ctx.trace(EngineEvent::Completed(Rc::new(completed)));
             ctx.set_timer(Timer::NextOp { worker }, self.config.workload.think_time);
@@ -266,6 +278,7 @@ impl Machine for Process {
             workers: alloc::vec![None; workers as usize + usize::from(snapshot_window.is_some())],
             pending_reads: Vec::new(),
             started_ops: 0,
+            acked_writes: 0,
             inserted_keys: 0,
             follow_up: alloc::vec![None; workers as usize],
             delivered_write_completions: 0,

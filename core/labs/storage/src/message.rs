@@ -93,18 +93,24 @@ pub struct CompletedStorageOp {
     pub bytes_read: u64,
     /// Current total size of the engine's files.
     pub file_bytes: u64,
-    pub mvcc: MvccInfo,
+    pub context: OpContext,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MvccInfo {
+/// The circumstances of an operation, which the checker and the metrics need to interpret it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OpContext {
     /// Number of stored versions; `None` without MVCC.
     pub version_count: Option<u64>,
-    /// The scan's maximum number of keys. Set only for scans of the open snapshot.
-    pub snapshot_scan_limit: Option<u32>,
+    /// The maximum number of keys that a scan may return; zero for other operations.
+    pub scan_limit: u32,
+    /// Whether the operation scanned the open MVCC snapshot.
+    pub is_snapshot_scan: bool,
+    /// Number of writes that were acknowledged while the operation ran. Unlike the latency, this
+    /// count does not depend on the node's clock.
+    pub overlapping_writes: u64,
 }
 
 /// Excluded from the trace hash, because the operations determine it.
-impl Hash for MvccInfo {
+impl Hash for OpContext {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

@@ -4,12 +4,12 @@
 //! single engine. `seq` is the sequence number of a trace event.
 
 use super::message::{CompletedStorageOp, EngineEvent};
-use super::reference_model::ReferenceModel;
+use super::reference_model::{ReadCheck, ReferenceModel};
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{CommonMetrics, Histogram};
-use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
+use shardlab_storage::disk::{BackgroundEvent, Entry, StorageResponse};
 
 #[derive(Clone, Debug, Default)]
 pub struct EngineMetrics {
@@ -31,8 +31,16 @@ pub struct EngineMetrics {
     latency: Histogram,
     slowest_write: Duration,
     pub point_reads: u64,
-    /// Reads and scans that completed while the reference model held a write to compare with.
+    /// Reads and scans that were compared with an acknowledged write.
     pub(super) checked_reads: u64,
+    /// Reads and scans that overlapped more writes of one key than the reference model retains.
+    pub(super) unchecked_reads: u64,
+    /// Keys that had to survive a recovery, summed over all recoveries.
+    pub(super) recovered_keys: u64,
+    /// Writes acknowledged since the last recovery, which no crash has put to the test.
+    pub(super) writes_since_recovery: u64,
+    /// The engine has crashed and not yet restarted.
+    is_down: bool,
     /// Blocks accessed by point reads.
     pub point_read_blocks: u64,
     pub block_accesses: u64,
@@ -79,7 +87,7 @@ impl EngineMetrics {
         self.latency.add(completed.latency);
         self.disk_bytes_written += completed.bytes_written;
         self.disk_bytes_read += completed.bytes_read;
-        (self.file_bytes, self.versions) = (completed.file_bytes, completed.mvcc.version_count);
+        (self.file_bytes, self.versions) = (completed.file_bytes, completed.context.version_count);
         let (accessed_blocks, fetched) =
             (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.cache_misses));
         // `fetched` counts blocks read from disk, that is, cache misses. Hits are computed as
@@ -91,6 +99,8 @@ impl EngineMetrics {
                 self.write_latency.add(completed.latency);
                 self.slowest_write = self.slowest_write.max(completed.latency);
                 self.user_bytes += entry.bytes();
+                self.writes_since_recovery += 1;
+                self.model.record_write(*entry);
             }
             StorageResponse::GetResult(_) => {
                 self.read_latency.add(completed.latency);
@@ -99,14 +109,62 @@ impl EngineMetrics {
             }
             StorageResponse::Scanned(_) => self.read_latency.add(completed.latency),
         }
-        let is_read = !matches!(completed.response, StorageResponse::Written(_));
-        self.checked_reads += u64::from(is_read && !self.model.is_empty());
-        let is_correct = self.model.record_or_check(at, completed);
-        self.wrong_reads.record(u64::from(!is_correct), seq);
+        match self.model.check_read(completed) {
+            ReadCheck::Trivial => {}
+            ReadCheck::Correct => self.checked_reads += 1,
+            ReadCheck::Unchecked => self.unchecked_reads += 1,
+            ReadCheck::Wrong => self.wrong_reads.record(1, seq),
+        }
         let bucket = common.series.bucket_mut(at);
         bucket.succeeded += 1;
         bucket.latency_sum += completed.latency.0;
         bucket.latency_max = bucket.latency_max.max(completed.latency.0);
+    }
+
+    /// A crash ends a write stall, since the stalled writes are gone.
+    pub(super) fn on_crash(&mut self, at: Time) {
+        self.is_down = true;
+        self.end_stall(at);
+    }
+
+    /// The loss of the disk is certain even if the engine never restarts to reveal it.
+    pub(super) fn on_wipe(&mut self) {
+        self.check_recovery(&[], self.last_event_seq.unwrap_or(0));
+    }
+
+    fn check_recovery(&mut self, recovered: &[Entry], seq: u32) {
+        self.recovered_keys += self.model.live_key_count();
+        self.writes_since_recovery = 0;
+        let lost = self.model.check_recovery(recovered);
+        self.lost_writes.record(lost, seq);
+    }
+
+    /// The reason why the absence of lost writes proves nothing, if there is one.
+    pub(super) fn durability_untested_reason(&self) -> Option<&'static str> {
+        if self.lost_writes.count > 0 {
+            None
+        } else if self.start_count < 2 {
+            // The engine opens once at the start and once more per restart.
+            Some("the engine never restarted")
+        } else if self.is_down {
+            Some("the engine has not recovered from its last crash")
+        } else {
+            (self.recovered_keys == 0).then_some("the store was empty at every crash")
+        }
+    }
+
+    /// The reason why the absence of wrong reads proves nothing, if there is one.
+    pub(super) fn reads_untested_reason(&self) -> Option<&'static str> {
+        if self.read_latency.sample_count() == 0 {
+            return Some("no reads completed");
+        }
+        (self.checked_reads + self.wrong_reads.count == 0)
+            .then_some("no read could be compared with an acknowledged write")
+    }
+
+    fn end_stall(&mut self, at: Time) {
+        self.past_stall_time = self.stall_time(at);
+        self.stalled_since = None;
     }
 
     fn stall_time(&self, now: Time) -> Duration {
@@ -167,8 +225,8 @@ impl MetricsCollector for EngineMetrics {
         match event {
             EngineEvent::Opened(recovery) => {
                 self.start_count += 1;
-                let lost = self.model.check_recovery(at, recovery);
-                self.lost_writes.record(lost, seq);
+                self.is_down = false;
+                self.check_recovery(&recovery.entries, seq);
             }
             EngineEvent::Completed(completed) => self.record_op(at, seq, completed, common),
             // The workload opened (`Some`) or released (`None`) its MVCC snapshot.
@@ -182,10 +240,7 @@ impl MetricsCollector for EngineMetrics {
                         self.stalls += 1;
                         self.stalled_since = Some(at);
                     }
-                    BackgroundEvent::WritesResumed => {
-                        self.past_stall_time = self.stall_time(at);
-                        self.stalled_since = None;
-                    }
+                    BackgroundEvent::WritesResumed => self.end_stall(at),
                     BackgroundEvent::Flushed { .. }
                     | BackgroundEvent::CompactionStarted { .. }
                     | BackgroundEvent::Compacted { .. }
@@ -206,6 +261,14 @@ impl MetricsCollector for EngineMetrics {
         values.reduce(
             |largest, other| if other.millionths > largest.millionths { other } else { largest },
         )
+    }
+
+    fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
+        match name {
+            "lost-writes" => self.durability_untested_reason(),
+            "wrong-reads" => self.reads_untested_reason(),
+            _ => None,
+        }
     }
 
     fn attempt_outcome(event: &EngineEvent) -> Option<AttemptOutcome> {

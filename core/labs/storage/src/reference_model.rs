@@ -1,117 +1,139 @@
 //! A reference model of acknowledged writes, against which reads and crash recovery are checked.
 //!
-//! An entry whose `value_len` is `None` is a tombstone.
+//! An engine answers a read only once the writes that it observed are durable, and therefore
+//! acknowledged. For each key, a read must thus return a state that the key had at some moment
+//! while the read ran. For example, if a key is overwritten and then deleted during a read, the read
+//! may return the old value, the new value or nothing. It may never return a value that was
+//! replaced before it began, nor one whose write has not been acknowledged.
+//!
+//! The model numbers the acknowledgements, and keeps the last two of each key. An entry whose
+//! `value_len` is `None` is a tombstone.
 
-use super::message::{CompletedStorageOp, RecoveryReport};
+use super::message::CompletedStorageOp;
 use core::ops::Bound;
-use shardlab_base::Time;
 use shardlab_storage::disk::{Entry, Key, StorageResponse};
 use shardlab_storage::{CowTree, OrderedStore};
 
-/// The last two acknowledged writes of a key, each with its acknowledgment time.
-#[derive(Clone, Copy, Debug)]
-struct AckedWrites {
-    last: (Time, Entry),
-    previous: Option<(Time, Entry)>,
+/// The result of checking a read. The result of a scan is the greatest among those of its keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ReadCheck {
+    /// The read found nothing where nothing was ever written, which any engine would do.
+    Trivial,
+    Correct,
+    /// The result may be that of a write which the model no longer retains.
+    Unchecked,
+    Wrong,
 }
 
-impl AckedWrites {
-    /// The newest write acknowledged by `started_at`; `None` if the retained writes are all later.
-    fn acked_as_of(&self, started_at: Time) -> Option<Entry> {
-        let all = [Some(self.last), self.previous];
-        let mut older = all.into_iter().flatten().filter(|(at, _)| *at <= started_at);
-        older.next().map(|(_, entry)| entry)
+#[derive(Clone, Copy, Debug)]
+struct AckedWrite {
+    /// One-based position among all acknowledgements.
+    number: u64,
+    entry: Entry,
+}
+
+impl AckedWrite {
+    /// The result of a read that observes this write.
+    fn visible(self) -> Option<Entry> {
+        self.entry.value_len.map(|_| self.entry)
     }
 
-    /// Whether a read that began at `started_at` may return `found`.
-    fn allows(&self, started_at: Time, found: Option<Entry>) -> bool {
-        let Some(oldest_allowed) = self.acked_as_of(started_at) else { return true };
-        match found {
-            Some(found) => found.seq >= oldest_allowed.seq,
-            None => {
-                oldest_allowed.value_len.is_none()
-                    || [Some(self.last), self.previous]
-                        .into_iter()
-                        .flatten()
-                        .any(|(_, entry)| entry.value_len.is_none())
+    fn live_bytes(self) -> u64 {
+        self.visible().map_or(0, |entry| entry.bytes())
+    }
+}
+
+/// The last two acknowledged writes of a key.
+#[derive(Clone, Copy, Debug)]
+struct KeyHistory {
+    last: AckedWrite,
+    previous: Option<AckedWrite>,
+}
+
+impl KeyHistory {
+    /// Checks a read that began after `acks_at_start` acknowledgements and returned `found`.
+    fn check(&self, acks_at_start: u64, found: Option<Entry>) -> ReadCheck {
+        for write in [Some(self.last), self.previous] {
+            // The key was absent before its first write.
+            let Some(write) = write else {
+                return if found.is_none() { ReadCheck::Correct } else { ReadCheck::Wrong };
+            };
+            if write.visible() == found {
+                return ReadCheck::Correct;
+            }
+            let older_writes_are_stale = write.number <= acks_at_start;
+            if older_writes_are_stale || found.is_some_and(|found| found.seq >= write.entry.seq) {
+                return ReadCheck::Wrong;
             }
         }
+        ReadCheck::Unchecked
     }
 }
 
+/// The contents that the engine must have, according to the writes that it has acknowledged.
 #[derive(Clone, Debug, Default)]
 pub struct ReferenceModel {
-    keys: CowTree<Key, AckedWrites>,
+    keys: CowTree<Key, KeyHistory>,
     /// A copy of `keys` from when the open MVCC snapshot was taken.
-    snapshot: CowTree<Key, AckedWrites>,
+    snapshot: CowTree<Key, KeyHistory>,
+    ack_count: u64,
     pub live_bytes: u64,
 }
 
-fn live_bytes(entry: &Entry) -> u64 {
-    entry.value_len.map_or(0, |_| entry.bytes())
-}
-
 impl ReferenceModel {
-    fn ack(&mut self, at: Time, entry: Entry) {
-        let previous = self.keys.get(&entry.key).map(|(_, acked)| acked.last);
-        self.live_bytes += live_bytes(&entry);
-        self.live_bytes -= previous.map_or(0, |(_, entry)| live_bytes(&entry));
-        self.keys.put((entry.key, AckedWrites { last: (at, entry), previous }));
+    pub(super) fn record_write(&mut self, entry: Entry) {
+        self.ack_count += 1;
+        let last = AckedWrite { number: self.ack_count, entry };
+        let previous = self.keys.get(&entry.key).map(|(_, history)| history.last);
+        self.live_bytes += last.live_bytes();
+        self.live_bytes -= previous.map_or(0, AckedWrite::live_bytes);
+        self.keys.put((entry.key, KeyHistory { last, previous }));
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.keys.is_empty()
+    /// The number of keys that have a value.
+    pub(super) fn live_key_count(&self) -> u64 {
+        let all = self.keys.scan((Bound::Unbounded, Bound::Unbounded));
+        all.filter(|(_, history)| history.last.visible().is_some()).count() as u64
     }
 
-    pub fn set_snapshot_open(&mut self, is_open: bool) {
+    pub(super) fn set_snapshot_open(&mut self, is_open: bool) {
         self.snapshot = if is_open { self.keys.snapshot() } else { CowTree::default() };
     }
 
-    /// Records a write or checks a read. Returns false if the read is incorrect.
-    pub fn record_or_check(&mut self, at: Time, completed: &CompletedStorageOp) -> bool {
-        // A scan of the open snapshot must return exactly the snapshot's live entries.
-        if let (Some(count), StorageResponse::Scanned(found)) =
-            (completed.mvcc.snapshot_scan_limit, &completed.response)
-        {
-            let all = self.snapshot.scan((Bound::Included(&completed.key), Bound::Unbounded));
-            let present = all.map(|(_, acked)| &acked.last.1).filter(|it| it.value_len.is_some());
-            return present.take(count as usize).eq(found);
-        }
-        // With MVCC (`version_count` is set), a write becomes visible on acknowledgment. One
-        // acknowledged in the microsecond in which the read began may have come after the read, so
-        // move the start back by a microsecond to allow the read to miss it.
-        let started_at = Time(at.0.saturating_sub(
-            completed.latency.0 + u64::from(completed.mvcc.version_count.is_some()),
-        ));
-        let is_valid = |key: &Key, found: Option<Entry>| {
-            self.keys.get(key).is_none_or(|(_, acked)| acked.allows(started_at, found))
-        };
-        match &completed.response {
-            StorageResponse::Written(entry) => {
-                self.ack(at, *entry);
-                true
-            }
-            StorageResponse::GetResult(found) => is_valid(&completed.key, *found),
+    /// Checks a get or a scan. A write is `Trivial`.
+    pub(super) fn check_read(&self, read: &CompletedStorageOp) -> ReadCheck {
+        let acks_at_start = self.ack_count.saturating_sub(read.context.overlapping_writes);
+        let limit = read.context.scan_limit as usize;
+        match &read.response {
+            StorageResponse::Written(_) => ReadCheck::Trivial,
+            StorageResponse::GetResult(found) => match self.keys.get(&read.key) {
+                Some((_, history)) => history.check(acks_at_start, *found),
+                None if found.is_none() => ReadCheck::Trivial,
+                None => ReadCheck::Wrong,
+            },
+            StorageResponse::Scanned(found) if found.len() > limit => ReadCheck::Wrong,
             StorageResponse::Scanned(found) => {
-                let Some(last) = found.last() else { return true };
-                let bounds = (Bound::Included(&completed.key), Bound::Included(&last.key));
-                let mut rest = found.iter().peekable();
-                self.keys.scan(bounds).all(|(key, acked)| {
-                    while rest.next_if(|entry| entry.key < *key).is_some() {}
-                    acked.allows(started_at, rest.next_if(|entry| entry.key == *key).copied())
-                })
+                // A scan that did not reach its limit claims that no further key exists.
+                let last = found.last().filter(|_| found.len() == limit);
+                let range = read.key..=last.map_or(Key::MAX, |entry| entry.key);
+                match read.context.is_snapshot_scan {
+                    // No write overlaps the snapshot, so only the last of each key is allowed.
+                    true => check_scan(&self.snapshot, range, u64::MAX, found),
+                    false => check_scan(&self.keys, range, acks_at_start, found),
+                }
             }
         }
     }
 
-    /// Returns the number of acknowledged writes missing after recovery, and resets the model to
-    /// the recovered contents.
-    pub fn check_recovery(&mut self, at: Time, recovered: &RecoveryReport) -> u64 {
-        let mut found = recovered.entries.iter().peekable();
+    /// Returns the number of acknowledged writes missing from `recovered`, which is in key order,
+    /// and resets the model to those contents.
+    pub(super) fn check_recovery(&mut self, recovered: &[Entry]) -> u64 {
+        let mut found = recovered.iter().peekable();
         let mut lost = 0;
-        for (key, acked) in self.keys.scan((Bound::Unbounded, Bound::Unbounded)) {
+        for (key, history) in self.keys.scan((Bound::Unbounded, Bound::Unbounded)) {
             while found.next_if(|entry| entry.key < *key).is_some() {}
-            let (expected, present) = (acked.last.1, found.next_if(|entry| entry.key == *key));
+            let (expected, present) =
+                (history.last.entry, found.next_if(|entry| entry.key == *key));
             let survived = match present {
                 // A WAL that is not yet truncated may hold an older tombstone of a deleted key.
                 Some(present) => {
@@ -123,7 +145,100 @@ impl ReferenceModel {
             lost += u64::from(!survived);
         }
         *self = Self::default();
-        recovered.entries.iter().for_each(|entry| self.ack(at, *entry));
+        recovered.iter().for_each(|entry| self.record_write(*entry));
         lost
+    }
+}
+
+fn check_scan(
+    keys: &CowTree<Key, KeyHistory>,
+    range: core::ops::RangeInclusive<Key>,
+    acks_at_start: u64,
+    found: &[Entry],
+) -> ReadCheck {
+    if range.is_empty() {
+        return ReadCheck::Wrong;
+    }
+    let mut unmatched = found.iter().copied().peekable();
+    let written = keys.scan((Bound::Included(range.start()), Bound::Included(range.end())));
+    let results = written.map(|(key, history)| {
+        history.check(acks_at_start, unmatched.next_if(|entry| entry.key == *key))
+    });
+    let worst = results.max().unwrap_or(ReadCheck::Trivial);
+    // An entry is left over if it is out of order or its key was never written.
+    if unmatched.next().is_some() { ReadCheck::Wrong } else { worst }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ReadCheck::{Correct, Trivial, Unchecked, Wrong};
+    use super::*;
+    use crate::message::OpContext;
+    use shardlab_base::Duration;
+    use shardlab_storage::disk::IoCost;
+
+    const fn put(key: Key, seq: u32) -> Entry {
+        Entry { key, seq, value_len: Some(1) }
+    }
+
+    /// Key 1 is written once. Key 2 is written, deleted and written again.
+    const WRITES: [Entry; 4] =
+        [put(1, 1), put(2, 2), Entry { key: 2, seq: 3, value_len: None }, put(2, 4)];
+
+    fn check(key: Key, response: StorageResponse, context: OpContext) -> ReadCheck {
+        let mut model = ReferenceModel::default();
+        WRITES.into_iter().for_each(|entry| model.record_write(entry));
+        model.check_read(&CompletedStorageOp {
+            worker: 0,
+            key,
+            latency: Duration::ZERO,
+            response,
+            cost: IoCost::default(),
+            bytes_written: 0,
+            bytes_read: 0,
+            file_bytes: 0,
+            context,
+        })
+    }
+
+    #[test]
+    fn get_must_return_a_state_that_overlaps_it() {
+        for (key, found, overlapping_writes, expected) in [
+            (2, Some(put(2, 4)), 0, Correct),
+            (2, None, 0, Wrong),
+            (2, None, 1, Correct),
+            (2, Some(put(2, 2)), 1, Wrong),
+            (2, Some(put(2, 2)), 2, Unchecked),
+            (2, Some(put(2, 5)), 2, Wrong),
+            (1, None, 3, Wrong),
+            (1, None, 4, Correct),
+            (3, None, 0, Trivial),
+            (3, Some(put(3, 1)), 0, Wrong),
+        ] {
+            let context = OpContext { overlapping_writes, ..OpContext::default() };
+            let actual = check(key, StorageResponse::GetResult(found), context);
+            assert_eq!(actual, expected, "{key} {found:?} {overlapping_writes}");
+        }
+    }
+
+    #[test]
+    fn scan_must_return_every_key_up_to_its_limit_and_no_other() {
+        let (one, two) = (put(1, 1), put(2, 4));
+        let cases: [(Key, u32, &[Entry], ReadCheck); 9] = [
+            (0, 5, &[one, two], Correct),
+            (0, 1, &[one], Correct),
+            (3, 5, &[], Trivial),
+            (0, 5, &[], Wrong),
+            (0, 5, &[one], Wrong),
+            (0, 1, &[one, two], Wrong),
+            (0, 5, &[two, one], Wrong),
+            (2, 1, &[one], Wrong),
+            (0, 5, &[one, two, put(3, 5)], Wrong),
+        ];
+        for (start, scan_limit, found, expected) in cases {
+            let context = OpContext { scan_limit, ..OpContext::default() };
+            let actual = check(start, StorageResponse::Scanned(found.to_vec()), context);
+            assert_eq!(actual, expected, "{start} {scan_limit} {found:?}");
+        }
     }
 }

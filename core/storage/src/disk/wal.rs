@@ -85,6 +85,17 @@ impl Wal {
         in_range.map(|(_, seq)| *seq).max()
     }
 
+    /// Highest non-durable sequence number that a scan from `from` has observed.
+    ///
+    /// A scan that found fewer than `limit` entries also reveals that no key follows the last one,
+    /// which may be the effect of a delete.
+    #[must_use]
+    pub fn last_unsynced_in_scan(&self, from: Key, limit: u32, found: &[Entry]) -> Option<u32> {
+        let is_short = found.len() < limit as usize;
+        let to = if is_short { Key::MAX } else { found.last()?.key };
+        self.last_unsynced(from, to)
+    }
+
     /// Responds once the write with sequence number `depends_on` is durable, or at once if `None`.
     pub fn respond_when_durable(
         &mut self,

@@ -1,6 +1,7 @@
 //! Integration tests of `shardlab-lab-storage`.
 
 mod engines;
+mod evidence;
 mod measurement;
 
 use shardlab_runtime::lab::Registry;

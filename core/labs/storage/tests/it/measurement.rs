@@ -48,3 +48,10 @@ fn reads_of_empty_store_test_nothing() {
     let scenario = "engine lsm, 1 worker, reads 99.99%\nend 5ms\nexpect correct-reads";
     assert!(run_headless(LABS, scenario).verdicts()[0].is_untested());
 }
+
+#[test]
+fn crash_ends_a_write_stall() {
+    let scenario = "disk bandwidth 200kB/s\nengine lsm, memtable 1kB, 64 workers\n\
+             when stalled crash n1\nend 2s\nexpect stalls = 1\nexpect stalled-time < 1ms";
+    shardlab_testkit::assert_holds(&shardlab_testkit::run_headless(LABS, scenario));
+}

@@ -291,8 +291,7 @@ impl Btree {
             task.scan_results.extend(entries.iter().filter(|entry| entry.key >= task.resume_key));
             if task.scan_results.len() >= count as usize || high == Key::MAX {
                 task.scan_results.truncate(count as usize);
-                let last = task.scan_results.last().map_or(Key::MAX, |entry| entry.key);
-                let depends_on = self.wal.last_unsynced(from, last);
+                let depends_on = self.wal.last_unsynced_in_scan(from, count, &task.scan_results);
                 let response = StorageResponse::Scanned(task.scan_results);
                 return self
                     .wal

@@ -30,9 +30,8 @@ impl Lsm {
                 match self.scan(&mut task, count as usize, &mut blocks_accessed) {
                     Ok(()) => {
                         let found = core::mem::take(&mut task.scan_results);
-                        let last = found.last().map_or(Key::MAX, |entry| entry.key);
                         task.cost.blocks_accessed = task.cost.blocks_accessed.max(blocks_accessed);
-                        let unsynced_seq = self.wal.last_unsynced(from, last);
+                        let unsynced_seq = self.wal.last_unsynced_in_scan(from, count, &found);
                         self.wal.respond_when_durable(
                             task.op_id,
                             StorageResponse::Scanned(found),

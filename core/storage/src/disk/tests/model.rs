@@ -99,44 +99,81 @@ fn detects_planted_read_bugs() {
     }
 }
 
+/// A get in progress, with the results that it may return.
+struct PendingGet {
+    op_id: u32,
+    key: Key,
+    /// The key's entry when the get began, followed by each write acknowledged since. `None` means
+    /// that the key is absent.
+    allowed: Vec<Option<Entry>>,
+}
+
 #[test]
-fn entries_found_by_concurrent_reads_are_never_stale() {
+fn concurrent_gets_return_a_write_that_was_current_while_they_ran() {
+    let live = |entry: Entry| entry.value_len.map(|_| entry);
     for (name, config) in configs() {
         for seed in 0..6 {
             let mut rng = Rng::derive(seed, 2);
             let mut driver = Driver::open(config, NO_BUGS, Files::default());
-            let mut pending_gets: Vec<(u32, Option<Entry>)> = Vec::new();
+            let mut pending_gets: Vec<PendingGet> = Vec::new();
+            let mut found_count = 0;
             for _ in 0..6_000 {
                 // Interleave up to 12 concurrent operations with completions of disk I/O.
                 match rng.below(4) {
                     0 if driver.pending_ops.len() < 12 => {
                         let op = random_op(&mut rng, 80);
-                        let acked_at_start = driver.acked.get(&op.key()).copied();
+                        let at_start = driver.acked.get(&op.key()).copied().and_then(live);
                         let op_id = driver.submit(op);
-                        if let StorageOp::Get(_) = op {
-                            pending_gets.push((op_id, acked_at_start));
+                        if let StorageOp::Get(key) = op {
+                            let allowed = Vec::from([at_start]);
+                            pending_gets.push(PendingGet { op_id, key, allowed });
                         }
                     }
                     1 => drop(driver.complete_write()),
                     _ => drop(driver.complete_read(&mut rng)),
                 }
                 for (op_id, response) in std::mem::take(&mut driver.responses) {
-                    let Some(index) = pending_gets.iter().position(|(id, _)| *id == op_id) else {
-                        continue;
-                    };
-                    let (_, acked_at_start) = pending_gets.swap_remove(index);
-                    let StorageResponse::GetResult(found) = response else {
-                        panic!("expected a `GetResult` response to a get")
-                    };
-                    if let (Some(acked_at_start), Some(found)) = (acked_at_start, found) {
-                        assert!(
-                            found.seq >= acked_at_start.seq,
-                            "{name} {seed}: {found:?} is older than {acked_at_start:?}"
-                        );
+                    match response {
+                        StorageResponse::Written(entry) => {
+                            for get in pending_gets.iter_mut().filter(|get| get.key == entry.key) {
+                                get.allowed.push(live(entry));
+                            }
+                        }
+                        StorageResponse::GetResult(found) => {
+                            let index = pending_gets.iter().position(|get| get.op_id == op_id);
+                            let get = pending_gets.swap_remove(index.expect("a get is pending"));
+                            let allowed = get.allowed;
+                            assert!(
+                                allowed.contains(&found),
+                                "{name} {seed}: {found:?} is not among {allowed:?}"
+                            );
+                            found_count += u32::from(found.is_some());
+                        }
+                        StorageResponse::Scanned(_) => {}
                     }
                 }
             }
             driver.run_until_idle(&mut rng);
+            assert!(found_count > 50, "{name} {seed}: only {found_count} gets found their key");
         }
+    }
+}
+
+#[test]
+fn short_scan_waits_until_the_delete_of_a_later_key_is_durable() {
+    for (name, config) in configs() {
+        let mut rng = Rng::derive(1, 3);
+        let mut driver = Driver::open(config, NO_BUGS, Files::default());
+        for key in [1, 2] {
+            driver.execute(StorageOp::Put { key, value_len: 5 }, &mut rng);
+        }
+        driver.run_until_idle(&mut rng);
+        driver.submit(StorageOp::Delete(2));
+        let full_scan = driver.submit(StorageOp::Scan { start: 0, limit: 1 });
+        let short_scan = driver.submit(StorageOp::Scan { start: 0, limit: 2 });
+        while driver.complete_read(&mut rng) {}
+        assert!(!driver.pending_ops.contains_key(&full_scan), "{name}");
+        assert!(driver.pending_ops.contains_key(&short_scan), "{name}");
+        driver.run_until_idle(&mut rng);
     }
 }
