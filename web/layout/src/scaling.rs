@@ -213,7 +213,7 @@ mod tests {
         let declining = [(1.0, 822.0), (2.0, 305.0), (3.0, 235.0), (5.0, 130.0), (8.0, 53.0)];
         let text = |points: &[(f64, f64)]| describe(points, "nodes").unwrap_or_default();
         assert_eq!(text(&declining), "Adding nodes reduces throughput: it is highest with 1.");
-        assert!(fit(&declining).is_none_or(|model| model.throughput(8.0) < 80.0));
+        assert!(fit(&declining).is_some_and(|model| model.throughput(8.0) < 80.0));
         let flat = [(1.0, 290.0), (2.0, 291.0), (4.0, 289.0), (8.0, 290.0)];
         assert!(text(&flat).starts_with("Throughput stays at") && fit(&flat).is_none());
         let erratic = [(1.0, 100.0), (2.0, 900.0), (3.0, 50.0), (4.0, 800.0)];

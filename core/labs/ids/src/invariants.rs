@@ -2,6 +2,7 @@
 //! already index every ID.
 
 use crate::Process;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
@@ -46,7 +47,8 @@ impl Invariant<Process> for IdInvariant {
         match self {
             Self::Unique => {
                 let collisions: u64 = clusters.iter().map(|input| input.metrics.collisions).sum();
-                pluralize(collisions, "duplicate ID")
+                let generated: u64 = clusters.iter().map(|input| input.metrics.generated).sum();
+                format!("{} among {generated}", pluralize(collisions, "duplicate ID"))
             }
         }
     }

@@ -132,25 +132,6 @@ fn strategies_match_theoretical_predictions() {
         imbalance(&keys_per_node(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
     // The prediction is √((n - 1) / KEYS).
     table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, variation, 0.005);
-    // Each case is a node count, a lookup table size and the share of keys that Maglev is expected
-    // to move beyond the optimal 1 / (n + 1). Unlike the other predictions, these shares are not
-    // theoretical: they were measured in a separate NumPy simulation.
-    for (count, size, excess_movement) in
-        [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
-    {
-        let strategy = Strategy::Maglev { size };
-        let map = build_map(&strategy, 0, &vec![100; count]);
-        let slots: Vec<usize> = nodes(count)
-            .iter()
-            .map(|node| map.partition_owners().iter().filter(|owner| *owner == node).count())
-            .collect();
-        let difference = slots.iter().max().unwrap_or(&0) - slots.iter().min().unwrap_or(&0);
-        assert!(difference <= 1, "slots differ by {difference}");
-        let (moved, _) = measure_join(&strategy, count);
-        let theory = 1.0 / (count as f64 + 1.0) + excess_movement;
-        let claim = format!("maglev, {count} nodes, {size} slots: moved by a join");
-        table.check_row(&claim, theory, moved, 0.004);
-    }
     // Bounded loads cap each node at (1 + slack) times the mean. With one vnode per node, the ring
     // is uneven enough that some node reaches the cap.
     for (slack_percent, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
@@ -187,4 +168,37 @@ fn strategies_match_theoretical_predictions() {
         table.check_row(&claim, theory, count / KEYS as f64, 0.004);
     }
     insta::assert_snapshot!("theory", table.0);
+}
+
+/// A join under Maglev also moves a few slots between old nodes. No formula predicts how many, so
+/// the expected shares come from a separate NumPy simulation of the algorithm.
+#[test]
+fn maglev_matches_an_independent_simulation() {
+    const RELATIVE_TOLERANCE: f64 = 0.25;
+    for (count, size, simulated) in
+        [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
+    {
+        let before = build_map(&Strategy::Maglev { size }, 0, &vec![100; count]);
+        let old_owners = before.partition_owners();
+        let slots: Vec<usize> = nodes(count)
+            .iter()
+            .map(|node| old_owners.iter().filter(|owner| *owner == node).count())
+            .collect();
+        let difference = slots.iter().max().unwrap_or(&0) - slots.iter().min().unwrap_or(&0);
+        assert!(difference <= 1, "slots differ by {difference}");
+
+        let (mut after, newcomer) = (before.clone(), NodeId(count as u32));
+        after.join(&NodeSpec { node: newcomer, name: "newcomer", weight: 100 });
+        let new_owners = after.partition_owners();
+        // Counting slots instead of sampled keys avoids noise as large as the effect itself.
+        let owner_pairs = old_owners.iter().zip(new_owners.iter());
+        let needless_moves = owner_pairs.filter(|(old, new)| old != new && **new != newcomer);
+        let measured = needless_moves.count() as f64 / f64::from(size);
+        assert!(
+            (measured - simulated).abs() <= simulated * RELATIVE_TOLERANCE,
+            "{count} nodes, {size} slots: {measured} moved between old nodes, not {simulated}"
+        );
+        let received = new_owners.iter().filter(|owner| **owner == newcomer).count();
+        assert!(received.abs_diff(size as usize / (count + 1)) <= 1, "{received} slots received");
+    }
 }

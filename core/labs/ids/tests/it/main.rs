@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-ids`.
 
+mod evidence;
 mod scenarios;
 
 use shardlab_runtime::lab::Registry;

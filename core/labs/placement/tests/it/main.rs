@@ -13,3 +13,9 @@ static LABS: Registry = Registry::new(&[&shardlab_lab_placement::LAB]);
 fn every_planted_bug_has_a_pinned_failing_case() {
     bugs::assert_all_pinned(LABS, env!("CARGO_MANIFEST_DIR"));
 }
+
+/// This lab has no invariant. The test fails if one is added without its emptiest run.
+#[test]
+fn invariants_need_evidence() {
+    shardlab_testkit::evidence::assert_all_need_evidence(LABS, &[]);
+}
