@@ -12,7 +12,6 @@ use crate::topology::FailureDomains;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_raft::Membership;
 use shardlab_raft::host::{self, GroupId};
@@ -170,10 +169,9 @@ impl ClusterLayout {
             TopologyChange::Weight { .. } => None,
         };
         let Some(command) = command else { return };
-        // IDs increase with time so that the later of two conflicting commands wins. The event
-        // sequence number breaks ties.
-        let command_id =
-            builder.world().now().0 << 16 | u64::from(builder.world().next_event_seq()) & 0xffff;
+        // The ID of the first request below. These IDs follow the order of issue, even within one
+        // instant, so that the later of two conflicting commands wins.
+        let command_id = u64::from(builder.world().next_request_id().0);
         let command = Rc::new(command);
         // The leader is unknown here, so send to every controller.
         for controller in self.controllers.iter() {
@@ -249,8 +247,11 @@ impl ClusterLayout {
         };
         let controller_command =
             command.to_controller_command(&self.initial_config, &resolve_node)?;
-        // IDs increase with time, as in `apply_change`; here a hash breaks ties.
-        let command_id = cluster.now().0 << 16 | StableHasher::of(&controller_command) & 0xffff;
+        // As in `apply_change`, the ID is that of the request to the first controller. The runtime
+        // visits nodes in ID order, so each earlier controller has been sent one request since.
+        let earlier_controllers = self.controllers.iter().filter(|other| **other < node).count();
+        let command_id =
+            u64::from(cluster.next_request_id().0).saturating_sub(earlier_controllers as u64);
         self.controllers.contains(&node).then(|| (command_id, Rc::new(controller_command)))
     }
 }

@@ -59,7 +59,9 @@ pub enum ControllerCommand {
         machines: Rc<[NodeId]>,
         zones: FailureDomains,
     },
-    Ready(GroupId),
+    /// Reports that a joining group has a leader and has adopted this epoch. The epoch keeps a
+    /// delayed report from activating the group after it has left and joined again.
+    Ready(GroupId, u32),
     Leave(GroupSelector),
     Move(ShardId, GroupId),
     /// Records that a node restarted with an empty disk.
@@ -112,7 +114,7 @@ tagged!(ControllerCommand {
     0 Join { selector, capacity, replicas, machines, zones },
     1 Leave(payload),
     2 Move(a, b),
-    3 Ready(payload),
+    3 Ready(a, b),
     4 NewDisk { node, disk_id },
     5 Cancel(payload),
     6 Pause(payload),
@@ -247,7 +249,7 @@ impl Controller {
             ControllerCommand::Split { key, .. } | ControllerCommand::Merge(key) => {
                 Some(CommandSubject::Key(key.clone()))
             }
-            ControllerCommand::Ready(_)
+            ControllerCommand::Ready(..)
             | ControllerCommand::AddShard(_)
             | ControllerCommand::NewDisk { .. }
             | ControllerCommand::BalanceLoad(..)
@@ -313,7 +315,11 @@ impl Controller {
                 groups.push(ReplicaGroup { capacity: 0, ..group });
                 (ConfigChange::Join(id), groups.into(), latest_config.owners.clone())
             }
-            ControllerCommand::Ready(id) => {
+            ControllerCommand::Ready(id, adopted_epoch) => {
+                let mut later_configs = self.configs_after(*adopted_epoch).iter();
+                if later_configs.any(|config| config.reason == ConfigChange::Join(*id)) {
+                    return Err(ControllerError::StaleEpoch);
+                }
                 let capacity = self.groups.get(id).map_or(0, |group| group.capacity);
                 let mut groups = latest_config.groups.to_vec();
                 let is_pending = |group: &&mut ReplicaGroup| group.id == *id && group.capacity == 0;
@@ -465,6 +471,13 @@ impl Controller {
         Ok(groups.into())
     }
 
+    /// Whether an operator's command has named the group. If it is no member, only an operator
+    /// should bring it back.
+    #[must_use]
+    pub fn is_operator_managed(&self, id: GroupId) -> bool {
+        self.latest_by_subject.contains_key(&CommandSubject::Group(id))
+    }
+
     /// Includes groups that have left.
     #[must_use]
     pub fn group(&self, id: GroupId) -> Option<&ReplicaGroup> {
@@ -508,7 +521,7 @@ impl Controller {
                 id.is_some() && rest.peek().is_some() && rest.all(is_joining)
             }
             ControllerCommand::Join { .. }
-            | ControllerCommand::Ready(_)
+            | ControllerCommand::Ready(..)
             | ControllerCommand::AddShard(_)
             | ControllerCommand::NewDisk { .. }
             | ControllerCommand::Cancel(_)

@@ -357,7 +357,7 @@ pub fn controller_command(command: &ControllerCommand) -> String {
     match command {
         ControllerCommand::Join { .. } => String::from("add a group"),
         ControllerCommand::AddShard(shard) => format!("create s{}", shard.0),
-        ControllerCommand::Ready(id) => format!("{} is ready", group_name(*id)),
+        ControllerCommand::Ready(id, _) => format!("{} is ready", group_name(*id)),
         ControllerCommand::Leave(_) => String::from("remove a group"),
         ControllerCommand::Cancel(shard) => format!("cancel the migration of s{}", shard.0),
         ControllerCommand::Pause(shard) => format!("pause the migration of s{}", shard.0),

@@ -16,7 +16,9 @@ impl RegionTable {
         keys.sort();
         keys.dedup();
         let mut entries = Vec::from([(Rc::from(""), ShardId(0))]);
-        for index in 1..count.min(keys.len()) {
+        // With more regions than keys, several regions would start at the same key.
+        let count = count.min(keys.len());
+        for index in 1..count {
             entries.push((keys[index * keys.len() / count].into(), ShardId(index as u16)));
         }
         Self(entries)

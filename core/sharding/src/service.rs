@@ -71,6 +71,13 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
 
     fn handoff(shard: &Self::Shard) -> Self::Handoff;
     fn apply_handoff(copy: &mut Self::Shard, handoff: &Self::Handoff);
+
+    /// Whether `copy`, to which `handoff` was just applied, matches the source. A mismatch restarts
+    /// the copy.
+    fn verify_handoff(_copy: &Self::Shard, _handoff: &Self::Handoff) -> bool {
+        true
+    }
+
     fn handoff_bytes(handoff: &Self::Handoff) -> u64;
 
     /// For example, `12 rows`.

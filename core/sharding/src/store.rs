@@ -335,6 +335,10 @@ impl<S: Service> GroupStore<S> {
         }
         let Some(handoff) = &chunk.handoff else { return Some(InstallResult::Copied) };
         S::apply_handoff(&mut copy.data, handoff);
+        if !S::verify_handoff(&copy.data, handoff) {
+            *copy = IncomingShard::default();
+            return Some(InstallResult::ChecksumMismatch);
+        }
         S::on_installed(&mut self.state, &copy.data);
         let data = Rc::new(core::mem::take(&mut copy.data));
         // Only `bugs.serve_early` serves the shard before this point.

@@ -1,7 +1,7 @@
 //! The key-value store as a sharded service: its log commands, and how its shards are copied.
 
 use super::bugs::Bug;
-use super::chunk::{CopyCursor, KvBatch, MigrationChunk, checksum};
+use super::chunk::{CopyCursor, KvBatch, MigrationChunk};
 use super::configuration::{Configuration, ShardId};
 use super::data::{ClientRequest, ExecResult, HandoffState, MvccTimestamp, ShardData, TxnLock};
 use super::display;
@@ -131,7 +131,7 @@ impl Service for KvService {
     }
 
     fn checksum(shard: &ShardData) -> u64 {
-        checksum(shard.all_versions())
+        shard.versions_checksum()
     }
 
     fn next_batch(
@@ -173,6 +173,10 @@ impl Service for KvService {
 
     fn apply_handoff(copy: &mut ShardData, handoff: &HandoffState) {
         copy.apply_handoff(handoff);
+    }
+
+    fn verify_handoff(copy: &ShardData, handoff: &HandoffState) -> bool {
+        handoff.checksum.is_none_or(|expected| expected == copy.handoff_checksum())
     }
 
     fn handoff_bytes(handoff: &HandoffState) -> u64 {

@@ -67,9 +67,9 @@ impl CopyCursor {
     }
 }
 
-/// Order-independent, additive checksum of keys, versions and values.
-pub fn checksum<'i>(items: impl Iterator<Item = &'i Item>) -> u64 {
-    items.fold(0, |sum, item| sum.wrapping_add(StableHasher::of(item)))
+/// An order-independent checksum. The checksums of disjoint sets add up to that of their union.
+pub fn checksum(records: impl Iterator<Item = impl Hash>) -> u64 {
+    records.fold(0, |sum, record| sum.wrapping_add(StableHasher::of(&record)))
 }
 
 pub type MigrationChunk = shardlab_sharding::chunk::MigrationChunk<KvService>;
@@ -104,6 +104,12 @@ impl KvBatch {
         items
             + BackdatedVersion::SIMULATED_BYTES * self.txn_commit_timestamps.len() as u64
             + self.client_states.as_ref().map_or(0, |clients| clients.bytes())
+    }
+
+    /// The batch's part of the shard's checksum.
+    #[must_use]
+    pub fn checksum(&self) -> u64 {
+        checksum(self.items.iter()).wrapping_add(checksum(self.txn_commit_timestamps.iter()))
     }
 
     #[must_use]

@@ -147,6 +147,9 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             format!("dual write committed: version {version} of s{}", shard.0)
         }
         Message::Fetch { shard, key, .. } => format!("fetch {} from s{}", key.text(), shard.0),
+        Message::TransferLeader { group, .. } => {
+            format!("transfer leadership of {}", group_name(*group))
+        }
         Message::GetLoad { .. } => String::from("get shard sizes and load"),
         Message::NoLoadReport => String::from("no load to report: not the leader of any group"),
         Message::LoadReport(report) => {
@@ -216,6 +219,10 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
             "refused",
             format!("rejects a read whose timestamp is {offset} ahead of the local clock"),
         ),
+        ShardEvent::CommandReceived { command, .. } => {
+            let text = format!("queues \"{}\"", controller_command(command));
+            (TimelineLane::Network, "command-queued", text)
+        }
         ShardEvent::PlannerIdle(hold_reasons) => {
             let reasons: Vec<String> = hold_reasons.iter().map(describe_hold_reason).collect();
             (TimelineLane::Protocol, "planner-idle", reasons.join("; "))

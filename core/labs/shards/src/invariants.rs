@@ -3,215 +3,25 @@
 //! A *group* is a Raft group that serves shards. A *configuration*, numbered by its epoch, assigns
 //! shards to groups. A node is *drained* once it has been told to give up its replicas. A group's
 //! `machines` are its nodes, whereas `cluster.machine(node)` is a node's process, if it is up.
-//!
-//! The monitor also updates `common.ledger`, which tracks the holders of each key to count lost and
-//! unavailable keys. The ledger treats a whole group as one node, identified by `ledger_id`.
 
 mod atomicity;
+mod checkers;
+mod final_state;
 mod snapshots;
 
-use self::atomicity::AtomicityChecker;
-use self::snapshots::SnapshotChecker;
-use super::app::{ApplyResult, KvOutput};
-use super::configuration::{ReplicaGroup, ShardId};
-use super::message::ShardingEvent;
-use super::metrics::{ShardMetrics, ledger_id};
-use super::{Process, ShardEvent};
-use alloc::collections::BTreeMap;
+use self::checkers::DualOwnership;
+pub use self::checkers::ShardCheckers;
+use super::Process;
+use super::configuration::ReplicaGroup;
+use super::metrics::ShardMetrics;
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
-use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::Outcome;
-use shardlab_runtime::lab::{
-    CheckInput, ClusterView, EventMeta, Invariant, Monitor, MonitorResult, Observation,
-};
-use shardlab_runtime::metric::CommonMetrics;
-use shardlab_sharding::applied::AppliedIndexes;
-use shardlab_sim::Fault;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct DualOwnership {
-    shard: ShardId,
-    groups: (GroupId, GroupId),
-    /// The trace event at which the second group started serving.
-    seq: u32,
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct ShardCheckers {
-    /// Each group's highest applied index, so that an entry is checked once, not once per replica.
-    applied: AppliedIndexes,
-    serving_groups: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
-    dual_ownership: Option<DualOwnership>,
-    group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
-    /// `None` without MVCC.
-    snapshot_checker: Option<SnapshotChecker>,
-    atomicity: AtomicityChecker,
-}
-
-impl ShardCheckers {
-    /// The violation's message and the sequence numbers of its trace events.
-    fn snapshot_violation(&self) -> Option<&(Rc<str>, [u32; 2])> {
-        self.snapshot_checker.as_ref()?.violation.as_ref()
-    }
-
-    fn snapshot_read_count(&self) -> usize {
-        self.snapshot_checker.as_ref().map_or(0, |it| it.reads.len())
-    }
-
-    /// A group is up while a majority of its nodes is.
-    fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        for (group, machines) in self.group_nodes.iter() {
-            let up = machines.iter().filter(|node| cluster.machine(**node).is_some()).count();
-            common.ledger.set_running(ledger_id(*group), 2 * up > machines.len(), cluster.now());
-        }
-    }
-
-    /// Marks a group's keys as lost if none of its nodes still has the group's replica on disk.
-    fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        for (group, machines) in self.group_nodes.iter() {
-            let has_replica = |node: &NodeId| {
-                cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(group))
-            };
-            if !machines.iter().any(has_replica) {
-                common.ledger.reset_from_disk(
-                    ledger_id(*group),
-                    core::iter::empty(),
-                    cluster.now(),
-                );
-            }
-        }
-    }
-
-    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, seq: u32) {
-        self.atomicity.on_applied(result, seq);
-        match result {
-            // The controller issued a new configuration, which groups adopt later.
-            ApplyResult::Configured(next) => {
-                for group in next.groups.iter() {
-                    self.group_nodes.insert(group.id, group.machines.clone());
-                }
-            }
-            ApplyResult::Bootstrapped(bootstrap) => {
-                for (shard, _) in &bootstrap.shards {
-                    self.start_serving(*shard, group, seq);
-                }
-                // A retention period for old versions is set only with MVCC.
-                if bootstrap.state.features.version_retention.is_some() {
-                    let snapshots = self.snapshot_checker.get_or_insert_default();
-                    for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
-                        snapshots.record_write(item, seq);
-                    }
-                }
-            }
-            ApplyResult::Service(KvOutput::Executed {
-                is_duplicate: false,
-                outcome: Outcome::Written(item),
-                ..
-            }) => {
-                self.snapshot_checker.iter_mut().for_each(|it| it.record_write(item, seq));
-            }
-            ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
-                self.snapshot_checker.iter_mut().for_each(|it| it.check_read(read, seq));
-            }
-            ApplyResult::Service(KvOutput::TxnStep(step)) => {
-                if let Some((snapshots, (item, at))) =
-                    self.snapshot_checker.as_mut().zip(step.written())
-                {
-                    snapshots.record_write_at(&item, at, seq);
-                }
-            }
-            // The group switched to a new configuration.
-            ApplyResult::Adopted(transition) => {
-                for shard in &transition.stopped {
-                    self.stop_serving(*shard, group);
-                }
-                for shard in &transition.started {
-                    self.start_serving(*shard, group, seq);
-                }
-            }
-            // In a migration, the target installs the shard and the source releases (deletes) its
-            // copy. If the migration is aborted, the source keeps the shard.
-            ApplyResult::Installed(installed) if installed.starts_serving => {
-                self.start_serving(installed.chunk.shard, group, seq);
-            }
-            ApplyResult::Released { outgoing, was_serving: true } => {
-                self.stop_serving(outgoing.shard, group);
-            }
-            ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
-                self.start_serving(*shard, group, seq);
-            }
-            _ => {}
-        }
-    }
-
-    fn start_serving(&mut self, shard: ShardId, group: GroupId, seq: u32) {
-        let groups = Rc::make_mut(&mut self.serving_groups).entry(shard).or_default();
-        if let Some(other) = groups.iter().find(|other| **other != group)
-            && self.dual_ownership.is_none()
-        {
-            self.dual_ownership = Some(DualOwnership { shard, groups: (*other, group), seq });
-        }
-        groups.push(group);
-    }
-
-    fn stop_serving(&mut self, shard: ShardId, group: GroupId) {
-        Rc::make_mut(&mut self.serving_groups)
-            .entry(shard)
-            .or_default()
-            .retain(|other| *other != group);
-    }
-}
-
-impl Monitor<Process> for ShardCheckers {
-    fn observe(
-        &mut self,
-        meta: EventMeta,
-        observation: Observation<'_, ShardEvent>,
-        cluster: &ClusterView<'_, Process>,
-        common: &mut CommonMetrics,
-    ) -> MonitorResult {
-        match observation {
-            Observation::Lab(ShardEvent::Sharding(ShardingEvent::Applied {
-                group,
-                index,
-                result,
-            })) => {
-                if !self.applied.advance(*group, *index) {
-                    return MonitorResult::default();
-                }
-                let violations = |checkers: &Self| {
-                    (
-                        checkers.dual_ownership.is_some(),
-                        checkers.snapshot_violation().is_some(),
-                        checkers.atomicity.violation.is_some(),
-                    )
-                };
-                let before = violations(self);
-                self.on_applied(*group, result, meta.seq);
-                MonitorResult { violated: before != violations(self), metrics_changed: false }
-            }
-            Observation::Fault(
-                Fault::Started | Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Resumed,
-            ) => {
-                self.update_liveness(cluster, common);
-                MonitorResult { violated: false, metrics_changed: true }
-            }
-            Observation::Fault(Fault::Wiped) => {
-                self.on_wipe(cluster, common);
-                MonitorResult { violated: false, metrics_changed: true }
-            }
-            Observation::Lab(_)
-            | Observation::Client(_)
-            | Observation::WriteCompleted
-            | Observation::Fault(_) => MonitorResult::default(),
-        }
-    }
-}
+use shardlab_runtime::lab::{CheckInput, Invariant};
+use shardlab_sharding::display::{controller_command, group_name};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ShardInvariant {
@@ -231,7 +41,8 @@ pub enum ShardInvariant {
 
 type CheckerInput<'p> = CheckInput<'p, ShardCheckers, ShardMetrics>;
 
-fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
+fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
+    let metrics = input.metrics;
     let config = metrics.latest_config()?;
     let is_lagging = |group: &&GroupId| {
         metrics.groups.get(group).is_none_or(|status| status.epoch < config.epoch)
@@ -240,6 +51,17 @@ fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
     if let Some(group) = groups.find(is_lagging) {
         let epoch = metrics.groups.get(group).map_or(0, |it| it.epoch);
         return Some(format!("g{} is still at configuration {epoch} of {}", group.0, config.epoch));
+    }
+    if let Some(stored_epochs) = &input.monitor.final_state.stored_epochs {
+        let is_lost = |group: &&ReplicaGroup| {
+            stored_epochs.get(&group.id).is_none_or(|epoch| *epoch < config.epoch)
+        };
+        if let Some(group) = config.groups.iter().find(is_lost) {
+            return Some(format!(
+                "no disk of g{} holds configuration {}",
+                group.id.0, config.epoch
+            ));
+        }
     }
     let unserved = config.shards().find(|shard| {
         let owner = config.owner(*shard).and_then(|owner| metrics.groups.get(&owner));
@@ -265,6 +87,18 @@ fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
     ))
 }
 
+/// What a reader of a `settled` verdict should know besides the number of migrations.
+fn settled_caveats(input: &CheckerInput<'_>) -> Vec<String> {
+    let (state, config) = (&input.monitor.final_state, input.metrics.latest_config());
+    let is_member = |group: &&GroupId| config.is_some_and(|config| config.group(**group).is_some());
+    let down_groups = state.down_groups.iter().filter(is_member);
+    let commands = state.unexecuted_commands.iter();
+    commands
+        .map(|command| format!("\"{}\" was never executed", controller_command(command)))
+        .chain(down_groups.map(|group| format!("{} is down", group_name(*group))))
+        .collect()
+}
+
 impl Invariant<Process> for ShardInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
         Some(match keyword {
@@ -284,7 +118,7 @@ impl Invariant<Process> for ShardInvariant {
     fn holds(self, input: CheckerInput<'_>) -> bool {
         match self {
             Self::OneOwner => input.monitor.dual_ownership.is_none(),
-            Self::Settled => convergence_failure(input.metrics).is_none(),
+            Self::Settled => convergence_failure(input).is_none(),
             Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
             Self::TxnAtomicity => input.monitor.atomicity.violation.is_none(),
             Self::LocksReleased => input.metrics.locks.outstanding.is_empty(),
@@ -293,23 +127,47 @@ impl Invariant<Process> for ShardInvariant {
 
     /// Explains why the run did not exercise the invariant; `None` if it did.
     fn vacuous_reason(self, input: CheckerInput<'_>) -> Option<&'static str> {
-        if self == Self::SnapshotConsistency {
-            return (input.monitor.snapshot_read_count() == 0)
-                .then_some("no snapshot read completed");
+        let (monitor, metrics) = (input.monitor, input.metrics);
+        if !self.holds(input) {
+            return None;
         }
-        if self == Self::TxnAtomicity {
-            let is_unexercised = self.holds(input) && input.metrics.locks.committed() == 0;
-            return is_unexercised.then_some("no transaction committed");
+        match self {
+            Self::OneOwner if metrics.migrations.is_empty() => {
+                Some("no shard migration was started")
+            }
+            Self::OneOwner => {
+                let has_handed_over = metrics.completed_migrations().next().is_some()
+                    || metrics.migrations.iter().any(|record| record.cancelled_at.is_some());
+                (!has_handed_over)
+                    .then_some("no shard migration reached its cutover or was cancelled")
+            }
+            Self::Settled if !monitor.final_state.unexecuted_commands.is_empty() => Some(
+                "a command was never executed, because the controllers crashed before persisting \
+                 it or it was still waiting at the end",
+            ),
+            Self::Settled => {
+                // Splits, merges and replica moves also exercise convergence.
+                let has_changed = !metrics.migrations.is_empty()
+                    || metrics.split_merge_counts() != (0, 0)
+                    || metrics.replica_moves() > 0;
+                (!has_changed).then_some("no shard migration was started")
+            }
+            Self::SnapshotConsistency if monitor.snapshot_read_count() == 0 => {
+                Some("no snapshot read completed")
+            }
+            Self::SnapshotConsistency => {
+                let checker = monitor.snapshot_checker.as_ref();
+                let is_trivial = checker.is_none_or(|checker| checker.reads_of_written_keys == 0);
+                is_trivial.then_some("no snapshot read covered a key that had been written")
+            }
+            Self::TxnAtomicity if metrics.locks.committed() == 0 => {
+                Some("no transaction committed")
+            }
+            Self::TxnAtomicity => monitor
+                .has_lost_keys
+                .then_some("keys were lost with a disk, and may have been half of a transaction"),
+            Self::LocksReleased => (metrics.locks.acquired == 0).then_some("no key was locked"),
         }
-        if self == Self::LocksReleased {
-            return (input.metrics.locks.acquired == 0).then_some("no key was locked");
-        }
-        // Splits, merges and replica moves also exercise convergence.
-        let has_split_merge_or_move =
-            input.metrics.split_merge_counts() != (0, 0) || input.metrics.replica_moves() > 0;
-        let exercises_convergence = self == Self::Settled && has_split_merge_or_move;
-        let is_unexercised = input.metrics.migrations.is_empty() && !exercises_convergence;
-        (self.holds(input) && is_unexercised).then_some("no shard migration was started")
     }
 
     fn describe(self, clusters: &[CheckerInput<'_>], _: &NodeTable) -> String {
@@ -330,25 +188,34 @@ impl Invariant<Process> for ShardInvariant {
                     ),
                 }
             }
-            Self::Settled => {
-                match clusters.iter().find_map(|input| convergence_failure(input.metrics)) {
-                    Some(message) => message,
-                    None => format!(
-                        "{} migrated, all groups converged",
-                        pluralize(migration_count, "shard")
-                    ),
+            Self::Settled => match clusters.iter().find_map(|input| convergence_failure(*input)) {
+                Some(message) => message,
+                None => {
+                    let shards = pluralize(migration_count, "shard");
+                    let mut parts = Vec::from([format!("{shards} migrated, all groups converged")]);
+                    parts.extend(clusters.iter().flat_map(settled_caveats));
+                    parts.join("; ")
                 }
-            }
+            },
             Self::SnapshotConsistency => {
                 match clusters.iter().find_map(|input| input.monitor.snapshot_violation()) {
                     Some((message, _)) => String::from(&**message),
                     None => {
                         let reads: usize =
                             clusters.iter().map(|input| input.monitor.snapshot_read_count()).sum();
-                        format!(
+                        let checkers = clusters
+                            .iter()
+                            .filter_map(|input| input.monitor.snapshot_checker.as_ref());
+                        let matched = format!(
                             "{} matched the committed history",
                             pluralize(reads, "snapshot read")
-                        )
+                        );
+                        match checkers.map(|checker| checker.refused_reads).sum::<u64>() {
+                            0 => matched,
+                            refused => {
+                                format!("{matched}; not checked: {refused} refused as too old")
+                            }
+                        }
                     }
                 }
             }

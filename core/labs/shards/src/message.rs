@@ -20,6 +20,7 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{Duration, MessageClass, NodeId};
+use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{Op, Outcome};
@@ -109,6 +110,13 @@ pub enum Message {
         op: u32,
         key: Key,
     },
+    /// Controller to a group's leader: hand leadership to another node. The request holds only for
+    /// `term`, so that a delayed duplicate cannot depose the node when it leads again.
+    TransferLeader {
+        group: GroupId,
+        to: NodeId,
+        term: Term,
+    },
     Sharding(ShardingMessage),
 }
 
@@ -126,6 +134,7 @@ tagged!(Message {
     10 TxnResponse(payload),
     11 Locked { op, key },
     12 Sharding(payload),
+    13 TransferLeader { group, to, term },
 });
 
 impl From<ShardingMessage> for Message {
@@ -147,6 +156,7 @@ impl Message {
             Self::NotLeader { .. }
             | Self::NotServed { .. }
             | Self::GetLoad { .. }
+            | Self::TransferLeader { .. }
             | Self::NoLoadReport => HEADER_BYTES + 8,
             Self::LoadReport(report) => HEADER_BYTES + 32 * report.shards.len() as u64,
             Self::TxnResponse(_) | Self::Locked { .. } => HEADER_BYTES + 24,
@@ -181,6 +191,7 @@ impl Message {
             Self::DualWriteAck { .. } => "dual write ack",
             Self::Fetch { .. } => "fetch key",
             Self::GetLoad { .. } => "get load",
+            Self::TransferLeader { .. } => "transfer leader",
             Self::LoadReport(_) | Self::NoLoadReport => "load report",
         }
     }
@@ -194,9 +205,10 @@ impl Message {
             Self::NotLeader { .. } | Self::NotServed { .. } | Self::Locked { .. } => {
                 MessageClass::Reject
             }
-            Self::GetLoad { .. } | Self::LoadReport(_) | Self::NoLoadReport => {
-                MessageClass::Control
-            }
+            Self::GetLoad { .. }
+            | Self::LoadReport(_)
+            | Self::NoLoadReport
+            | Self::TransferLeader { .. } => MessageClass::Control,
             Self::DualWriteAck { .. } => MessageClass::Ack,
         }
     }
@@ -281,6 +293,11 @@ pub enum ShardEvent {
         /// `None` if the request is queued at this group instead.
         to: Option<GroupId>,
     },
+    /// A controller holds an operator's command, so far only in memory.
+    CommandReceived {
+        id: u64,
+        command: Rc<ControllerCommand>,
+    },
     Sharding(ShardingEvent),
 }
 
@@ -293,4 +310,5 @@ tagged!(ShardEvent {
     5 Forwarded { shard, key, to },
     6 FutureTimestampRejected(payload),
     7 Sharding(payload),
+    8 CommandReceived { id, command },
 });

@@ -513,6 +513,7 @@ impl MetricsCollector for ShardMetrics {
                 return self.replicas_awaiting_deletion.retain(|it| *it != (*group, node));
             }
             ShardEvent::Sharding(ShardingEvent::MigrationStarted(_))
+            | ShardEvent::CommandReceived { .. }
             | ShardEvent::FutureTimestampRejected(_) => return,
         };
         self.sample_gauges(at);

@@ -23,6 +23,7 @@ impl ReadAttribution<ShardEvent> for Process {
             | Message::Fetch { .. }
             | Message::DualWriteAck { .. }
             | Message::GetLoad { .. }
+            | Message::TransferLeader { .. }
             | Message::LoadReport(_)
             | Message::NoLoadReport => MessageRole::Other,
         }

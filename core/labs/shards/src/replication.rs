@@ -1,9 +1,12 @@
-//! Counts the copies of each key for the `replicated` invariant.
+//! Reads what the cluster's disks hold, by replaying each replica's log on its snapshot.
 //!
-//! The ledger treats a Raft group as one holder, so copies are counted on the disks instead. The
-//! disk of a crashed node still counts.
+//! The ledger treats a Raft group as one holder and learns only from trace events. That is not
+//! enough once a disk is lost. For example, if n3 is down during a write and the disks of n1 and n2
+//! are then wiped, the group still has a replica, but not the write. Copies are therefore counted
+//! on the disks. The disk of a crashed node still counts.
 
 use super::configuration::CONTROLLER;
+use super::data::ShardData;
 use super::{Config, Process, ReplicaState, ShardsApp};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -44,6 +47,60 @@ fn disks_by_group(cluster: ClusterView<'_, Process>) -> BTreeMap<GroupId, Vec<Du
         groups.entry(*group).or_default().push(storage.disk.recover().durable);
     }
     groups
+}
+
+/// The logs from which each group, including the controller, could still recover its state.
+pub(super) struct SurvivingLogs(BTreeMap<GroupId, Vec<Durable<ShardsApp>>>);
+
+impl SurvivingLogs {
+    pub(super) fn read(cluster: &ClusterView<'_, Process>) -> Self {
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for node in cluster.nodes() {
+            // A running node still has in memory what its disk has not synced or has corrupted.
+            let (is_running, unsynced) =
+                (cluster.machine(node).is_some(), cluster.acked_unsynced_state(node));
+            let Some(disk) = unsynced.as_ref().or(cluster.durable(node)) else { continue };
+            for (group, storage) in &disk.groups {
+                let log =
+                    if is_running { storage.disk.clone() } else { storage.disk.recover().durable };
+                groups.entry(*group).or_default().push(log);
+            }
+        }
+        Self(groups)
+    }
+
+    /// The state of each surviving replica of the group.
+    pub(super) fn states(&self, group: GroupId) -> Vec<Rc<ReplicaState>> {
+        self.0.get(&group).map_or_else(Vec::new, |disks| replay_group(disks))
+    }
+
+    /// The state of each data group according to its most up-to-date log.
+    pub(super) fn newest_states(&self) -> BTreeMap<GroupId, Rc<ReplicaState>> {
+        let newest_state = |group: GroupId| {
+            let newest = self.0.get(&group)?.iter().max_by_key(|disk| disk.log.last())?;
+            Some((group, replay(newest, &newest.log)))
+        };
+        self.data_groups().filter_map(newest_state).collect()
+    }
+
+    /// The live keys whose acknowledged version no replica has.
+    pub(super) fn lost_keys(&self, ledger: &ReplicaLedger) -> Vec<Key> {
+        let states: Vec<_> = self.data_groups().flat_map(|group| self.states(group)).collect();
+        let is_lost = |(key, version): &(&Key, Version)| {
+            !states.iter().any(|state| stores(state, key, *version))
+        };
+        ledger.live_versions().filter(is_lost).map(|(key, _)| key.clone()).collect()
+    }
+
+    fn data_groups(&self) -> impl Iterator<Item = GroupId> {
+        self.0.keys().copied().filter(|group| *group != CONTROLLER)
+    }
+}
+
+/// The shards that a replica serves or has yet to hand over.
+pub(super) fn shard_contents(state: &ReplicaState) -> impl Iterator<Item = &ShardData> {
+    let local = state.store.shards().map(|(_, shard)| &*shard.data);
+    local.chain(state.store.outgoing_shards().map(|outgoing| &*outgoing.data))
 }
 
 fn replay_group(disks: &[Durable<ShardsApp>]) -> Vec<Rc<ReplicaState>> {

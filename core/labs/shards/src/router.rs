@@ -540,6 +540,7 @@ impl Router for ShardRouter {
             | Message::Fetch { .. }
             | Message::DualWriteAck { .. }
             | Message::GetLoad { .. }
+            | Message::TransferLeader { .. }
             | Message::LoadReport(_)
             | Message::NoLoadReport => None,
         }

@@ -16,7 +16,7 @@ use super::chunk::MigrationChunk;
 use super::configuration::ShardId;
 use super::data::{ClientRequest, MvccTimestamp};
 use super::machine::ProcessContext;
-use super::message::{Message, Request, ShardEvent, Timer};
+use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
 use super::region::load_tracker::LoadTracker;
 use super::region::plan::PlannerPolicy;
 use super::store::StoreFeatures;
@@ -114,6 +114,7 @@ impl KvHandler {
             Input::Request { id, request } => {
                 ctx.reply(id, Reply::Accepted);
                 if let Request::Controller { id, command } = request {
+                    ctx.trace(ShardEvent::CommandReceived { id, command: command.clone() });
                     return server.on_command(id, command, ctx);
                 }
             }
@@ -268,6 +269,12 @@ impl KvHandler {
                 Self::on_fetch(server, from, group, (shard, epoch), &key, ctx);
             }
             Message::GetLoad { epoch } => Self::on_get_load(server, from, epoch, ctx),
+            Message::TransferLeader { group, to, term } => {
+                if server.leader_term(group) == Some(term) {
+                    let transfer = ShardingMessage::TransferLeader(group, to);
+                    server.send_or_loopback(ctx.id, transfer, ctx);
+                }
+            }
             Message::LoadReport(report) => {
                 server.handler.planner.record_report(from, Some(&report), ctx.now);
             }

@@ -53,10 +53,10 @@ fn epochs_are_consecutive_and_repeated_commands_are_rejected() {
     assert_eq!(controller.execute(7, &join_g3), Err(ControllerError::Duplicate));
     assert_eq!(controller.execute(8, &join_g3), Err(ControllerError::AlreadyMember));
     let ready = controller
-        .execute(10, &ControllerCommand::Ready(GroupId(3)))
+        .execute(10, &ControllerCommand::Ready(GroupId(3), 2))
         .expect("group should become ready");
     assert_eq!((ready.epoch, next.moves(&ready).len()), (3, 3));
-    let repeated = controller.execute(11, &ControllerCommand::Ready(GroupId(3)));
+    let repeated = controller.execute(11, &ControllerCommand::Ready(GroupId(3), 2));
     assert_eq!(repeated, Err(ControllerError::AlreadyMember));
     let shard = ready.shards().find(|it| ready.owner(*it) == Some(GroupId(1)));
     let shard = shard.expect("g1 should own a shard");
@@ -87,7 +87,7 @@ fn concurrent_joins_move_no_shard_twice() {
         while !unready_groups.is_empty() {
             let id = unready_groups.remove(rng.below(unready_groups.len() as u64) as usize);
             let next = controller
-                .execute(100 + u64::from(id.0), &ControllerCommand::Ready(id))
+                .execute(100 + u64::from(id.0), &ControllerCommand::Ready(id, initial_config.epoch))
                 .expect("group should become ready");
             assert!(
                 next.owners.iter().all(|it| it.is_some_and(|it| !unready_groups.contains(&it)))
@@ -120,7 +120,7 @@ fn removing_unready_group_rebalances() {
     assert_eq!(
         g2_shard_count(
             &controller
-                .execute(4, &ControllerCommand::Ready(GroupId(2)))
+                .execute(4, &ControllerCommand::Ready(GroupId(2), 2))
                 .expect("group should become ready")
         ),
         4

@@ -123,8 +123,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             return;
         }
         self.ready_announced_at.insert(group, ctx.now);
-        // Send `Ready` to the controller, with the epoch as a nonce to tell it from earlier ones.
-        self.submit(store.epoch(), &Rc::new(ControllerCommand::Ready(group)), ctx);
+        // The epoch in the command already tells it from earlier announcements.
+        let nonce = 0;
+        self.submit(nonce, &Rc::new(ControllerCommand::Ready(group, store.epoch())), ctx);
     }
 
     /// A group that joins later starts empty and replays every epoch.

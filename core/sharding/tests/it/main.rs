@@ -1,5 +1,6 @@
 //! Runs a cluster with the default hooks. The shards lab tests the protocol under faults.
 
+mod controller;
 mod list;
 
 use list::{Node, Outcome, Request};

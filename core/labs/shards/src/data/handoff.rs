@@ -3,15 +3,18 @@
 
 use super::locks::TxnState;
 use super::{ClientId, ReadWindow, ShardData};
+use crate::chunk::checksum;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
+use shardlab_base::hash::StableHasher;
 use shardlab_runtime::client::Outcome;
 
 /// The size that the simulation charges for one deduplication entry.
 pub(super) const DEDUP_ENTRY_BYTES: u64 = 20;
 /// Two timestamps.
 const READ_WINDOW_BYTES: u64 = 16;
+const CHECKSUM_BYTES: u64 = 8;
 
 /// The metadata a target needs before it can serve.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -23,12 +26,16 @@ pub struct HandoffState {
     /// The garbage collection horizon and the highest read timestamp, which keep snapshot reads
     /// repeatable.
     pub read_window: ReadWindow,
+    /// With `verify`: the source's [`ShardData::handoff_checksum`], which also covers the client
+    /// state that earlier chunks carried.
+    pub checksum: Option<u64>,
 }
 
 impl HandoffState {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.client_states.bytes()
+            + self.checksum.map_or(0, |_| CHECKSUM_BYTES)
             + if self.read_window == ReadWindow::default() { 0 } else { READ_WINDOW_BYTES }
     }
 }
@@ -80,7 +87,21 @@ impl ShardData {
     pub fn handoff_state(&self) -> HandoffState {
         let client_states =
             ClientStates { dedup_table: self.dedup_table.to_map(), locks: self.locks.clone() };
-        HandoffState { client_states, version: self.version, read_window: self.read_window }
+        HandoffState {
+            client_states,
+            version: self.version,
+            read_window: self.read_window,
+            checksum: None,
+        }
+    }
+
+    /// A checksum of the state that a handoff transfers.
+    #[must_use]
+    pub fn handoff_checksum(&self) -> u64 {
+        let dedup_table = checksum(self.dedup_table.to_map().iter());
+        let locks = self.locks.as_deref().map_or(0, TxnState::checksum);
+        let ReadWindow { gc_horizon, max_read_ts } = self.read_window;
+        StableHasher::of(&(dedup_table, locks, self.version, gc_horizon, max_read_ts))
     }
 
     /// The clients must not be present yet.

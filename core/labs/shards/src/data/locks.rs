@@ -25,6 +25,7 @@
 mod tests;
 
 use super::{BackdatedVersion, ClientId, ClientRequest, MvccTimestamp, ShardData};
+use crate::chunk::checksum;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -155,6 +156,15 @@ impl TxnState {
         }
     }
 
+    /// Independent of the order in which locks and records were imported.
+    pub(super) fn checksum(&self) -> u64 {
+        let clients = self.clients.iter().map(|(client, txns)| {
+            let records = txns.records.iter().map(|record| (record.op, &record.key, record.status));
+            (client, txns.latest_prewrite_op, checksum(records))
+        });
+        checksum(self.intents.iter()).wrapping_add(checksum(clients))
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         self.sizes().map(|(_, bytes)| bytes).sum()
     }
@@ -200,6 +210,15 @@ impl ShardData {
     #[must_use]
     pub fn lock(&self, key: &Key) -> Option<&Rc<TxnLock>> {
         self.locks.as_ref()?.intent(key)
+    }
+
+    /// Whether the write that `lock` held is still pending here, or has been committed here.
+    #[must_use]
+    pub fn has_write_of(&self, lock: &TxnLock) -> bool {
+        let status =
+            self.locks.as_ref().and_then(|state| state.final_status(lock.txn_id, &lock.key));
+        matches!(status, Some(TxnStatus::Committed(..)))
+            || self.lock(&lock.key).is_some_and(|held| held.txn_id == lock.txn_id)
     }
 
     /// Drops all locks. This implements a deliberately planted bug in which a split loses them.

@@ -18,6 +18,7 @@
 mod cow_chains;
 
 use super::ShardData;
+use crate::chunk::checksum;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use cow_chains::CowChains;
@@ -78,7 +79,7 @@ pub struct ReadWindow {
 }
 
 /// A version that is visible from an earlier timestamp than it encodes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct BackdatedVersion {
     pub key: Key,
     pub version: Version,
@@ -173,6 +174,13 @@ impl ShardData {
 
     pub fn all_versions(&self) -> impl Iterator<Item = &Item> {
         self.items().flat_map(|newest| self.versions(newest))
+    }
+
+    /// A checksum of all versions and of the commit timestamps of the backdated ones.
+    #[must_use]
+    pub fn versions_checksum(&self) -> u64 {
+        let backdated = self.all_versions().filter_map(|item| self.backdated_version(item));
+        checksum(self.all_versions()).wrapping_add(checksum(backdated))
     }
 
     /// The number of superseded versions, and their bytes plus those of `BackdatedVersion` records.
@@ -287,7 +295,7 @@ fn visible_version<'i>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chunk::{CopyCursor, checksum};
+    use crate::chunk::CopyCursor;
     use crate::data::ClientRequest;
     use shardlab_runtime::client::Op;
 

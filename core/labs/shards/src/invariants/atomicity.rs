@@ -2,7 +2,8 @@
 //!
 //! As in Percolator, a transaction locks a primary and a secondary key. Once the primary commits,
 //! the secondary must commit at the same timestamp before any request or snapshot observes that
-//! key. The history and snapshot checkers cover other read anomalies.
+//! key. A secondary that nobody observes must at least still be locked when the run ends. The
+//! history and snapshot checkers cover other read anomalies.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::data::{MvccTimestamp, TxnLock, TxnStatus};
@@ -48,6 +49,21 @@ impl AtomicityChecker {
     /// The number of secondaries that are still locked although their primary has committed.
     pub(super) fn unresolved_secondary_count(&self) -> usize {
         self.secondaries.iter().filter(|(_, commit)| commit.is_some()).count()
+    }
+
+    /// Reports a violation if a primary has committed, but the write of its secondary, whether
+    /// pending or committed, is nowhere to be found according to `is_stored`.
+    pub(super) fn check_pending_writes(&mut self, is_stored: impl Fn(&TxnLock) -> bool) {
+        for (lock, commit) in &self.secondaries {
+            if let Some((_, commit_seq)) = commit.filter(|_| !is_stored(lock)) {
+                let (key, primary) = (lock.key.text(), lock.primary.text());
+                let message = format!(
+                    "{primary} and {key} were committed together, but the lock that held the write \
+                     of {key} is lost"
+                );
+                self.violation.get_or_insert((message.into(), [commit_seq, commit_seq]));
+            }
+        }
     }
 
     /// Reports a violation if a secondary is still locked although its primary has committed, and

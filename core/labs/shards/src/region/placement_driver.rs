@@ -16,7 +16,7 @@
 
 use super::balance::{BalanceRules, BalanceStep, NoMove, RegionLoad, balance_where};
 use super::plan::{HoldReason, IMBALANCE_THRESHOLD_PERCENT, ShardSummary};
-use crate::configuration::{Configuration, ReplicaGroup};
+use crate::configuration::{ConfigChange, Configuration, ReplicaGroup};
 use crate::controller::{Controller, ControllerCommand, GroupSelector, MAX_GROUPS};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -41,6 +41,8 @@ pub struct NodeHealth<'h> {
     /// Responsive nodes that are not drained.
     pub eligible_nodes: &'h [NodeId],
     pub is_down: &'h dyn Fn(NodeId) -> bool,
+    /// The node, if any, to which a group cannot move a replica because it gets no answer.
+    pub unreachable_node: &'h dyn Fn(GroupId) -> Option<NodeId>,
     /// A node that recently failed to take over leadership.
     pub failed_transferee: Option<NodeId>,
 }
@@ -54,6 +56,11 @@ pub fn next_action(
 ) -> Option<PlacementAction> {
     let config = controller.latest_config()?;
     if let Some(command) = config.groups.iter().find_map(|group| repair(config, group, health)) {
+        return Some(PlacementAction::Command(command));
+    }
+    if let Some(command) =
+        config.groups.iter().find_map(|group| abandon_move(controller, group, health))
+    {
         return Some(PlacementAction::Command(command));
     }
     let drain_actions = || config.groups.iter().filter_map(|group| drain(config, group, health));
@@ -109,6 +116,29 @@ fn repair(
         [from, replacement_node(config, group, from, health)?],
         MoveCause::NodeDown,
     ))
+}
+
+/// Gives up moving a replica to a node that the group cannot reach. The move would otherwise keep
+/// the group unsettled, and with it stop all balancing. The replica goes to another node or, if
+/// there is none, stays where it was.
+fn abandon_move(
+    controller: &Controller,
+    group: &ReplicaGroup,
+    health: &NodeHealth<'_>,
+) -> Option<ControllerCommand> {
+    let target =
+        (health.unreachable_node)(group.id).filter(|node| group.machines.contains(node))?;
+    let origin =
+        controller.configs_after(0).iter().rev().find_map(|config| match config.reason {
+            ConfigChange::MoveReplica(id, [from, to], _) if (id, to) == (group.id, target) => {
+                Some(from)
+            }
+            _ => None,
+        })?;
+    let can_stay = !(health.is_down)(origin) && !group.machines.contains(&origin);
+    let next_target = replacement_node(controller.latest_config()?, group, target, health)
+        .or(can_stay.then_some(origin))?;
+    Some(ControllerCommand::MoveReplica(group.id, [target, next_target], MoveCause::NodeDown))
 }
 
 /// Prefers domain diversity, then the fewest replicas.
@@ -177,6 +207,7 @@ fn diversify(
 
 /// Adds a group under the lowest free ID. Reusing a removed group's ID puts the group back on its
 /// old nodes, which `controller` remembers, so that ID is free only if they are all in `live`.
+/// A group that an operator removed stays removed.
 fn add_group(
     controller: &Controller,
     config: &Configuration,
@@ -184,7 +215,9 @@ fn add_group(
 ) -> Option<ControllerCommand> {
     let is_free = |id: &GroupId| {
         let is_live = |group: &ReplicaGroup| group.machines.iter().all(|it| live.contains(it));
-        config.group(*id).is_none() && controller.group(*id).is_none_or(is_live)
+        config.group(*id).is_none()
+            && !controller.is_operator_managed(*id)
+            && controller.group(*id).is_none_or(is_live)
     };
     let selector = GroupSelector::Group((1..=MAX_GROUPS as u32).map(GroupId).find(is_free)?);
     let replicas = config.groups.first()?.machines.len();

@@ -12,8 +12,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
-use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
+use shardlab_base::{Duration, NodeId};
+use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::cause::SplitCause;
 
@@ -75,6 +76,10 @@ pub struct GroupReport {
     pub epoch: u32,
     /// No migration is in progress.
     pub is_settled: bool,
+    /// The term in which the reporting node leads the group.
+    pub term: Term,
+    /// A node that should hold a replica, and for whose answer a membership change is waiting.
+    pub silent_node: Option<NodeId>,
     pub shards: Vec<ShardReport>,
 }
 

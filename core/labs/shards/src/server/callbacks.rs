@@ -95,6 +95,11 @@ impl Handler for KvHandler {
         if source_stopped && self.drops_tail(cursor) {
             step = handoff_only(&outgoing.data, cursor);
         }
+        if let Some(handoff) = &mut step.handoff
+            && self.config.sharding.verify_checksums
+        {
+            Rc::make_mut(handoff).checksum = Some(outgoing.data.handoff_checksum());
+        }
         let chunk = MigrationChunk::new(outgoing, cursor, step);
         Some(limit_client_state_bytes(chunk, max_bytes.max(MIN_CHUNK_BYTES)))
     }

@@ -18,9 +18,10 @@ use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::Bug;
 use crate::chunk::{CopyCursor, KvBatch, MigrationChunk};
 use crate::configuration::ShardId;
-use crate::data::{ClientRequest, ShardData};
+use crate::data::{ClientRequest, ShardData, TxnStatus, TxnStep};
 use crate::machine::ProcessContext;
 use crate::message::{Message, ShardEvent, ShardingMessage};
+use crate::store::GroupStore;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -40,7 +41,8 @@ pub(super) struct PendingDualWrite {
     chunk: Rc<MigrationChunk>,
     /// The waiting client and the sequence number of its request.
     client: Option<(NodeId, u32)>,
-    outcome: Outcome,
+    /// The client's response, which is held back until the target has the write.
+    response: Message,
     sent_at: Time,
 }
 
@@ -50,6 +52,41 @@ pub(super) struct PausedWrite {
     group: GroupId,
     shard: ShardId,
     request: Rc<ClientRequest>,
+}
+
+/// The write that an applied log entry made or, if the request was a retry, had made before.
+struct AppliedWrite {
+    shard: ShardId,
+    item: Rc<Item>,
+    is_duplicate: bool,
+}
+
+impl AppliedWrite {
+    fn of(result: &ApplyResult, store: &GroupStore) -> Option<Self> {
+        let ApplyResult::Service(output) = result else { return None };
+        match output {
+            KvOutput::Executed { shard, is_duplicate, outcome: Outcome::Written(item) } => {
+                Some(Self { shard: *shard, item: item.clone(), is_duplicate: *is_duplicate })
+            }
+            KvOutput::TxnStep(step) => {
+                if let Some((item, _)) = step.written() {
+                    return Some(Self {
+                        shard: step.shard,
+                        item: Rc::new(item),
+                        is_duplicate: false,
+                    });
+                }
+                // A retried commit finds its lock gone. The key's newest version stands in for its
+                // write, which it either is or supersedes.
+                let is_retried_commit = matches!(step.status, TxnStatus::Committed(..))
+                    && matches!(step.request.step.as_deref(), Some(TxnStep::Commit(_)));
+                let data = store.served_shard(step.shard).filter(|_| is_retried_commit)?;
+                let item = Rc::new(data.item(&step.request.operation.key)?.clone());
+                Some(Self { shard: step.shard, item, is_duplicate: true })
+            }
+            _ => None,
+        }
+    }
 }
 
 impl PendingDualWrite {
@@ -68,31 +105,35 @@ impl KvHandler {
         result: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
-        let ApplyResult::Service(KvOutput::Executed {
-            shard,
-            is_duplicate,
-            outcome: Outcome::Written(item),
-        }) = result
-        else {
-            return false;
-        };
         let strategy = server.handler.config.strategy.protocol();
         if !strategy.uses_stream() && !strategy.uses_dual_writes() {
             return false;
         }
         let Some(replica) = server.local_leader(group) else { return false };
         let store = &replica.state().store;
+        let Some(AppliedWrite { shard, item, is_duplicate }) = AppliedWrite::of(result, store)
+        else {
+            return false;
+        };
         // The source still serves this shard, so its migration belongs to the next epoch.
-        let (epoch, data) = (store.epoch() + 1, store.shard(*shard).map(|it| it.data.clone()));
-        let (Some(data), true) = (data, server.transfer_cursor((*shard, epoch)).is_some()) else {
+        let (epoch, data) = (store.epoch() + 1, store.shard(shard).map(|it| it.data.clone()));
+        let (Some(data), true) = (data, server.transfer_cursor((shard, epoch)).is_some()) else {
             return false;
         };
         if strategy.uses_stream() && !is_duplicate {
-            server.handler.streams.entry((*shard, epoch)).or_default().push(item);
+            server.handler.streams.entry((shard, epoch)).or_default().push(&item);
             return false;
         }
+        let response = match result {
+            ApplyResult::Service(KvOutput::TxnStep(step)) => Message::TxnResponse(step.clone()),
+            _ => {
+                let op = client.map_or(0, |(_, op)| op);
+                Message::Response { op, outcome: Outcome::Written(item.clone()) }
+            }
+        };
+        let migration = (group, shard, epoch);
         strategy.uses_dual_writes()
-            && Self::send_dual_write(server, (group, *shard, epoch), client, (item, &data), ctx)
+            && Self::send_dual_write(server, migration, client, response, (&item, &data), ctx)
     }
 
     /// Sends `item` to the target group and returns true if the response must wait for its
@@ -101,6 +142,7 @@ impl KvHandler {
         server: &mut Server,
         (from, shard, epoch): (GroupId, ShardId, u32),
         client: Option<(NodeId, u32)>,
+        response: Message,
         (item, data): (&Rc<Item>, &ShardData),
         ctx: &mut ProcessContext<'_>,
     ) -> bool {
@@ -132,11 +174,10 @@ impl KvHandler {
         if server.handler.config.bugs.contains(Bug::EarlyDualWriteAck) {
             return false;
         }
-        let outcome = Outcome::Written(item.clone());
         server.handler.unacked_dual_writes.push(PendingDualWrite {
             chunk,
             client,
-            outcome,
+            response,
             sent_at: ctx.now,
         });
         true
@@ -231,9 +272,9 @@ impl KvHandler {
         let (completed, remaining): (Vec<PendingDualWrite>, Vec<PendingDualWrite>) =
             core::mem::take(&mut self.unacked_dual_writes).into_iter().partition(predicate);
         self.unacked_dual_writes = remaining;
-        for PendingDualWrite { client, outcome, .. } in completed {
-            if let Some((client, op)) = client {
-                ctx.send(client, Message::Response { op, outcome });
+        for PendingDualWrite { client, response, .. } in completed {
+            if let Some((client, _)) = client {
+                ctx.send(client, response);
             }
         }
     }

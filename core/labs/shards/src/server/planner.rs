@@ -15,7 +15,7 @@ use super::{KvHandler, Server};
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::{Controller, ControllerCommand};
 use crate::machine::ProcessContext;
-use crate::message::{Message, ShardEvent, ShardingMessage};
+use crate::message::{Message, ShardEvent};
 use crate::region::load_tracker::LoadTracker;
 use crate::region::merge::RegionStats;
 use crate::region::placement_driver::{NodeHealth, PlacementAction, next_action};
@@ -31,6 +31,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::cause::MoveCause;
 use shardlab_sharding::server::pending_membership;
@@ -43,7 +44,7 @@ const REMEASURE_TIME: Duration = Duration::seconds(2);
 
 /// In `group_per_shard` mode, a node that is silent for this long has its replicas moved away.
 const NODE_DOWN_AFTER: Duration = Duration::seconds(5);
-/// A node that failed a leadership transfer is not a target for this long.
+/// A node that failed to take over leadership or a replica is not a target for this long.
 const EXCLUSION_TIME: Duration = Duration::seconds(20);
 
 /// Volatile state of the controller's leader.
@@ -58,6 +59,10 @@ pub(super) struct Planner {
     pending_transfer: Option<(GroupId, NodeId)>,
     /// The node that last failed to take over leadership, and when that was noticed.
     failed_transfer_target: Option<(NodeId, Time)>,
+    /// For each group whose membership change is waiting: the silent node, and since when.
+    silent_nodes: BTreeMap<GroupId, (NodeId, Time)>,
+    /// When each node was last found to be unreachable for a group that was moving to it.
+    unreachable_at: BTreeMap<NodeId, Time>,
     polled_at: Time,
     /// The latest configuration that `observe_changes` has processed.
     observed_epoch: u32,
@@ -83,6 +88,8 @@ impl Planner {
             first_polled: BTreeMap::new(),
             pending_transfer: None,
             failed_transfer_target: None,
+            silent_nodes: BTreeMap::new(),
+            unreachable_at: BTreeMap::new(),
             polled_at,
             observed_epoch: 0,
             shard_changed_at,
@@ -104,6 +111,19 @@ impl Planner {
         if previous.is_none_or(|(_, previous)| previous.epoch <= report.epoch) {
             self.reports.insert(report.group, (now, report.clone()));
             self.leaders.insert(report.group, from);
+            self.record_silent_node(report, now);
+        }
+    }
+
+    /// A node may answer the controller and yet be cut off from the group that is moving to it.
+    /// Only that group's leader can tell.
+    fn record_silent_node(&mut self, report: &GroupReport, now: Time) {
+        let previous = self.silent_nodes.remove(&report.group);
+        let Some(node) = report.silent_node else { return };
+        let since = previous.filter(|(other, _)| *other == node).map_or(now, |(_, since)| since);
+        self.silent_nodes.insert(report.group, (node, since));
+        if now.since(since) >= NODE_DOWN_AFTER {
+            self.unreachable_at.insert(node, now);
         }
     }
 
@@ -159,7 +179,10 @@ impl Planner {
             .last_seen
             .iter()
             .filter(|(it, at)| now.since(**at) < REPORT_TTL && !is_drained(**it));
-        let live: Vec<NodeId> = live.map(|(machine, _)| *machine).collect();
+        let is_reachable = |machine: &NodeId| {
+            self.unreachable_at.get(machine).is_none_or(|at| now.since(*at) >= EXCLUSION_TIME)
+        };
+        let live: Vec<NodeId> = live.map(|(machine, _)| *machine).filter(is_reachable).collect();
         let leader = |group| {
             let (at, report) = self.reports.get(&group)?;
             self.leaders
@@ -176,6 +199,10 @@ impl Planner {
                     .get(&machine)
                     .or(self.first_polled.get(&machine))
                     .is_some_and(|at| now.since(*at) >= NODE_DOWN_AFTER)
+            },
+            unreachable_node: &|group| {
+                let (node, since) = self.silent_nodes.get(&group)?;
+                (now.since(*since) >= NODE_DOWN_AFTER).then_some(*node)
             },
             failed_transferee: self
                 .failed_transfer_target
@@ -199,10 +226,9 @@ impl Planner {
                 // Each shard has its own group in this mode, and `step.region` is that group's ID.
                 (self.last_change, self.pending_transfer) = (now, Some((step.region, step.to)));
                 ctx.trace(ShardEvent::LeaderTransfer(Box::new((step, cause))));
-                ctx.send(
-                    step.from,
-                    Message::Sharding(ShardingMessage::TransferLeader(step.region, step.to)),
-                );
+                let (group, to) = (step.region, step.to);
+                let term = self.reports.get(&group).map_or(Term(0), |(_, report)| report.term);
+                ctx.send(step.from, Message::TransferLeader { group, to, term });
             }
             Some(PlacementAction::Hold(hold_reason)) => plan.hold_reasons.push(hold_reason),
             _ => {}
@@ -272,25 +298,37 @@ impl KvHandler {
         }
         for group in led_groups {
             let Some(replica) = server.local_leader(group) else { continue };
-            let (state, is_changing_membership) = (
-                replica.state().clone(),
-                server.moves_replicas() && pending_membership(group, replica).is_some(),
-            );
-            let mut report = server.handler.report(group, &state.store, &policy, ctx.now);
-            report.is_settled &= !is_changing_membership;
+            let (state, node) = (replica.state().clone(), replica.node());
+            let wanted_nodes =
+                pending_membership(group, replica).filter(|_| server.moves_replicas());
+            let is_changing_membership = wanted_nodes.is_some();
+            let silent_node = node.progress().iter().find_map(|(peer, progress)| {
+                let is_silent =
+                    progress.last_contact.is_none_or(|at| ctx.now.since(at) >= REPORT_TTL);
+                (is_silent && *peer != ctx.id && wanted_nodes?.contains(peer)).then_some(*peer)
+            });
+            let (store, term) = (&state.store, node.term());
+            let has_migration = !store.is_settled() || store.outgoing_shards().next().is_some();
+            let report = GroupReport {
+                group,
+                epoch: store.epoch(),
+                is_settled: !has_migration && !is_changing_membership,
+                term,
+                silent_node,
+                shards: server.handler.shard_reports(group, store, &policy, ctx.now),
+            };
             ctx.send(from, Message::LoadReport(Rc::new(report)));
         }
     }
 
-    fn report(
+    fn shard_reports(
         &mut self,
         group: GroupId,
         store: &GroupStore,
         policy: &PlannerPolicy,
         now: Time,
-    ) -> GroupReport {
+    ) -> Vec<ShardReport> {
         let limits = &policy.limits;
-        let is_settled = store.is_settled() && store.outgoing_shards().next().is_none();
         self.load_trackers
             .retain(|(tracked_group, shard), _| *tracked_group != group || store.serves(*shard));
         let shard_report = |(shard, local): (ShardId, &crate::store::LocalShard)| {
@@ -310,12 +348,7 @@ impl KvHandler {
                 size_split_key,
             }
         };
-        GroupReport {
-            group,
-            epoch: store.epoch(),
-            is_settled,
-            shards: store.shards().map(shard_report).collect(),
-        }
+        store.shards().map(shard_report).collect()
     }
 
     pub(super) fn run_planner(server: &mut Server, ctx: &mut ProcessContext<'_>) {

@@ -17,7 +17,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::{Op, OpKind, Outcome};
+use shardlab_runtime::client::{Op, OpKind};
 use shardlab_sharding::server::RETRY_INTERVAL;
 use shardlab_storage::Key;
 
@@ -70,21 +70,9 @@ impl KvHandler {
     ) {
         match (result, waiter) {
             (ApplyResult::Service(KvOutput::TxnStep(step)), _) => {
-                // If the shard is migrating, forward the write to its new owner. The reply need not
-                // wait for that: the new owner receives the shard's locks and transaction outcomes
-                // with the migration's final handoff.
-                if let Some((item, _)) = step.written() {
-                    let outcome = Outcome::Written(Rc::new(item));
-                    let executed = ApplyResult::Service(KvOutput::Executed {
-                        shard: step.shard,
-                        is_duplicate: false,
-                        outcome,
-                    });
-                    Self::mirror_write(
-                        server, group, /* waiting client */ None, &executed, ctx,
-                    );
-                }
-                if let Some((client, _)) = waiter {
+                // Under dual writes, a commit is answered only once the target has its value.
+                let awaits_target = Self::mirror_write(server, group, waiter, result, ctx);
+                if let Some((client, _)) = waiter.filter(|_| !awaits_target) {
                     ctx.send(client, Message::TxnResponse(step.clone()));
                 }
             }

@@ -8,7 +8,7 @@
 
 use super::{GroupStore, IncomingShard, InstallResult};
 use crate::app::KvService;
-use crate::chunk::{CopyCursor, MigrationChunk, checksum};
+use crate::chunk::{CopyCursor, MigrationChunk};
 use crate::data::is_next_version;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -108,7 +108,7 @@ impl KvService {
         // Client writes have already made this shard differ from the source's, so checksum the
         // received items instead.
         copy.state.received_checksum =
-            copy.state.received_checksum.wrapping_add(checksum(chunk.batch.items.iter()));
+            copy.state.received_checksum.wrapping_add(chunk.batch.checksum());
         if chunk.checksum.is_some_and(|sum| sum != copy.state.received_checksum) {
             // A cursor's `round` counts passes over the shard. Restart at round 1, which copies
             // the keys; round 0 only delivered the handoff.

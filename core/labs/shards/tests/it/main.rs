@@ -1,6 +1,8 @@
 //! Integration tests of `shardlab-lab-shards`.
 
 mod crash_points;
+mod duplicates;
+mod evidence;
 mod lock_sweep;
 mod metrics;
 mod migration_sweep;
@@ -8,6 +10,7 @@ mod region_sweep;
 mod regressions;
 mod replication;
 mod upstream_suites;
+mod verification;
 
 use shardlab_runtime::lab::Registry;
 use shardlab_testkit::bugs;

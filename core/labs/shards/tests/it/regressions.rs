@@ -95,3 +95,49 @@ fn breaker_opens_mid_scan_and_on_quorum_loss() {
         "expect affected-indirectly < 5%",
     ]);
 }
+
+#[test]
+fn group_removed_by_the_operator_stays_removed() {
+    let session = run_checked(&[
+        "shards 4 machines, 2 groups, 2 shards, balance group-per-shard",
+        CLIENTS,
+        "at 1s leave g2",
+        "end 6s",
+        "expect group-count = 2",
+        "expect settled",
+    ]);
+    let joins =
+        |text: &str| session.events(0, u32::MAX).iter().any(|event| event.text.ends_with(text));
+    assert!(joins("g3 joins") && !joins("g2 joins"));
+}
+
+#[test]
+fn replica_move_to_an_unreachable_node_is_abandoned() {
+    // The controllers, n6 to n8, reach n4 and choose it first, but the group does not reach it.
+    run_checked(&[
+        "shards 5 machines, 1 group, 1 shard, balance group-per-shard",
+        "at 1s c1: put k001 v",
+        "partition n4 | n1 n2 n3",
+        "at 1s drain n1",
+        "end 12s",
+        "expect replica-moves = 2",
+        "expect settled",
+    ]);
+}
+
+#[test]
+fn two_key_commit_waits_for_the_destination_under_dual_writes() {
+    for (fault, failed_writes) in [("", 0), ("at 1400ms crash n4 n5 n6", 2)] {
+        run_checked(&[
+            "shards 6 machines, 2 groups, 1 shard, moves dual-write, timeout 100ms, deadline 500ms",
+            "at 900ms c1: get a",
+            "at 1s throttle-moves 100B/s",
+            "at 1s move s0 to g2",
+            fault,
+            "at 1500ms c1: put a 1 and put x 1",
+            "end 2500ms",
+            "expect committed-pairs = 1",
+            &format!("expect failed = {failed_writes}"),
+        ]);
+    }
+}

@@ -1,0 +1,293 @@
+//! The monitor that feeds trace events to the checkers.
+//!
+//! It also updates `common.ledger`, which tracks the holders of each key to count lost and
+//! unavailable keys. The ledger treats a whole group as one node, identified by `ledger_id`.
+
+use super::atomicity::AtomicityChecker;
+use super::final_state::{FinalState, unexecuted_commands};
+use super::snapshots::SnapshotChecker;
+use crate::app::{ApplyResult, KvOutput};
+use crate::configuration::ShardId;
+use crate::controller::ControllerCommand;
+use crate::message::ShardingEvent;
+use crate::metrics::ledger_id;
+use crate::replication::{SurvivingLogs, shard_contents};
+use crate::{Process, ShardEvent};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_raft::Role;
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::client::Outcome;
+use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sharding::applied::AppliedIndexes;
+use shardlab_sim::Fault;
+
+/// Two groups that served one shard at the same time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct DualOwnership {
+    pub(super) shard: ShardId,
+    pub(super) groups: (GroupId, GroupId),
+    /// The trace event at which the second group started serving.
+    pub(super) seq: u32,
+}
+
+/// The state of all checkers of one cluster.
+#[derive(Clone, Debug, Default)]
+pub struct ShardCheckers {
+    /// Each group's highest applied index, so that an entry is checked once, not once per replica.
+    applied: AppliedIndexes,
+    serving_groups: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
+    pub(super) dual_ownership: Option<DualOwnership>,
+    group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
+    /// `None` without MVCC.
+    pub(super) snapshot_checker: Option<SnapshotChecker>,
+    pub(super) atomicity: AtomicityChecker,
+    /// The operator commands that controllers have received, by ID.
+    commands: Rc<BTreeMap<u64, Rc<ControllerCommand>>>,
+    /// Some disk has been wiped, has been corrupted or has lost acknowledged writes.
+    has_damaged_disk: bool,
+    /// Nodes with a corrupt record, which does no harm until they lose their memory too.
+    corrupt_nodes: BTreeSet<NodeId>,
+    /// A disk has lost acknowledged writes without its node knowing. A leader may then be elected
+    /// that lacks committed entries, and overwrite their last copy.
+    has_silent_loss: bool,
+    /// Leaders elected since such a loss that have not yet written their first entry.
+    new_leaders: BTreeSet<NodeId>,
+    pub(super) has_lost_keys: bool,
+    pub(super) final_state: FinalState,
+}
+
+/// A group is up while a majority of its nodes is.
+fn is_up(machines: &[NodeId], cluster: &ClusterView<'_, Process>) -> bool {
+    2 * machines.iter().filter(|node| cluster.machine(**node).is_some()).count() > machines.len()
+}
+
+impl ShardCheckers {
+    /// The violation's message and the sequence numbers of its trace events.
+    pub(super) fn snapshot_violation(&self) -> Option<&(Rc<str>, [u32; 2])> {
+        self.snapshot_checker.as_ref()?.violation.as_ref()
+    }
+
+    pub(super) fn snapshot_read_count(&self) -> usize {
+        self.snapshot_checker.as_ref().map_or(0, |it| it.reads.len())
+    }
+
+    fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
+        for (group, machines) in &self.group_nodes {
+            common.ledger.set_running(ledger_id(*group), is_up(machines, cluster), cluster.now());
+        }
+    }
+
+    fn on_fault(
+        &mut self,
+        node: NodeId,
+        fault: Fault,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> MonitorResult {
+        match fault {
+            Fault::Started | Fault::Paused | Fault::Resumed => {
+                self.update_liveness(cluster, common);
+            }
+            Fault::Crashed | Fault::Halted => {
+                self.update_liveness(cluster, common);
+                if self.corrupt_nodes.remove(&node) {
+                    self.drop_lost_keys(cluster, common);
+                }
+            }
+            Fault::Wiped => {
+                self.on_wipe(cluster, common);
+                self.drop_lost_keys(cluster, common);
+            }
+            Fault::Corrupted => {
+                self.corrupt_nodes.insert(node);
+                self.drop_lost_keys(cluster, common);
+            }
+            Fault::UnsyncedWritesLost { .. } => {
+                self.has_silent_loss = true;
+                self.drop_lost_keys(cluster, common);
+            }
+            _ => return MonitorResult::default(),
+        }
+        MonitorResult { violated: false, metrics_changed: true }
+    }
+
+    /// After damage to a disk, marks as lost each key whose acknowledged version no replica has.
+    fn drop_lost_keys(&mut self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
+        self.has_damaged_disk = true;
+        for key in SurvivingLogs::read(cluster).lost_keys(&common.ledger) {
+            for group in self.group_nodes.keys() {
+                common.ledger.drop_key(ledger_id(*group), &key, cluster.now());
+            }
+        }
+        self.has_lost_keys |= common.ledger.lost() > 0;
+    }
+
+    /// Marks a group's keys as lost if none of its nodes still has the group's replica on disk.
+    fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
+        for (group, machines) in self.group_nodes.iter() {
+            let has_replica = |node: &NodeId| {
+                cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(group))
+            };
+            if !machines.iter().any(has_replica) {
+                common.ledger.reset_from_disk(
+                    ledger_id(*group),
+                    core::iter::empty(),
+                    cluster.now(),
+                );
+            }
+        }
+    }
+
+    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, seq: u32) {
+        self.atomicity.on_applied(result, seq);
+        match result {
+            // The controller issued a new configuration, which groups adopt later.
+            ApplyResult::Configured(next) => {
+                for group in next.groups.iter() {
+                    self.group_nodes.insert(group.id, group.machines.clone());
+                }
+            }
+            ApplyResult::Bootstrapped(bootstrap) => {
+                for (shard, _) in &bootstrap.shards {
+                    self.start_serving(*shard, group, seq);
+                }
+                // A retention period for old versions is set only with MVCC.
+                if bootstrap.state.features.version_retention.is_some() {
+                    let snapshots = self.snapshot_checker.get_or_insert_default();
+                    for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
+                        snapshots.record_write(item, seq);
+                    }
+                }
+            }
+            ApplyResult::Service(KvOutput::Executed {
+                is_duplicate: false,
+                outcome: Outcome::Written(item),
+                ..
+            }) => {
+                self.snapshot_checker.iter_mut().for_each(|it| it.record_write(item, seq));
+            }
+            ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
+                self.snapshot_checker.iter_mut().for_each(|it| it.check_read(read, seq));
+            }
+            ApplyResult::Service(KvOutput::TxnStep(step)) => {
+                if let Some((snapshots, (item, at))) =
+                    self.snapshot_checker.as_mut().zip(step.written())
+                {
+                    snapshots.record_write_at(&item, at, seq);
+                }
+            }
+            // The group switched to a new configuration.
+            ApplyResult::Adopted(transition) => {
+                for shard in &transition.stopped {
+                    self.stop_serving(*shard, group);
+                }
+                for shard in &transition.started {
+                    self.start_serving(*shard, group, seq);
+                }
+            }
+            // In a migration, the target installs the shard and the source releases (deletes) its
+            // copy. If the migration is aborted, the source keeps the shard.
+            ApplyResult::Installed(installed) if installed.starts_serving => {
+                self.start_serving(installed.chunk.shard, group, seq);
+            }
+            ApplyResult::Released { outgoing, was_serving: true } => {
+                self.stop_serving(outgoing.shard, group);
+            }
+            ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
+                self.start_serving(*shard, group, seq);
+            }
+            _ => {}
+        }
+    }
+
+    fn start_serving(&mut self, shard: ShardId, group: GroupId, seq: u32) {
+        let groups = Rc::make_mut(&mut self.serving_groups).entry(shard).or_default();
+        if let Some(other) = groups.iter().find(|other| **other != group)
+            && self.dual_ownership.is_none()
+        {
+            self.dual_ownership = Some(DualOwnership { shard, groups: (*other, group), seq });
+        }
+        groups.push(group);
+    }
+
+    fn stop_serving(&mut self, shard: ShardId, group: GroupId) {
+        Rc::make_mut(&mut self.serving_groups)
+            .entry(shard)
+            .or_default()
+            .retain(|other| *other != group);
+    }
+}
+
+impl Monitor<Process> for ShardCheckers {
+    fn observe(
+        &mut self,
+        meta: EventMeta,
+        observation: Observation<'_, ShardEvent>,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> MonitorResult {
+        match observation {
+            Observation::Lab(ShardEvent::Sharding(ShardingEvent::Applied {
+                group,
+                index,
+                result,
+            })) => {
+                if !self.applied.advance(*group, *index) {
+                    return MonitorResult::default();
+                }
+                let violations = |checkers: &Self| {
+                    (
+                        checkers.dual_ownership.is_some(),
+                        checkers.snapshot_violation().is_some(),
+                        checkers.atomicity.violation.is_some(),
+                    )
+                };
+                let before = violations(self);
+                self.on_applied(*group, result, meta.seq);
+                MonitorResult { violated: before != violations(self), metrics_changed: false }
+            }
+            Observation::Lab(ShardEvent::CommandReceived { id, command }) => {
+                Rc::make_mut(&mut self.commands).insert(*id, command.clone());
+                MonitorResult::default()
+            }
+            Observation::Lab(ShardEvent::Sharding(ShardingEvent::RoleChanged {
+                role: Role::Leader,
+                ..
+            })) if self.has_silent_loss => {
+                self.new_leaders.insert(meta.node);
+                MonitorResult::default()
+            }
+            Observation::WriteCompleted if self.new_leaders.contains(&meta.node) => {
+                self.new_leaders.remove(&meta.node);
+                self.drop_lost_keys(cluster, common);
+                MonitorResult { violated: false, metrics_changed: true }
+            }
+            Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
+            Observation::Lab(_) | Observation::Client(_) | Observation::WriteCompleted => {
+                MonitorResult::default()
+            }
+        }
+    }
+
+    fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+        let logs = SurvivingLogs::read(cluster);
+        let down = self.group_nodes.iter().filter(|(_, machines)| !is_up(machines, cluster));
+        self.final_state.down_groups = down.map(|(group, _)| *group).collect();
+        self.final_state.unexecuted_commands = unexecuted_commands(&self.commands, cluster, &logs);
+        // Replaying the logs takes time, and shows nothing new if all that they lack is traced.
+        if self.has_damaged_disk || self.atomicity.unresolved_secondary_count() > 0 {
+            let states = logs.newest_states();
+            let epochs = states.iter().map(|(group, state)| (*group, state.store.epoch()));
+            self.final_state.stored_epochs = Some(epochs.collect());
+            self.atomicity.check_pending_writes(|lock| {
+                states
+                    .values()
+                    .any(|state| shard_contents(state).any(|data| data.has_write_of(lock)))
+            });
+        }
+    }
+}

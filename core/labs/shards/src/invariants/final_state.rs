@@ -1,0 +1,51 @@
+//! What the cluster's disks say at the end of the run.
+//!
+//! The other checkers follow trace events, and so learn only of what has happened. A wiped disk or a
+//! forgotten command emits no such event. Without a last look at the disks, a cluster would still
+//! count as settled after it had lost every replica.
+
+use crate::configuration::CONTROLLER;
+use crate::controller::ControllerCommand;
+use crate::replication::SurvivingLogs;
+use crate::{Config, Process};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::lab::ClusterView;
+
+/// The findings about the final state. The default, which applies during the run, has none.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FinalState {
+    /// The epoch that each group's disks have reached; `None` if no disk is in doubt.
+    pub(super) stored_epochs: Option<BTreeMap<GroupId, u32>>,
+    /// Groups of which no majority is running.
+    pub(super) down_groups: Vec<GroupId>,
+    /// Operator commands that a controller received, but that were neither executed nor rejected.
+    pub(super) unexecuted_commands: Vec<Rc<ControllerCommand>>,
+}
+
+/// The `received` commands, given by ID, that the controller group has not committed.
+pub(super) fn unexecuted_commands(
+    received: &BTreeMap<u64, Rc<ControllerCommand>>,
+    cluster: &ClusterView<'_, Process>,
+    logs: &SurvivingLogs,
+) -> Vec<Rc<ControllerCommand>> {
+    let controller_count = cluster.nodes().find_map(|node| match cluster.config(node)? {
+        Config::Server(config) => Some(config.sharding.layout.controllers.len()),
+        Config::Client(_) => None,
+    });
+    let running_replica = |node| match cluster.machine(node)? {
+        Process::Server(server) => server.replica(CONTROLLER),
+        Process::Client(_) => None,
+    };
+    let stored = logs.states(CONTROLLER);
+    let is_executed = |id: u64| {
+        let mut running = cluster.nodes().filter_map(running_replica);
+        let copies = stored.iter().filter(|state| state.controller.has_processed(id)).count();
+        2 * copies > controller_count.unwrap_or(0)
+            || running.any(|replica| replica.state().controller.has_processed(id))
+    };
+    let unexecuted = received.iter().filter(|(id, _)| !is_executed(**id));
+    unexecuted.map(|(_, command)| command.clone()).collect()
+}
