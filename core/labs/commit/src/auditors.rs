@@ -162,7 +162,7 @@ impl Clients {
             *reply = Some(subtotal);
         }
         let subtotals: Option<Vec<Subtotal>> =
-            auditor.shard_reads.iter().map(|(_, reply)| *reply).collect();
+            auditor.shard_reads.iter().map(|(_, reply)| reply.clone()).collect();
         let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
         // `uncertain_ts` is a shard's newest commit within the uncertainty interval.
         match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {

@@ -55,8 +55,8 @@ const AMOUNT_LIMIT: u64 = 10;
 const BASE_BACKOFF_MICROS: u64 = 2_000;
 const MAX_BACKOFF_DOUBLINGS: u32 = 5;
 /// After the clients' node restarts, attempt numbers start at the current time divided by this.
-/// They exceed all earlier numbers, provided that attempts take at least this long on average.
-const MICROS_PER_ATTEMPT: u64 = 256;
+/// They exceed all earlier numbers, because no client uses a number before its time has come.
+const MICROS_PER_ATTEMPT: u64 = 32;
 
 #[derive(Clone, Debug, Default)]
 struct Client {
@@ -268,7 +268,7 @@ impl Clients {
             Message::ReadPositions(audit, positions) => {
                 self.on_audit_timestamp(audit, &positions, ctx);
             }
-            Message::Sum(response) => self.on_subtotal(from, *response, ctx),
+            Message::Sum(response) => self.on_subtotal(from, Rc::unwrap_or_clone(response), ctx),
             Message::SnapshotTooOld(audit) => {
                 self.end_audit(audit, BankEventKind::AuditFailed, ctx);
             }
@@ -293,6 +293,8 @@ impl Clients {
             // redirects.
             self.location_cache.insert(client.legs[0].account, to);
         }
+        let next_number_at = Time((u64::from(client.attempt) + 1) * MICROS_PER_ATTEMPT);
+        let min_pause = next_number_at.since(ctx.now);
         // An `Unknown` attempt may have committed, so a retry could move the money twice.
         let is_retryable = !matches!(
             outcome,
@@ -313,13 +315,13 @@ impl Clients {
             // Keeps a scripted client reserved during backoff.
             client.is_waiting = client.is_scripted;
             let pause = Duration(ctx.rng.below(max_backoff_micros + 1));
-            return ctx.set_timer(Timer::Retry { client_id }, pause);
+            return ctx.set_timer(Timer::Retry { client_id }, pause.max(min_pause));
         }
         if is_retryable {
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Abandoned));
         }
         if !client.is_scripted {
-            ctx.set_timer(Timer::NextTransfer { client_id }, Duration::ZERO);
+            ctx.set_timer(Timer::NextTransfer { client_id }, min_pause);
         }
     }
 }

@@ -144,7 +144,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
         }
         Message::Read(read) => (read.audit, format!("read balances at timestamp {}", read.read_ts)),
         Message::Sum(response) => {
-            let (read, subtotal) = **response;
+            let (read, subtotal) = &**response;
             // `uncertain_ts` is 0 unless the read found a commit in its clock uncertainty interval.
             match subtotal.uncertain_ts {
                 0 => (read.audit, format!("subtotal {}", subtotal.sum)),

@@ -11,6 +11,8 @@
 //! one node's balances.
 
 use super::Process;
+use super::escrow::SHARED_ACCOUNT;
+use super::group::ReplicatedWal;
 use super::machine::ProcessConfig;
 use super::message::{AttemptId, Leg};
 use super::settings::BankSettings;
@@ -19,7 +21,7 @@ use super::wal::{DurableState, SagaStepStatus};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_raft::EntryData;
+use shardlab_raft::{self as raft, EntryData};
 use shardlab_runtime::lab::ClusterView;
 
 pub(super) struct NodeState<'w> {
@@ -35,15 +37,35 @@ pub(super) struct GlobalLedger<'w> {
     pub(super) nodes: Vec<NodeState<'w>>,
 }
 
+/// The Raft log from which a replica could still recover; `None` if its disk was wiped and has
+/// received no entry since.
+fn surviving_log<'w>(
+    cluster: &ClusterView<'w, Process>,
+    replica: NodeId,
+) -> Option<Cow<'w, raft::Durable<ReplicatedWal>>> {
+    // A running replica still has in memory what its disk has not synced or has corrupted.
+    let mut disk = match cluster.acked_unsynced_state(replica) {
+        Some(unsynced) => Cow::Owned(*unsynced.log?),
+        None => Cow::Borrowed(cluster.durable(replica)?.log.as_deref()?),
+    };
+    if cluster.machine(replica).is_none() && disk.corruption != Default::default() {
+        disk = Cow::Owned(disk.recover().durable);
+    }
+    let is_original = disk.replica == Some(raft::ReplicaId::FIRST);
+    (is_original || disk.log.last().index.0 > 0).then_some(disk)
+}
+
 /// Returns the group's leader, if it has one, and the group's state.
 fn group_state<'w>(
     cluster: &ClusterView<'w, Process>,
     replicas: &[NodeId],
     initial_state: &'w DurableState,
 ) -> (Option<NodeId>, Cow<'w, DurableState>) {
-    let disks = replicas.iter().filter_map(|node| cluster.durable(*node)?.log.as_deref());
-    let latest_disk = disks.max_by_key(|disk| (disk.log.last().term, disk.log.last().index));
-    let Some(latest_disk) = latest_disk else { return (None, Cow::Borrowed(initial_state)) };
+    let disks = replicas.iter().filter_map(|replica| surviving_log(cluster, *replica));
+    // Without any disk, the group has lost its accounts, as an unreplicated shard would have.
+    let Some(latest_disk) = disks.max_by_key(|disk| disk.log.last()) else {
+        return (None, Cow::Owned(DurableState::default()));
+    };
     // Only a leader has a `hosted_node`, the shard or coordinator that the group runs. A leader
     // whose term is behind the latest log entry has been deposed.
     for replica in replicas {
@@ -199,6 +221,27 @@ impl<'w> GlobalLedger<'w> {
     /// For a shard known to have prepared `txn`: whether it has lost all record of it.
     pub(super) fn has_forgotten(&self, shard: NodeId, txn: AttemptId) -> bool {
         self.nodes.iter().any(|it| it.address == shard && !it.state.has_seen(txn))
+    }
+
+    /// For a shard known to have applied `txn`: whether it has lost all record of it, whichever
+    /// protocol applied it.
+    pub(super) fn has_lost_write(&self, shard: NodeId, txn: AttemptId) -> bool {
+        let remembers = |state: &DurableState| {
+            let last_begun = state.last_begun_attempt.get(&txn.client);
+            state.has_seen(txn)
+                || last_begun.is_some_and(|last| *last >= txn.attempt)
+                || state.saga_steps.range((txn, 0)..=(txn, u32::MAX)).next().is_some()
+        };
+        self.nodes.iter().any(|node| node.address == shard && !remembers(&node.state))
+    }
+
+    /// Whether any balance is negative. A share of the shared account may be, but not their sum.
+    pub(super) fn has_overdraft(&self) -> bool {
+        let has_shares = self.settings.protocol.has_shared_account();
+        let mut accounts = self.states().flat_map(|state| &state.accounts);
+        self.shared_balance() < 0
+            || accounts
+                .any(|(id, account)| account.balance < 0 && !(has_shares && *id == SHARED_ACCOUNT))
     }
 
     /// The number of applied `legs`; `None` if the transfer is not a saga or has not started.

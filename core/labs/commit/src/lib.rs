@@ -26,6 +26,7 @@
 
 extern crate alloc;
 
+mod atomicity_checker;
 mod audit_checker;
 pub mod auditors;
 pub mod bugs;
@@ -49,6 +50,7 @@ pub mod machine;
 pub mod message;
 pub mod metrics;
 pub mod migration;
+mod monitor;
 pub mod node;
 mod one_phase;
 mod parallel;

@@ -12,10 +12,13 @@ use super::clock::TimestampSource;
 use super::message::{AttemptId, Message};
 use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
-use super::wal::{DurableState, WalRecord};
+use super::wal::{DurableState, RecentCommit, WalRecord};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
 use shardlab_base::NodeId;
+use shardlab_base::hash::StableHasher;
 
 /// Read timestamp that selects the current state.
 pub const LATEST: u64 = u64::MAX;
@@ -30,13 +33,40 @@ pub struct AuditRead {
     pub uncertainty_limit: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// One shard's answer to an [`AuditRead`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subtotal {
     pub sum: i64,
     /// Number of writes included in `sum`.
     pub write_count: u64,
     /// Timestamp of the newest commit in the read's `(read_ts, uncertainty_limit]`; 0 if none.
     pub uncertain_ts: u64,
+    /// The sum of [`weighted_change`] over the included writes.
+    pub weighted_sum: u64,
+    /// Each client's highest attempt among the included writes.
+    pub latest_attempts: BTreeMap<u32, u32>,
+}
+
+/// Omits the fields that serve only the checker, and that the writes in the trace determine.
+impl Hash for Subtotal {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.sum, self.write_count, self.uncertain_ts).hash(state);
+    }
+}
+
+/// A change of a shard's balance, multiplied by a pseudorandom weight of its transfer, modulo 2^64.
+///
+/// The changes of a whole transfer add up to zero under any weight. Halves of different transfers,
+/// whose amounts may well cancel out, almost certainly do not once they are weighted.
+#[must_use]
+pub fn weighted_change(txn: AttemptId, delta: i64) -> u64 {
+    StableHasher::of(&txn).wrapping_mul(delta as u64)
+}
+
+/// Raises the client's entry in `highest_attempts` to the attempt of `txn`.
+pub(super) fn record_attempt(highest_attempts: &mut BTreeMap<u32, u32>, txn: AttemptId) {
+    let highest = highest_attempts.entry(txn.client).or_default();
+    *highest = txn.attempt.max(*highest);
 }
 
 #[derive(Clone, Debug)]
@@ -49,15 +79,23 @@ pub(super) struct PendingRead {
 impl DurableState {
     /// `None` if the needed versions have been evicted.
     fn subtotal(&self, query: AuditRead) -> Option<Subtotal> {
-        let mut subtotal =
-            Subtotal { sum: self.total_balance, write_count: self.write_count, uncertain_ts: 0 };
-        for (timestamp, delta) in
-            self.recent_commits.iter().filter(|(timestamp, _)| *timestamp > query.read_ts)
-        {
+        let mut subtotal = Subtotal {
+            sum: self.total_balance,
+            write_count: self.write_count,
+            uncertain_ts: 0,
+            weighted_sum: self.weighted_sum,
+            latest_attempts: self.settled_attempts.clone(),
+        };
+        for &RecentCommit { txn, timestamp, delta } in &self.recent_commits {
+            if timestamp <= query.read_ts {
+                record_attempt(&mut subtotal.latest_attempts, txn);
+                continue;
+            }
             subtotal.sum -= delta;
             subtotal.write_count -= 1;
-            if *timestamp <= query.uncertainty_limit {
-                subtotal.uncertain_ts = subtotal.uncertain_ts.max(*timestamp);
+            subtotal.weighted_sum = subtotal.weighted_sum.wrapping_sub(weighted_change(txn, delta));
+            if timestamp <= query.uncertainty_limit {
+                subtotal.uncertain_ts = subtotal.uncertain_ts.max(timestamp);
             }
         }
         (query.read_ts >= self.gc_horizon).then_some(subtotal)

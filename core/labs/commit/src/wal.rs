@@ -13,6 +13,7 @@
 use super::escrow::{PeerCounters, SHARED_ACCOUNT};
 use super::message::{AttemptId, Leg, SagaStepId, Transfer, TransferOutcome, TxnBranch};
 use super::sequencer::SequencedTransfer;
+use super::snapshot::{record_attempt, weighted_change};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -55,6 +56,15 @@ pub enum SagaStepStatus {
     Compensated,
 }
 
+/// A commit that a snapshot read may have to leave out.
+#[derive(Clone, Copy, Debug)]
+pub struct RecentCommit {
+    pub txn: AttemptId,
+    pub timestamp: u64,
+    /// The change to the shard's total balance.
+    pub delta: i64,
+}
+
 /// The coordinator's record of an unfinished saga.
 #[derive(Clone, Debug)]
 pub struct SagaState {
@@ -90,8 +100,12 @@ pub struct DurableState {
     pub max_timestamp: u64,
     /// Number of times that a set of legs was applied or undone on this shard.
     pub write_count: u64,
-    /// Timestamp and change to `total_balance` of each recent commit.
-    pub recent_commits: VecDeque<(u64, i64)>,
+    /// The sum of [`weighted_change`] over all writes. Only the audit checker uses it.
+    pub weighted_sum: u64,
+    /// Each client's highest attempt among the writes that are not in `recent_commits`, and which
+    /// every read therefore sees. Only the audit checker uses it.
+    pub settled_attempts: BTreeMap<u32, u32>,
+    pub recent_commits: VecDeque<RecentCommit>,
     /// Highest timestamp evicted from `recent_commits`.
     pub gc_horizon: u64,
     /// Sequencer: transfers not yet acknowledged by all participants.
@@ -222,7 +236,7 @@ impl DurableState {
             WalRecord::Committed { txn, commit_ts: timestamp, keep_outcome } => {
                 self.execution_queue.retain(|it| it.transfer.txn != *txn);
                 if let Some(prepared) = self.prepared.remove(txn) {
-                    self.apply_legs(&prepared.branch.legs, APPLY, *timestamp);
+                    self.apply_legs(*txn, &prepared.branch.legs, APPLY, *timestamp);
                 }
                 if *keep_outcome {
                     self.outcomes.insert(*txn, Some(*timestamp));
@@ -230,7 +244,7 @@ impl DurableState {
             }
             WalRecord::OnePhaseCommitted { transfer, commit_ts } => {
                 self.try_begin(transfer.txn);
-                self.apply_legs(&transfer.legs, APPLY, *commit_ts);
+                self.apply_legs(transfer.txn, &transfer.legs, APPLY, *commit_ts);
             }
             WalRecord::Aborted { txn, keep_outcome } => {
                 self.execution_queue.retain(|it| it.transfer.txn != *txn);
@@ -241,14 +255,14 @@ impl DurableState {
                 }
             }
             WalRecord::StepApplied(branch) => {
-                self.apply_legs(&branch.legs, APPLY, NO_TIMESTAMP);
+                self.apply_legs(branch.txn, &branch.legs, APPLY, NO_TIMESTAMP);
                 self.set_step_status(branch, SagaStepStatus::Applied);
             }
             WalRecord::StepCompensated(branch) => {
                 // A step without an entry never ran. The participant filters out duplicate
                 // compensations before logging, so an existing entry means `Applied`.
                 if self.saga_steps.contains_key(&branch.step_id()) {
-                    self.apply_legs(&branch.legs, UNDO, NO_TIMESTAMP);
+                    self.apply_legs(branch.txn, &branch.legs, UNDO, NO_TIMESTAMP);
                 }
                 self.set_step_status(branch, SagaStepStatus::Compensated);
             }
@@ -288,7 +302,7 @@ impl DurableState {
             }
             WalRecord::Withdrawn(transfer) => {
                 self.try_begin(transfer.txn);
-                self.apply_legs(&transfer.legs, APPLY, NO_TIMESTAMP);
+                self.apply_legs(transfer.txn, &transfer.legs, APPLY, NO_TIMESTAMP);
                 // The last leg credits the payee with the amount withdrawn.
                 self.withdrawn += transfer.legs.last().map_or(0, |leg| leg.delta);
             }
@@ -304,9 +318,8 @@ impl DurableState {
         }
     }
 
-    pub fn mark_seen(&mut self, AttemptId { client, attempt }: AttemptId) {
-        let last = self.last_seen_attempt.entry(client).or_insert(0);
-        *last = (*last).max(attempt);
+    pub fn mark_seen(&mut self, txn: AttemptId) {
+        record_attempt(&mut self.last_seen_attempt, txn);
     }
 
     /// Whether this attempt or a later one by the same client has been seen.
@@ -330,20 +343,24 @@ impl DurableState {
     }
 
     /// `sign` is `APPLY` or `UNDO`.
-    fn apply_legs(&mut self, legs: &[Leg], sign: i64, timestamp: u64) {
+    fn apply_legs(&mut self, txn: AttemptId, legs: &[Leg], sign: i64, timestamp: u64) {
         let before = self.total_balance;
         for leg in legs {
             self.apply_leg(leg, sign, timestamp);
         }
         self.write_count += 1;
-        if timestamp > 0 {
-            self.max_timestamp = self.max_timestamp.max(timestamp);
-            self.recent_commits.push_back((timestamp, self.total_balance - before));
+        let delta = self.total_balance - before;
+        self.weighted_sum = self.weighted_sum.wrapping_add(weighted_change(txn, delta));
+        if timestamp == NO_TIMESTAMP {
+            return record_attempt(&mut self.settled_attempts, txn);
         }
+        self.max_timestamp = self.max_timestamp.max(timestamp);
+        self.recent_commits.push_back(RecentCommit { txn, timestamp, delta });
         if self.recent_commits.len() > MAX_RECENT_COMMITS
-            && let Some((oldest, _)) = self.recent_commits.pop_front()
+            && let Some(oldest) = self.recent_commits.pop_front()
         {
-            self.gc_horizon = self.gc_horizon.max(oldest);
+            self.gc_horizon = self.gc_horizon.max(oldest.timestamp);
+            record_attempt(&mut self.settled_attempts, oldest.txn);
         }
     }
 

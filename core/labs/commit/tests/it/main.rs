@@ -2,6 +2,8 @@
 
 mod audits;
 mod dslabs;
+mod duplicates;
+mod evidence;
 mod measurement;
 mod migration;
 mod sweep;

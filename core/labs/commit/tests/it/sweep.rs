@@ -198,6 +198,8 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
     scenario + "every 300ms from 12s until 14s audit\n"
 }
 
+const NOT_RECOVERED: &str = "the cluster has not recovered";
+
 /// All faults have healed and no new transfer starts.
 const FAULTS_END: Time = Time(7_000_000);
 
@@ -256,7 +258,7 @@ fn run_scenario(scenario: &str) -> (u64, Vec<String>) {
     let mut failures: Vec<_> = failures.map(|it| format!("{}: {}", it.text, it.reason)).collect();
     let may_be_stale = scenario.contains("skew") && !scenario.contains("fresh-audits");
     if scenario.contains("auditors") && !may_be_stale && !has_recovered(&mut session) {
-        failures.push("the cluster has not recovered".into());
+        failures.push(NOT_RECOVERED.into());
     }
     (committed, failures)
 }
@@ -266,14 +268,17 @@ fn violations(scenario: &str) -> Vec<String> {
     failures
 }
 
-/// Like `run_scenario`, but annotates a failure that a longer recovery period would avoid. It still
-/// fails.
-fn run_and_diagnose(scenario: &str) -> (u64, Vec<String>) {
-    let (committed, mut failures) = run_scenario(scenario);
+/// Like `run_scenario`, but gives the cluster its full recovery period after the last fault, which
+/// may be a message that is still in flight. Only the failure to recover can be excused that way.
+fn run_with_full_recovery_period(scenario: &str) -> (u64, Vec<String>) {
+    let (committed, failures) = run_scenario(scenario);
+    let is_liveness_failure =
+        |failure: &String| failure.starts_with("no-orphaned-locks") || failure == NOT_RECOVERED;
     if !failures.is_empty()
-        && extend_for_late_message(scenario).is_some_and(|longer| violations(&longer).is_empty())
+        && failures.iter().all(is_liveness_failure)
+        && let Some(longer) = extend_for_late_message(scenario)
     {
-        failures[0] += " (passes if the recovery period starts after the slowest message)";
+        return run_scenario(&longer);
     }
     (committed, failures)
 }
@@ -300,8 +305,9 @@ fn run_is_extended_only_for_in_flight_message() {
     let scenario_for =
         |seed| fault_scenario(seed, BANKS[7], "").replace(FAULT_MIXES[2], FAULT_MIXES[0]);
     // Seed 2797 leaves a very slow message in flight when the faults end; seed 7 does not.
-    let (_, failures) = run_and_diagnose(&scenario_for(2_797));
-    assert!(failures[0].ends_with("after the slowest message)"));
+    assert_ne!(violations(&scenario_for(2_797)), [""; 0]);
+    let (_, failures) = run_with_full_recovery_period(&scenario_for(2_797));
+    assert_eq!(failures, [""; 0]);
     assert_eq!(extend_for_late_message(&scenario_for(7)), None);
 }
 
@@ -354,7 +360,7 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
         if exposes_partial_state { scenario } else { scenario + "expect inconsistent-time = 0ms\n" }
     };
     let [transfers] = shardlab_testkit::sweep(seeds, |seed| {
-        let (transfers, violations) = run_and_diagnose(&scenario_for(seed));
+        let (transfers, violations) = run_with_full_recovery_period(&scenario_for(seed));
         ([transfers], violations)
     });
     // The runs must average over 50 committed transfers, unless a single seed is being replayed.

@@ -29,7 +29,8 @@ expect outcome-matches-reply
 expect never-overdrawn
 ";
 
-const PROTOCOLS: [&str; 6] = ["two-phase", "percolator", "parallel", "saga", "queued", "calvin"];
+pub(crate) const PROTOCOLS: [&str; 6] =
+    ["two-phase", "percolator", "parallel", "saga", "queued", "calvin"];
 
 /// A scenario with one transfer that touches one account on each shard.
 pub(crate) fn single_transfer(protocol: &str, shards: u32, extra: &str) -> String {

@@ -1,0 +1,265 @@
+//! Checks that each transfer takes effect on all of its shards or on none, and that its client is
+//! told the truth.
+//!
+//! The checker keeps a record of what each shard did with each recent attempt. Events alone are not
+//! enough, because a shard that loses its disk reports nothing. After every fault, the checker
+//! therefore asks the `GlobalLedger` whether the shards still remember what they prepared and
+//! committed. For example, if n1 and n2 commit a transfer and n2 is then wiped, no shard has
+//! aborted, but half of the transfer is gone.
+//!
+//! Each *attempt* at a transfer is a separate transaction. A saga runs each leg as a separate *step*.
+//! A replicated shard is identified by its `group_address`, the ID of its first replica.
+
+use super::display::txn_name;
+use super::invariants::FirstViolation;
+use super::ledger::GlobalLedger;
+use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
+use super::spec::Protocol;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+
+/// Limit on each client's records. Unfinished attempts are never evicted.
+const MAX_TRACKED_ATTEMPTS: usize = 32;
+
+#[derive(Clone, Debug, Default)]
+struct TransferRecord {
+    legs: Rc<[Leg]>,
+    /// Shards that committed. Saga progress is read from node state instead, because steps can be
+    /// compensated.
+    applied_shards: Vec<NodeId>,
+    /// Some shard aborted after preparing.
+    has_aborted_shard: bool,
+    /// Shards that prepared, have not committed and still remember the transfer.
+    prepared_shards: Vec<NodeId>,
+    /// Shards that lost their prepare in a crash.
+    lost_prepares: Vec<NodeId>,
+    /// Some shard committed, and then lost all record of the transfer.
+    has_lost_commit: bool,
+    /// An operator forced a shard to commit, whether or not the others had voted.
+    is_forced: bool,
+    /// Whether the client was told that the transfer committed; `None` if unknown.
+    reported_committed: Option<bool>,
+}
+
+impl TransferRecord {
+    /// Inspects node state, because a lost prepare emits no event.
+    fn detect_lost_prepares(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
+        let lost = self.prepared_shards.extract_if(.., |shard| ledger.has_forgotten(*shard, txn));
+        self.lost_prepares.extend(lost);
+    }
+
+    fn detect_lost_commit(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
+        // Sagas and Calvin can repeat a lost write for as long as their log has the transfer.
+        let protocol = ledger.settings.protocol;
+        let is_repeatable =
+            (is_saga(protocol) || protocol == Protocol::Calvin) && ledger.is_in_flight(txn);
+        self.has_lost_commit |= !is_repeatable
+            && self.applied_shards.iter().any(|shard| ledger.has_lost_write(*shard, txn));
+    }
+
+    /// Stops tracking a shard's prepare because it committed or prepared again.
+    fn forget_prepare(&mut self, shard: NodeId) {
+        self.prepared_shards.retain(|other| *other != shard);
+        self.lost_prepares.retain(|other| *other != shard);
+    }
+
+    fn is_applied_everywhere(&self, ledger: &GlobalLedger<'_>) -> bool {
+        let participants = ledger.settings.shards_of(&self.legs);
+        participants.iter().all(|shard| self.applied_shards.contains(shard))
+    }
+
+    /// Whether the client was told of a commit, which every participant has since performed.
+    fn is_confirmed(&self, ledger: &GlobalLedger<'_>) -> bool {
+        self.reported_committed == Some(true) && self.is_applied_everywhere(ledger)
+    }
+}
+
+fn is_saga(protocol: Protocol) -> bool {
+    matches!(protocol, Protocol::Saga | Protocol::Queued)
+}
+
+/// The first violations of the two invariants, and the evidence that they were exercised.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AtomicityChecker {
+    /// Recent transfers of each client, with their attempt numbers.
+    transfers: BTreeMap<u32, VecDeque<(u32, TransferRecord)>>,
+    /// Some shard has applied its part of a transfer that spans shards.
+    pub(super) has_cross_shard_commit: bool,
+    /// Some transfer was reported as committed and applied on all its shards.
+    pub(super) has_confirmed_commit: bool,
+    /// Some shard has committed or aborted a transfer for which it held locks.
+    pub(super) has_released_lock: bool,
+    /// Set at the end: the attempts whose outcome some shard has yet to apply.
+    pub(super) unfinished_count: u64,
+    pub(super) partial_commit: FirstViolation,
+    pub(super) false_response: FirstViolation,
+}
+
+impl AtomicityChecker {
+    /// The legs of a transfer; empty if it is no longer tracked.
+    pub(super) fn legs(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> Rc<[Leg]> {
+        self.record_mut(txn, ledger).legs.clone()
+    }
+
+    fn record_mut(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
+        let attempts = self.transfers.entry(txn.client).or_default();
+        let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
+        let index = existing.unwrap_or_else(|| {
+            // A forced commit is judged only at the end of the run.
+            let is_finished = |(attempt, record): &(u32, TransferRecord)| {
+                !record.is_forced && !ledger.is_in_flight(AttemptId { attempt: *attempt, ..txn })
+            };
+            if attempts.len() >= MAX_TRACKED_ATTEMPTS
+                && let Some(finished_index) = attempts.iter().position(is_finished)
+            {
+                attempts.remove(finished_index);
+            }
+            attempts.push_back((txn.attempt, TransferRecord::default()));
+            attempts.len() - 1
+        });
+        &mut attempts[index].1
+    }
+
+    /// Processes the event numbered `seq`, which `shard` emitted for a transfer.
+    pub(super) fn observe(
+        &mut self,
+        seq: u32,
+        shard: NodeId,
+        event: &BankEvent,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        let is_calvin = ledger.settings.protocol == Protocol::Calvin;
+        let record = self.record_mut(event.txn, ledger);
+        let held_lock = is_calvin || record.prepared_shards.contains(&shard);
+        match &event.kind {
+            BankEventKind::Requested(transfer) => record.legs = transfer.legs.clone(),
+            // Calvin's prepares are not tracked: a shard that forgets one loses nothing, because it
+            // can re-execute the transfer from the sequencer's log.
+            BankEventKind::Prepared if !is_calvin => {
+                record.forget_prepare(shard);
+                record.prepared_shards.push(shard);
+            }
+            BankEventKind::Applied { .. } => {
+                record.forget_prepare(shard);
+                record.applied_shards.push(shard);
+            }
+            BankEventKind::Aborted => record.has_aborted_shard = true,
+            BankEventKind::HeuristicDecision { commit } => record.is_forced |= *commit,
+            BankEventKind::Completed(TransferOutcome::Unknown, _) => return,
+            BankEventKind::Completed(outcome, _) => {
+                record.reported_committed = Some(*outcome == TransferOutcome::Committed);
+            }
+            _ => {}
+        }
+        record.detect_lost_prepares(event.txn, ledger);
+        let record = record.clone();
+        let is_commit = matches!(event.kind, BankEventKind::Applied { .. });
+        let is_abort = matches!(event.kind, BankEventKind::Aborted);
+        self.has_released_lock |= held_lock && (is_commit || is_abort);
+        self.has_cross_shard_commit = self.has_cross_shard_commit
+            || is_commit && ledger.settings.shards_of(&record.legs).len() > 1;
+        self.has_confirmed_commit = self.has_confirmed_commit || record.is_confirmed(ledger);
+        self.check(seq, event.txn, &record, ledger);
+    }
+
+    /// Checks every tracked transfer against the nodes' state, which a fault may have set back.
+    pub(super) fn recheck_all(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
+        self.for_each_record(|checker, txn, record| {
+            record.detect_lost_prepares(txn, ledger);
+            record.detect_lost_commit(txn, ledger);
+            checker.check(seq, txn, record, ledger);
+        });
+    }
+
+    /// `seq` is the number of the last event.
+    pub(super) fn finish(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
+        self.recheck_all(seq, ledger);
+        self.for_each_record(|checker, txn, record| {
+            if ledger.is_in_flight(txn) {
+                checker.unfinished_count += 1;
+            } else if record.is_forced
+                && !record.applied_shards.is_empty()
+                && !record.is_applied_everywhere(ledger)
+            {
+                // A shard that voted no, or was never asked, has nothing to abort and so is silent.
+                let description = "was forced to commit on one shard, but another never applied it";
+                report(&mut checker.partial_commit, seq, txn, description);
+            }
+        });
+    }
+
+    fn for_each_record(
+        &mut self,
+        mut visit: impl FnMut(&mut Self, AttemptId, &mut TransferRecord),
+    ) {
+        let mut transfers = core::mem::take(&mut self.transfers);
+        for (client, attempts) in &mut transfers {
+            for (attempt, record) in attempts {
+                visit(self, AttemptId { client: *client, attempt: *attempt }, record);
+            }
+        }
+        self.transfers = transfers;
+    }
+
+    fn check(
+        &mut self,
+        seq: u32,
+        txn: AttemptId,
+        record: &TransferRecord,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        let is_saga = is_saga(ledger.settings.protocol);
+        let applied_saga_legs = ledger.applied_saga_legs(txn, &record.legs);
+        let is_applied = match is_saga {
+            true => applied_saga_legs.is_some_and(|count| count > 0),
+            false => !record.applied_shards.is_empty(),
+        };
+        // A finished saga will never run its missing steps.
+        let is_abandoned = applied_saga_legs.is_some_and(|count| count < record.legs.len())
+            && !ledger.is_in_flight(txn);
+        let has_lost_prepare = !record.lost_prepares.is_empty();
+        let was_told_committed = record.reported_committed == Some(true);
+
+        let partial_commit = if is_applied && record.has_aborted_shard {
+            Some("committed on one shard and aborted on another")
+        } else if is_applied && is_abandoned {
+            Some("was abandoned while partly applied")
+        } else if is_applied && has_lost_prepare {
+            Some("committed on one shard, but another lost its prepare")
+        } else if record.has_lost_commit
+            && (was_told_committed || !is_saga)
+            && ledger.settings.shards_of(&record.legs).len() > 1
+        {
+            Some("committed on several shards, but one lost it")
+        } else {
+            None
+        };
+        if let Some(description) = partial_commit {
+            report(&mut self.partial_commit, seq, txn, description);
+        }
+
+        let false_response = match record.reported_committed {
+            Some(true) if record.has_aborted_shard || is_abandoned => {
+                Some("was reported as committed, but a shard aborted it")
+            }
+            Some(true) if has_lost_prepare => {
+                Some("was reported as committed, but a shard lost its prepare")
+            }
+            Some(true) if record.has_lost_commit => {
+                Some("was reported as committed, but a shard lost it")
+            }
+            Some(false) if is_applied => Some("was reported as aborted, but a shard applied it"),
+            _ => None,
+        };
+        if let Some(description) = false_response {
+            report(&mut self.false_response, seq, txn, description);
+        }
+    }
+}
+
+fn report(first: &mut FirstViolation, seq: u32, txn: AttemptId, description: &str) {
+    first.get_or_insert_with(|| (seq, format!("{} {description}", txn_name(txn))));
+}

@@ -1,0 +1,219 @@
+//! The monitor that feeds a bank's events to its checkers, and keeps the totals up to date.
+//!
+//! The `GlobalLedger` gives the monitor the state of all nodes. Events are identified by their trace
+//! sequence number.
+
+use super::Process;
+use super::atomicity_checker::AtomicityChecker;
+use super::audit_checker::AuditChecker;
+use super::display::txn_name;
+use super::invariants::FirstViolation;
+use super::ledger::{GlobalLedger, NodeState};
+use super::message::{BankEvent, BankEventKind, Leg, TransferOutcome};
+use super::serializability::SerializabilityChecker;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, Time};
+use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sim::Fault;
+
+/// The quantities that a bank must conserve.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Totals {
+    pub(super) money: i64,
+    pub(super) accounts: i64,
+}
+
+/// The state of all checkers of one bank.
+#[derive(Clone, Debug, Default)]
+pub struct BankMonitor {
+    pub(super) initial_totals: Option<Totals>,
+    /// Current totals minus `initial_totals`. The event `imbalance_event` last changed it.
+    pub(super) imbalance: Totals,
+    pub(super) imbalance_event: u32,
+    /// Acquisition time of the oldest lock on a running shard.
+    pub(super) oldest_lock_since: Option<Time>,
+    /// Set at the end: a shard that is down or has no leader holds a lock.
+    pub(super) has_lock_on_down_shard: bool,
+    /// The latest event, at which the totals and `oldest_lock_since` were recomputed.
+    pub(super) last_event: u32,
+    pub(super) prepare_count: u64,
+    pub(super) shard_commit_count: u64,
+    pub(super) response_count: u64,
+    /// Attempts whose client gave up without learning the outcome.
+    pub(super) unanswered_count: u64,
+    pub(super) overdrawn: FirstViolation,
+    pub(super) atomicity: Box<AtomicityChecker>,
+    pub(super) audits: Box<AuditChecker>,
+    pub(super) serializability: Box<SerializabilityChecker>,
+    /// Serializability does not apply to an account split into shares.
+    pub(super) has_shared_account: bool,
+    /// Latest term and leader of each Raft group, which is identified by its first replica.
+    leaders: BTreeMap<NodeId, (u32, NodeId)>,
+}
+
+impl BankMonitor {
+    /// Money created or destroyed, after allowing for transfers in flight.
+    pub(super) fn permanent_imbalance(&self) -> u64 {
+        self.imbalance.money.unsigned_abs()
+    }
+
+    /// The number of violated invariants, among those that must hold at every moment.
+    fn violation_count(&self) -> usize {
+        let (atomicity, audits) = (&self.atomicity, &self.audits);
+        let violations = [
+            &self.overdrawn,
+            &atomicity.partial_commit,
+            &atomicity.false_response,
+            &audits.fractured_audit,
+            &audits.stale_audit,
+        ];
+        violations.into_iter().flatten().count()
+    }
+
+    fn track_event(&mut self, meta: EventMeta, event: &BankEvent, ledger: &GlobalLedger<'_>) {
+        self.audits.observe(meta.seq, event, ledger.settings);
+        if let BankEventKind::BecameLeader(_) = event.kind {
+            // If disks have lied about syncing, the new leader may lack committed entries.
+            self.atomicity.recheck_all(meta.seq, ledger);
+        }
+        if !event.is_transfer_event() {
+            return;
+        }
+        self.atomicity.observe(meta.seq, ledger.settings.group_address(meta.node), event, ledger);
+        match event.kind {
+            BankEventKind::Prepared => self.prepare_count += 1,
+            BankEventKind::Applied { .. } => self.shard_commit_count += 1,
+            BankEventKind::Completed(TransferOutcome::Unknown, _) => self.unanswered_count += 1,
+            BankEventKind::Completed(..) => self.response_count += 1,
+            _ => {}
+        }
+        let is_overdraft = match event.kind {
+            BankEventKind::Applied { min_balance, .. } => {
+                min_balance < 0 || ledger.shared_balance() < 0
+            }
+            BankEventKind::Compensated { min_balance, .. } => min_balance < 0,
+            _ => false,
+        };
+        if is_overdraft && self.overdrawn.is_none() {
+            self.overdrawn =
+                Some((meta.seq, format!("{} overdrew an account", txn_name(event.txn))));
+        }
+    }
+
+    /// Records anomalies for `BankInvariant::Serializable`, which is evaluated at the end of the
+    /// run. They are not flagged as violations when they occur, because a correct saga has them
+    /// too.
+    fn check_serializability(
+        &mut self,
+        meta: EventMeta,
+        event: &BankEvent,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        let settings = ledger.settings;
+        self.has_shared_account = settings.protocol.has_shared_account();
+        let is_participant_event = matches!(
+            event.kind,
+            BankEventKind::Prepared
+                | BankEventKind::Applied { .. }
+                | BankEventKind::Aborted
+                | BankEventKind::Compensated { .. }
+        );
+        let shard = settings.group_address(meta.node);
+        if let BankEventKind::BecameLeader(takeover) = &event.kind {
+            let newest = self.leaders.entry(shard).or_insert((0, shard));
+            *newest = (takeover.term, meta.node).max(*newest);
+        }
+        // A deposed leader may emit its events long after its successor has moved on.
+        let is_stale_leader =
+            self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
+        if !is_participant_event || self.has_shared_account || is_stale_leader {
+            return;
+        }
+        let legs = self.atomicity.legs(event.txn, ledger);
+        let local_legs: Vec<Leg> =
+            legs.iter().filter(|leg| settings.shard_of(leg) == shard).copied().collect();
+        if !local_legs.is_empty() {
+            self.serializability.observe(meta.seq, event, local_legs, legs.len());
+        }
+    }
+
+    fn update_totals(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
+        // "Eventual" totals are those that result once all transfers in flight have finished.
+        let (money, accounts) = (ledger.eventual_total(), ledger.eventual_account_count());
+        let initial = *self
+            .initial_totals
+            .get_or_insert(Totals { money: ledger.settings.initial_total, accounts });
+        let imbalance =
+            Totals { money: money - initial.money, accounts: accounts - initial.accounts };
+        if imbalance != self.imbalance {
+            (self.imbalance, self.imbalance_event) = (imbalance, seq);
+        }
+    }
+}
+
+impl Monitor<Process> for BankMonitor {
+    fn observe(
+        &mut self,
+        meta: EventMeta,
+        observation: Observation<'_, BankEvent>,
+        cluster: &ClusterView<'_, Process>,
+        _: &mut CommonMetrics,
+    ) -> MonitorResult {
+        if matches!(observation, Observation::WriteCompleted | Observation::Client(_)) {
+            return MonitorResult::default();
+        }
+        let Some(ledger) = &GlobalLedger::from_cluster(cluster) else {
+            return MonitorResult::default();
+        };
+        let violations_before = self.violation_count();
+        match observation {
+            Observation::Lab(event) => {
+                self.track_event(meta, event, ledger);
+                self.check_serializability(meta, event, ledger);
+            }
+            Observation::Fault(fault) => {
+                let settings = ledger.settings;
+                if matches!(fault, Fault::Wiped | Fault::UnsyncedWritesLost { .. })
+                    && settings.shards.contains(&settings.group_address(meta.node))
+                {
+                    self.audits.record_disk_loss();
+                }
+                self.atomicity.recheck_all(meta.seq, ledger);
+            }
+            Observation::WriteCompleted | Observation::Client(_) => {}
+        }
+        self.update_totals(meta.seq, ledger);
+        let oldest_lock = |node_state: &NodeState<'_>| {
+            let since =
+                node_state.state.prepared.values().map(|prepared| prepared.prepared_at).min()?;
+            // Convert to simulated time from the clock of `running_on`, which is the node itself
+            // or, for a replicated shard, its leader.
+            let age = cluster.clock(node_state.running_on?).since(since);
+            Some(Time(meta.at.0.saturating_sub(age.0)))
+        };
+        self.oldest_lock_since = ledger.nodes.iter().filter_map(oldest_lock).min();
+        self.last_event = meta.seq;
+        MonitorResult {
+            violated: self.violation_count() > violations_before,
+            metrics_changed: false,
+        }
+    }
+
+    fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+        let Some(ledger) = &GlobalLedger::from_cluster(cluster) else { return };
+        self.atomicity.finish(self.last_event, ledger);
+        self.has_lock_on_down_shard = ledger
+            .nodes
+            .iter()
+            .any(|node| node.running_on.is_none() && !node.state.prepared.is_empty());
+        // A crash can lose the event of a write that is nonetheless durable.
+        if self.overdrawn.is_none() && ledger.has_overdraft() {
+            self.overdrawn = Some((self.last_event, String::from("an account is overdrawn")));
+        }
+    }
+}
