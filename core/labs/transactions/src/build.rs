@@ -279,6 +279,7 @@ impl MetricHooks for Spec {
             metrics.on_crash(node);
         }
         if let Some(Config::Clients(config)) = cluster.config(node) {
+            metrics.has_workload = true;
             let (latency, now) = (&mut metrics.workload.latency, cluster.now());
             match fault {
                 Fault::Started => {

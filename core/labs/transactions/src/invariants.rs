@@ -4,14 +4,16 @@
 //! Transactions come from scripted sessions, whose statements the scenario lists step by step, or
 //! from workload clients, whose generated transactions an online checker examines.
 
-use super::history::TransactionStatus;
+use super::history::{TransactionStatus, TxnRecord};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use super::metrics::DatabaseMetrics;
+use super::verdict::has_conflict;
 use crate::Process;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
+use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
@@ -40,6 +42,60 @@ impl DatabaseInvariant {
     }
 }
 
+fn durability_untested_reason(metrics: &DatabaseMetrics) -> Option<&'static str> {
+    if metrics.is_down {
+        Some("the database has not recovered from its crash or the loss of its leader")
+    } else if metrics.history.epoch_count < 2 {
+        // The first boot starts one epoch, and every restart or failover starts another.
+        Some("the database never restarted or failed over")
+    } else {
+        (!metrics.has_recovered_rows)
+            .then_some("the database was empty at every restart or failover")
+    }
+}
+
+fn isolation_untested_reason(
+    level: &'static str,
+    metrics: &DatabaseMetrics,
+) -> Option<&'static str> {
+    let transactions = metrics.history.transactions.iter();
+    let committed = transactions.filter(|txn| txn.status == TransactionStatus::Committed);
+    let first_commit_step = committed.clone().filter_map(|txn| txn.end_step).min();
+    let begins_after_commit =
+        |txn: &TxnRecord| first_commit_step.is_some_and(|step| txn.start_step > step);
+    if first_commit_step.is_none() && metrics.workload.committed == 0 {
+        Some("no transaction was committed")
+    } else if !metrics.history.lost_rows.is_empty() {
+        // The history restarts from the recovered rows, and so hides that later reads are stale.
+        Some("committed writes were lost in a crash, which `recovered` reports")
+    } else if metrics.has_workload && level == STRICT_SERIALIZABLE {
+        Some("real-time order is checked only for scripted sessions, not for workload clients")
+    } else if metrics.has_workload {
+        metrics.checker.untested_reason(level)
+    } else if metrics.verdict.hit_work_limit {
+        Some("the search for dependency cycles exhausted its budget")
+    } else if level == STRICT_SERIALIZABLE && !committed.clone().any(begins_after_commit) {
+        Some("no transaction began after another had committed")
+    } else {
+        (!has_conflict(&metrics.history))
+            .then_some("no committed transaction shared a row with another, with either writing it")
+    }
+}
+
+/// What the isolation checkers have left out, if anything.
+fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
+    let mut gaps = Vec::new();
+    let transactions = clusters.iter().flat_map(|observed| &observed.metrics.history.transactions);
+    let open_count = transactions.filter(|txn| txn.status == TransactionStatus::Open).count();
+    if open_count > 0 {
+        gaps.push(pluralize(open_count, "open transaction"));
+    }
+    if clusters.iter().any(|observed| observed.metrics.checker.has_inserts) {
+        gaps.push(String::from("phantoms among the rows inserted during the workload"));
+    }
+    (!gaps.is_empty()).then(|| format!("not checked: {}", gaps.join(", ")))
+}
+
 impl Invariant<Process> for DatabaseInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
         INVARIANTS.iter().position(|(name, _)| *name == keyword).map(Self)
@@ -55,46 +111,25 @@ impl Invariant<Process> for DatabaseInvariant {
 
     /// The reason why the run has not exercised the invariant, so that a pass proves nothing.
     fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
-        if self.is_durability() {
-            // The first boot starts one epoch, and every restart or failover starts another.
-            let reason = match observed.metrics.is_down {
-                true => Some("the database has not recovered from its crash"),
-                false => (observed.metrics.history.epoch_count < 2)
-                    .then_some("the database never restarted or failed over"),
-            };
-            return reason.filter(|_| self.holds(observed));
+        match self.holds(observed) {
+            false => None,
+            true if self.is_durability() => durability_untested_reason(observed.metrics),
+            true => isolation_untested_reason(self.scenario_keyword(), observed.metrics),
         }
-        if observed.metrics.workload.committed > 0 {
-            if self.scenario_keyword() == STRICT_SERIALIZABLE && self.holds(observed) {
-                return Some(
-                    "real-time order is checked only for scripted sessions, not for workload \
-                     clients",
-                );
-            }
-            let is_over_budget =
-                observed.metrics.checker.exceeded_max_checks() && self.holds(observed);
-            // The `drift` metric compares the actual sum of all rows with the expected sum.
-            return is_over_budget.then_some(
-                "the online checker exhausted its budget; use `drift` to detect lost updates",
-            );
-        }
-        let transactions = observed.metrics.history.transactions.iter();
-        let committed = transactions.filter(|it| it.status == TransactionStatus::Committed);
-        let Some(first_commit_step) = committed.clone().filter_map(|it| it.end_step).min() else {
-            return Some("no transaction was committed");
-        };
-        let all_concurrent = self.scenario_keyword() == STRICT_SERIALIZABLE
-            && committed.clone().all(|it| it.start_step <= first_commit_step);
-        (all_concurrent && self.holds(observed))
-            .then_some("no transaction began after another had committed")
     }
 
     fn describe(self, clusters: &[Observed<'_>], _: &NodeTable) -> String {
         if self.is_durability() {
             let lost = clusters.iter().flat_map(|observed| &observed.metrics.history.lost_rows);
             let lost: Vec<&str> = lost.map(|row| &**row).collect();
+            let untested: u64 =
+                clusters.iter().map(|observed| observed.metrics.commits_since_open).sum();
             return match lost.as_slice() {
-                [] => String::from("nothing lost"),
+                [] if untested == 0 => String::from("nothing lost"),
+                [] => format!(
+                    "nothing lost; not checked: {} since the database last opened",
+                    pluralize(untested, "commit")
+                ),
                 rows => format!("lost: {}", rows.join(", ")),
             };
         }
@@ -112,7 +147,13 @@ impl Invariant<Process> for DatabaseInvariant {
                 }),
             );
         }
-        if descriptions.is_empty() { String::from("no anomaly") } else { descriptions.join("; ") }
+        if descriptions.is_empty() {
+            descriptions.push(String::from("no anomaly"));
+        }
+        if clusters.iter().all(|observed| self.holds(*observed)) {
+            descriptions.extend(describe_unchecked(clusters));
+        }
+        descriptions.join("; ")
     }
 
     fn evidence(self, clusters: &[Observed<'_>]) -> Vec<u32> {

@@ -15,7 +15,7 @@
 //! which levels that history satisfies, regardless of the configured one.
 //!
 //! Workload clients compare the cost of levels under contention. Their history is too large to
-//! keep, so it is checked in a sliding window (`online_checker`), and the sum of all rows reveals
+//! keep, so it is checked as it grows (`online_checker`), and the sum of all rows reveals
 //! lost updates.
 //!
 //! **Invariant:** sessions observe only the engine's responses. If a scenario declares several
@@ -46,6 +46,7 @@ pub mod online_checker;
 pub mod outcome;
 mod read_cost;
 pub mod replica;
+mod serial_order;
 mod serve;
 mod session_clients;
 pub mod spec;

@@ -38,8 +38,14 @@ pub struct DatabaseMetrics {
     term: Term,
     /// Each node's term, and the history epoch in which it last opened the database.
     node_epochs: BTreeMap<NodeId, (Term, u32)>,
-    /// The primary crashed and no node has opened the database since.
+    /// The primary crashed or stepped down, and no node has opened the database since.
     pub(super) is_down: bool,
+    /// Whether the database has reopened while it had a committed row to recover.
+    pub(super) has_recovered_rows: bool,
+    /// Commits since the database last opened, which no restart has put to the test.
+    pub(super) commits_since_open: u64,
+    /// With workload clients, `checker` examines the scripted transactions too.
+    pub(super) has_workload: bool,
     /// Commits up to this Raft log index are already recorded here. A new leader emits
     /// `CommitRecovered` for commits that it finds in its log, which must not count twice.
     reported_index: Index,
@@ -140,6 +146,9 @@ impl MetricsCollector for DatabaseMetrics {
                     self.history.record_surviving_commit(at, seq, &commit);
                     self.workload.committed += u64::from(commit.step.is_none());
                 }
+                self.has_recovered_rows |=
+                    self.history.epoch_count > 0 && !self.history.versions.is_empty();
+                self.commits_since_open = 0;
                 (self.primary, self.term, self.is_down) = (Some(node), *term, false);
                 // `history.record` below starts this epoch.
                 *epoch = self.history.epoch_count + 1;
@@ -148,6 +157,7 @@ impl MetricsCollector for DatabaseMetrics {
                 *term = *new_term;
                 // A primary whose role changes has stopped leading.
                 self.primary.take_if(|_| is_primary);
+                self.is_down |= is_primary;
             }
             // The primary traces a transaction's commit as soon as its log entry commits, so every
             // transaction up to this index counts as reported.
@@ -167,6 +177,13 @@ impl MetricsCollector for DatabaseMetrics {
             }
             _ => {}
         }
+        self.commits_since_open += u64::from(match event {
+            DatabaseEvent::WorkloadCommitted(_) => true,
+            DatabaseEvent::StepExecuted(outcome) => {
+                outcome.result == StepResult::Ended { committed: true }
+            }
+            _ => false,
+        });
         self.in_doubt.record(event);
         self.workload.record(at, event, common);
         // Count a workload commit (one without a session step) that a new leader found in its log

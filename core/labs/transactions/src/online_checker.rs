@@ -1,17 +1,20 @@
-//! Sliding-window isolation checking of the generated workload's transactions, as opposed to the
-//! scripted ones that the UI displays.
+//! Isolation checking of the generated workload's transactions, as opposed to the scripted ones that
+//! the UI displays.
 //!
-//! If all dependencies followed commit order, there would be no cycle. The last transaction of a
-//! cycle to commit must therefore serialize before an earlier one: it read a version that the other
-//! replaced, or wrote an older version. Only such transactions and dirty reads trigger a check,
-//! which covers the last `WINDOW_SIZE` transactions. Checking stops after `MAX_CHECKS`.
+//! A workload commits far too many transactions to search its whole history after each. The last
+//! transaction of a cycle to commit must serialize before an earlier one, however, and
+//! `serial_order` shows for most transactions that they do not or safely can. Only the remaining
+//! *suspects* and dirty reads trigger an exact check, which reaches back as far as their cycle could.
+//!
+//! Two limits bound the work: the checker retains a window of `WINDOW_SIZE` transactions, and
+//! examines `CHECK_BUDGET` in total. If either keeps it from clearing a suspect, the levels that the
+//! suspect could have violated are untested.
 //!
 //! A row's newer versions have greater IDs. A *finding* is an anomaly; one is kept for each
-//! *phenomenon*, or kind of anomaly.
-//!
-//! Cycles that exceed the window, and predicate anti-dependencies, are missed.
+//! *phenomenon*, or kind of anomaly. Predicate anti-dependencies are not tracked.
 
-use super::message::{AccessLog, DatabaseEvent};
+use super::message::{AccessLog, DatabaseEvent, StepResult};
+use super::serial_order::{SerialOrder, Suspect, Suspicion};
 use super::verdict::{AnomalyFinding, IsolationVerdict, classify_anomalies};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
@@ -24,13 +27,22 @@ use shardlab_check::isolation::{
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 use shardlab_isolation::{AccessKind, Key, TransactionId, VersionId};
 
-pub const WINDOW_SIZE: usize = 128;
-pub const MAX_CHECKS: u32 = 4_000;
+const WINDOW_SIZE: usize = 2_048;
+/// The total number of transactions that exact checks may examine.
+const CHECK_BUDGET: u64 = 512_000;
+
+/// The levels that forbid cycles with several anti-dependencies. Such a cycle may reach further back
+/// than the direct successors of its last transaction.
+const LONG_CYCLE_LEVELS: [Level; 2] = ["snapshot-isolation", "serializable"];
 
 #[derive(Debug)]
 struct FinishedTxn {
     is_committed: bool,
     accesses: Vec<AccessKind>,
+}
+
+fn has_written(accesses: &[AccessKind], version: VersionId) -> bool {
+    accesses.iter().any(|access| matches!(access, AccessKind::Write(_, id, _) if *id == version))
 }
 
 impl FinishedTxn {
@@ -53,7 +65,7 @@ impl FinishedTxn {
     }
 
     fn has_written(&self, version: VersionId) -> bool {
-        self.accesses.iter().any(|it| matches!(it, AccessKind::Write(_, id, _) if *id == version))
+        has_written(&self.accesses, version)
     }
 
     /// Versions read from other transactions, grouped by statement.
@@ -66,17 +78,31 @@ impl FinishedTxn {
     }
 }
 
+/// Finds the anomalies among the transactions of a database that has workload clients.
 #[derive(Clone, Debug, Default)]
 pub struct OnlineChecker {
     /// Row names. A `Key` is a row's zero-based number, and indexes this list.
     row_names: Rc<[Arc<str>]>,
-    /// The newest committed version of each row.
-    newest: BTreeMap<Key, VersionId>,
-    /// Versions whose reader committed before their writer finished.
-    dirty_reads: BTreeSet<VersionId>,
+    order: SerialOrder,
+    /// Versions whose writer is still open, each with the number of its first committed reader.
+    dirty_reads: BTreeMap<VersionId, u64>,
     open_txns: BTreeMap<TransactionId, Vec<AccessKind>>,
+    /// The latest finished transactions, of which the last has the number `finished_count`.
     window: VecDeque<Rc<FinishedTxn>>,
-    check_count: u32,
+    finished_count: u64,
+    /// The part of `CHECK_BUDGET` that is used up.
+    examined_count: u64,
+    /// The gravest reason for which a suspect could not be examined.
+    unexamined: Option<Suspicion>,
+    /// Some suspect was examined only as far back as its direct successors.
+    may_have_missed_long_cycle: bool,
+    /// Commits of scripted sessions whose accesses have yet to arrive with a workload commit.
+    pending_session_commits: u64,
+    /// Some such commit never arrived, because the database restarted first.
+    has_lost_session_commit: bool,
+    pub(super) has_dependency: bool,
+    /// Whether rows were inserted, so that a scan could have had a phantom.
+    pub(super) has_inserts: bool,
     findings: Vec<AnomalyFinding>,
     violated_levels: Vec<Level>,
 }
@@ -88,14 +114,23 @@ impl OnlineChecker {
             DatabaseEvent::Opened(rows) => {
                 // The database (re)started: open transactions are lost and version IDs restart.
                 self.row_names = rows.iter().map(|row| row.row.clone()).collect();
-                self.newest = (0..).zip(rows.iter()).map(|(key, it)| (key, it.version)).collect();
-                (self.dirty_reads, self.open_txns) = (BTreeSet::new(), BTreeMap::new());
+                self.order = SerialOrder::new((0..).zip(rows.iter().map(|row| row.version)));
+                (self.dirty_reads, self.open_txns) = (BTreeMap::new(), BTreeMap::new());
                 self.window.clear();
+                self.finished_count = 0;
+                self.has_lost_session_commit |= self.pending_session_commits > 0;
                 false
             }
-            DatabaseEvent::WorkloadCommitted(commit) => self.ingest(&commit.access_log),
-            DatabaseEvent::StepExecuted(_)
-            | DatabaseEvent::AttemptEnded(_)
+            DatabaseEvent::WorkloadCommitted(commit) => {
+                self.pending_session_commits = 0;
+                self.ingest(&commit.access_log)
+            }
+            DatabaseEvent::StepExecuted(outcome) => {
+                let is_commit = outcome.result == StepResult::Ended { committed: true };
+                self.pending_session_commits += u64::from(is_commit);
+                false
+            }
+            DatabaseEvent::AttemptEnded(_)
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
             | DatabaseEvent::CommitStarted(_)
@@ -103,9 +138,27 @@ impl OnlineChecker {
         }
     }
 
-    #[must_use]
-    pub fn exceeded_max_checks(&self) -> bool {
-        self.check_count > MAX_CHECKS
+    /// The reason why finding no violation of `level` proves nothing, if there is one.
+    pub(super) fn untested_reason(&self, level: Level) -> Option<&'static str> {
+        let mildest_relevant = match level {
+            "read-uncommitted" => Suspicion::OlderWrite,
+            "read-committed" => Suspicion::DirtyRead,
+            _ => Suspicion::StaleRead,
+        };
+        if self.unexamined >= Some(mildest_relevant)
+            || self.may_have_missed_long_cycle && LONG_CYCLE_LEVELS.contains(&level)
+        {
+            Some(
+                "the online checker exceeded its window or budget; use `drift` to detect lost updates",
+            )
+        } else if self.pending_session_commits > 0 || self.has_lost_session_commit {
+            Some(
+                "a scripted transaction was not checked, because the checker receives its accesses \
+                 only with the workload's next commit",
+            )
+        } else {
+            (!self.has_dependency).then_some("no committed transaction depended on another")
+        }
     }
 
     pub(super) fn merge_into(&self, mut verdict: IsolationVerdict) -> IsolationVerdict {
@@ -132,47 +185,92 @@ impl OnlineChecker {
         for (id, is_committed) in &access_log.ended {
             let accesses = self.open_txns.remove(id).unwrap_or_default();
             let txn = FinishedTxn { is_committed: *is_committed, accesses };
-            let is_suspect = self.record_and_test_suspect(&txn);
+            self.finished_count += 1;
+            let suspect = self.place(&txn);
             self.window.push_back(Rc::new(txn));
             if self.window.len() > WINDOW_SIZE {
                 self.window.pop_front();
             }
-            if is_suspect && !self.exceeded_max_checks() {
-                self.check_count += 1;
-                found_new |= self.check_window();
+            if let Some(suspect) = suspect {
+                found_new |= self.examine(suspect);
             }
         }
         found_new
     }
 
-    /// Whether the transaction must serialize before a committed one, or is part of a dirty read.
-    /// A committed transaction also updates `newest` and `dirty_reads`.
-    fn record_and_test_suspect(&mut self, txn: &FinishedTxn) -> bool {
-        let mut is_suspect = txn.accesses.iter().any(|access| match access {
-            AccessKind::Write(_, version, _) => self.dirty_reads.contains(version),
-            AccessKind::Read(..) | AccessKind::Undo(..) => false,
+    /// Adds the transaction that has just finished to the serial order, if it committed, and notes
+    /// its part in dirty reads.
+    fn place(&mut self, txn: &FinishedTxn) -> Option<Suspect> {
+        let number = self.finished_count;
+        let written = txn.accesses.iter().filter_map(|access| match access {
+            AccessKind::Write(_, version, _) => Some(version),
+            AccessKind::Read(..) | AccessKind::Undo(..) => None,
         });
+        let dirty_reader = written.filter_map(|version| self.dirty_reads.remove(version)).min();
+        let dirty_read_since = |earliest: u64| Suspect {
+            suspicion: Suspicion::DirtyRead,
+            earliest_successor: earliest,
+            earliest_in_cycle: earliest,
+        };
         if !txn.is_committed {
-            return is_suspect;
+            return dirty_reader.map(dirty_read_since);
         }
-        for (key, version) in txn.reads().flatten() {
-            let newest = self.newest.get(&key).copied().unwrap_or(0);
-            // An older version has been replaced, and a newer one is uncommitted.
-            is_suspect |= version != newest;
-            if version > newest {
-                self.dirty_reads.insert(version);
+        let (reads, writes): (Vec<_>, _) = (txn.reads().flatten().collect(), txn.writes());
+        // The earliest finished transaction whose aborted or intermediate version was read.
+        let mut dirty_writer: Option<u64> = None;
+        for &(key, version) in &reads {
+            if self.order.is_committed(key, version) {
+                continue;
             }
+            if self.open_txns.values().any(|accesses| has_written(accesses, version)) {
+                self.dirty_reads.entry(version).or_insert(number);
+                continue;
+            }
+            let age = self.window.iter().rev().position(|other| other.has_written(version));
+            // A writer that has left the window is at least this old.
+            let age = age.unwrap_or(self.window.len()) as u64;
+            let writer = number.saturating_sub(age + 1);
+            dirty_writer = Some(dirty_writer.map_or(writer, |other| other.min(writer)));
         }
-        for (key, version) in txn.writes().iter() {
-            let newest = self.newest.entry(*key).or_default();
-            is_suspect |= *version < *newest;
-            *newest = (*newest).max(*version);
-        }
-        is_suspect
+        let misplaced = self.order.place(number, &reads, &writes, dirty_reader);
+        self.has_dependency |= self.order.has_dependency;
+        self.has_inserts |= writes.keys().any(|key| *key >= self.row_names.len() as Key);
+        let suspects = misplaced.into_iter().chain(dirty_writer.map(dirty_read_since));
+        suspects.reduce(|one, other| Suspect {
+            suspicion: one.suspicion.max(other.suspicion),
+            earliest_successor: one.earliest_successor.min(other.earliest_successor),
+            earliest_in_cycle: one.earliest_in_cycle.min(other.earliest_in_cycle),
+        })
     }
 
-    /// Returns true on a new anomaly or violated level.
-    fn check_window(&mut self) -> bool {
+    /// Checks the transactions with which the last one could form an anomaly, as far as the limits
+    /// allow. Returns true on a new anomaly or violated level.
+    fn examine(&mut self, suspect: Suspect) -> bool {
+        let (finished_count, retained) = (self.finished_count, self.window.len() as u64);
+        let count_since = |earliest: u64| finished_count + 1 - earliest.max(1);
+        let (direct, transitive) =
+            (count_since(suspect.earliest_successor), count_since(suspect.earliest_in_cycle));
+        let seeks_long_cycle =
+            !LONG_CYCLE_LEVELS.iter().all(|level| self.violated_levels.contains(level));
+        let count = match seeks_long_cycle && transitive <= retained {
+            true => direct.max(transitive),
+            false => direct.min(retained),
+        };
+        self.may_have_missed_long_cycle |= count < transitive;
+        let is_affordable = self.examined_count + count <= CHECK_BUDGET;
+        if !is_affordable || count < direct {
+            self.unexamined = self.unexamined.max(Some(suspect.suspicion));
+        }
+        if !is_affordable {
+            return false;
+        }
+        self.examined_count += count;
+        self.check_latest(count as usize)
+    }
+
+    /// Checks the last `count` transactions. Returns true on a new anomaly or violated level.
+    fn check_latest(&mut self, count: usize) -> bool {
+        let latest = self.window.range(self.window.len() - count..);
         let (mut symbols, row_names) = (SymbolTable::default(), &self.row_names);
         let row_name = |key: Key| usize::try_from(key).ok().and_then(|index| row_names.get(index));
         let intern_row_name = |symbols: &mut SymbolTable, key: Key| match row_name(key) {
@@ -181,7 +279,7 @@ impl OnlineChecker {
         };
         let (mut versions, mut statement_reads) = (Vec::new(), Vec::new());
         let mut known_versions: BTreeSet<VersionId> = BTreeSet::new();
-        for (txn_index, txn) in (0..).zip(&self.window) {
+        for (txn_index, txn) in (0..).zip(latest.clone()) {
             for access in &txn.accesses {
                 let AccessKind::Write(key, version_id, value) = access else { continue };
                 let (key, version_id, txn_index) =
@@ -202,7 +300,7 @@ impl OnlineChecker {
         // The checker models each read as a predicate over a set of keys. Use the keys that the
         // statement saw, and a predicate that accepts every row.
         let matches_any_row = |_: Symbol, _: Symbol| true;
-        for (txn_index, txn) in (0..).zip(&self.window) {
+        for (txn_index, txn) in (0..).zip(latest.clone()) {
             for statement in txn.reads() {
                 let mut visible = Vec::new();
                 for (key, version_id) in statement {
@@ -231,7 +329,7 @@ impl OnlineChecker {
         }
         // Dependencies come from `versions` and `statement_reads`. The client and the times are
         // placeholders: `OPEN` means "never returned", which implies no real-time order.
-        let transactions = (1..).zip(&self.window).map(|(index, txn)| Transaction {
+        let transactions = (1..).zip(latest.clone()).map(|(index, txn)| Transaction {
             client: ABSENT,
             call_time: index,
             return_time: OPEN,
@@ -241,6 +339,9 @@ impl OnlineChecker {
         });
         let history = TxnHistory { transactions: transactions.collect(), symbols };
         let report = check_exact(&history, &versions, &statement_reads);
+        if report.hit_work_limit {
+            self.unexamined = self.unexamined.max(Some(Suspicion::StaleRead));
+        }
         let (weakest, stronger) = report.violated_levels();
         let mut found_new = false;
         for level in weakest.into_iter().chain(stronger) {

@@ -105,6 +105,8 @@ pub struct IsolationVerdict {
     /// Describes a cycle that needs session or real-time order, and so does not violate plain
     /// serializability.
     pub realtime_cycle_description: Option<String>,
+    /// The search for cycles gave up, so there may be more anomalies than it found.
+    pub hit_work_limit: bool,
 }
 
 #[must_use]
@@ -199,7 +201,36 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         findings: classify_anomalies(&has_writes, anomalies),
         violated_levels,
         realtime_cycle_description,
+        hit_work_limit: report.hit_work_limit,
     }
+}
+
+/// Whether a committed transaction and another have statements on a common row, of which at least one
+/// writes. Without such a conflict, every isolation level behaves alike.
+pub(super) fn has_conflict(history: &History) -> bool {
+    let statements: Vec<(u32, RowPredicate, bool)> = history
+        .steps
+        .iter()
+        .filter_map(|record| {
+            let step = &record.outcome.step;
+            Some((record.transaction?, predicate_of(step)?, !matches!(step, SessionStep::Read(..))))
+        })
+        .collect();
+    let is_committed =
+        |txn: u32| history.transactions[txn as usize].status == TransactionStatus::Committed;
+    let overlap = |one: &RowPredicate, other: &RowPredicate| match (one, other) {
+        (RowPredicate::Named(one), RowPredicate::Named(other)) => {
+            one.iter().any(|row| other.contains(row))
+        }
+        // Any other predicate examines all rows.
+        _ => true,
+    };
+    let mut writes = statements.iter().filter(|(.., is_write)| *is_write);
+    writes.any(|(writer, written, _)| {
+        statements.iter().any(|(txn, rows, _)| {
+            txn != writer && (is_committed(*txn) || is_committed(*writer)) && overlap(written, rows)
+        })
+    })
 }
 
 fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {

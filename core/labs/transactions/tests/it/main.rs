@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-transactions`.
 
+mod evidence;
 mod measurement;
 mod replication;
 mod sessions;

@@ -74,7 +74,7 @@ fn workloads_stay_serializable_and_durable_under_faults() {
         ));
         for verdict in session.verdicts() {
             // Without a failover, `expect recovered` is untested rather than true; accept that.
-            let holds = verdict.holds == Some(true) || verdict.measured == "nothing lost";
+            let holds = verdict.holds == Some(true) || verdict.measured.starts_with("nothing lost");
             assert!(holds, "seed {seed}: {verdict:?}");
         }
     }
@@ -311,7 +311,7 @@ fn transfers_preserve_total_under_all_fault_kinds() {
         let failed = session
             .verdicts()
             .into_iter()
-            .filter(|it| it.holds != Some(true) && it.measured != "nothing lost");
+            .filter(|it| it.holds != Some(true) && !it.measured.starts_with("nothing lost"));
         violations.extend(failed.map(|it| format!("seed {seed}: {it:?}")));
     }
     println!("{commits} commits");

@@ -1,0 +1,152 @@
+//! Proves most workload transactions serializable without a search for cycles.
+//!
+//! A history is serializable if its committed transactions have an order that all dependencies
+//! follow. This module builds such an order as they commit, by giving each a *position*. A
+//! transaction that used only the newest versions goes to the end. One that read a version which has
+//! since been replaced must go before the replacing transaction, but after the writers of all that
+//! it read and after the earlier users of all that it wrote. If there is room, no cycle exists.
+//!
+//! For example, a reader of an old snapshot fits between the last commit that it saw and the first
+//! that it missed. A lost update does not fit, since it must both precede and follow the other
+//! writer. A transaction that does not fit is *suspect*, and `online_checker` examines it exactly.
+//!
+//! A suspect goes to the end nonetheless, so one of its dependencies points backward. The positions
+//! that this dependency spans form a *disordered range*. Within it, a later transaction may close a
+//! cycle although it seems to fit, so such a transaction is suspect too.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::ops::{Bound, RangeInclusive};
+use shardlab_isolation::{Key, VersionId};
+use shardlab_storage::{CowTree, OrderedStore};
+
+/// The distance between the positions of consecutive transactions that go to the end.
+const SPACING: u64 = 1 << 16;
+
+/// Why a transaction is suspect. Each reason can violate weaker levels than the one before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Suspicion {
+    /// The transaction read a version that had been replaced by the time it committed.
+    StaleRead,
+    /// The transaction read a version that was not committed, or wrote one that was read so.
+    DirtyRead,
+    /// The transaction wrote a version that is older than a committed one.
+    OlderWrite,
+}
+
+/// A transaction that may have completed an anomaly.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Suspect {
+    pub(super) suspicion: Suspicion,
+    /// The number of the earliest transaction that the suspect must directly precede.
+    pub(super) earliest_successor: u64,
+    /// No cycle through the suspect contains a transaction with a lower number than this.
+    pub(super) earliest_in_cycle: u64,
+}
+
+/// A committed transaction's place in the order.
+#[derive(Clone, Copy, Debug, Default)]
+struct Placed {
+    /// Transactions are numbered from 1 as they finish. Zero stands for the initial rows.
+    number: u64,
+    position: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct SerialOrder {
+    /// The writer of each committed version.
+    writers: CowTree<(Key, VersionId), Placed>,
+    /// For each row, the highest position of a transaction that read or wrote it.
+    last_use: BTreeMap<Key, u64>,
+    /// Disjoint and ascending.
+    disordered: Vec<RangeInclusive<u64>>,
+    /// Whether some transaction has read or overwritten the write of another.
+    pub(super) has_dependency: bool,
+}
+
+impl SerialOrder {
+    pub(super) fn new(initial_versions: impl Iterator<Item = (Key, VersionId)>) -> Self {
+        let mut order = Self::default();
+        for version in initial_versions {
+            order.writers.put((version, Placed::default()));
+        }
+        order
+    }
+
+    pub(super) fn is_committed(&self, key: Key, version: VersionId) -> bool {
+        self.writers.get(&(key, version)).is_some()
+    }
+
+    /// The writer of the row's first committed version after `version`.
+    fn next_writer(&self, key: Key, version: VersionId) -> Option<Placed> {
+        let later = (Bound::Excluded(&(key, version)), Bound::Included(&(key, VersionId::MAX)));
+        self.writers.scan(later).next().map(|(_, writer)| *writer)
+    }
+
+    /// Adds the transaction `number`, which has just committed. `dirty_reader` is the number of the
+    /// earliest transaction that read one of its writes and committed before it.
+    pub(super) fn place(
+        &mut self,
+        number: u64,
+        reads: &[(Key, VersionId)],
+        writes: &BTreeMap<Key, VersionId>,
+        dirty_reader: Option<u64>,
+    ) -> Option<Suspect> {
+        let (mut last_predecessor, mut successors) = (0, Vec::new());
+        let mut suspicion = Suspicion::StaleRead;
+        for &(key, version) in reads {
+            let writer =
+                self.writers.get(&(key, version)).map(|(_, writer)| *writer).unwrap_or_default();
+            self.has_dependency |= writer.number > 0;
+            last_predecessor = last_predecessor.max(writer.position);
+            successors.extend(self.next_writer(key, version));
+        }
+        if let Some(reader) = dirty_reader {
+            // The reader's position is not kept, so assume the earliest possible one.
+            successors.push(Placed { number: reader, position: 0 });
+            suspicion = Suspicion::DirtyRead;
+        }
+        for (&key, &version) in writes {
+            let last_use = self.last_use.get(&key).copied();
+            self.has_dependency |= last_use.is_some();
+            last_predecessor = last_predecessor.max(last_use.unwrap_or(0));
+            if let Some(newer) = self.next_writer(key, version) {
+                successors.push(newer);
+                suspicion = Suspicion::OlderWrite;
+            }
+        }
+        self.has_dependency |= !successors.is_empty();
+
+        let end = number * SPACING;
+        let last_disordered = self.disordered.last().map_or(0, |range| *range.end());
+        let (position, suspect) = match successors.iter().map(|successor| successor.position).min()
+        {
+            None => (end, None),
+            Some(first) if first > last_predecessor.max(last_disordered) + 1 => (first - 1, None),
+            Some(first) => {
+                let numbers = successors.iter().map(|successor| successor.number);
+                let earliest_successor = numbers.min().unwrap_or(number);
+                // A transaction's position never exceeds its number times `SPACING`.
+                let earliest_in_cycle = self.mark_disordered(first, end) / SPACING;
+                (end, Some(Suspect { suspicion, earliest_successor, earliest_in_cycle }))
+            }
+        };
+        for key in reads.iter().map(|(key, _)| key).chain(writes.keys()) {
+            let last_use = self.last_use.entry(*key).or_default();
+            *last_use = position.max(*last_use);
+        }
+        for (&key, &version) in writes {
+            self.writers.put(((key, version), Placed { number, position }));
+        }
+        suspect
+    }
+
+    /// Merges the range with those that it overlaps, and returns the start of the result.
+    fn mark_disordered(&mut self, mut start: u64, end: u64) -> u64 {
+        while let Some(overlapped) = self.disordered.pop_if(|range| *range.end() >= start) {
+            start = start.min(*overlapped.start());
+        }
+        self.disordered.push(start..=end);
+        start
+    }
+}
