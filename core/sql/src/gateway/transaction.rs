@@ -189,7 +189,7 @@ impl Transaction {
             if !self.is_schema_change {
                 self.primary.get_or_insert(*shard);
             }
-            if matches!(request, ShardRequest::Write { .. } | ShardRequest::Modify(_)) {
+            if request.is_write() {
                 self.participants.written.insert(*shard);
             }
             let may_commit =

@@ -75,6 +75,7 @@ impl ShardStore {
             return Ok(ShardResponse::Done);
         }
         let txn = self.txn_mut(context);
+        txn.was_sent_writes |= request.is_write();
         let last_seq = txn.last_command.as_ref().map_or(0, |(seq, _)| *seq);
         if context.seq < last_seq || txn.rolled_back.contains(context.seq) {
             return Err(restart_error("the command was superseded"));

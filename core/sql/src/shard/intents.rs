@@ -29,6 +29,8 @@ pub(super) struct ShardTxn {
     /// before writing any, but uniqueness checks wait as if it wrote them one by one.
     pub(super) write_locks: BTreeMap<LockTarget, u32>,
     pub(super) rolled_back: SeqSet,
+    /// The gateway has sent a write, even if a blocked one, and so will ask this shard to prepare.
+    pub(super) was_sent_writes: bool,
     /// Set by the prepare phase. The commit timestamp will be later.
     pub(super) prepared_at: Option<Timestamp>,
     /// The sequence number and response of the latest command, for answering retransmissions.
@@ -100,7 +102,7 @@ impl ShardTxn {
 
     /// Whether the transaction cannot commit on another shard before it has prepared on this one.
     pub(super) fn has_yet_to_vote(&self) -> bool {
-        !self.intents.is_empty() && self.prepared_at.is_none()
+        self.was_sent_writes && self.prepared_at.is_none()
     }
 
     pub(super) fn has_written(&self, table: &str, row_id: i64) -> bool {

@@ -63,7 +63,7 @@ pub enum ShardRequest {
     },
     /// Ends the transaction with this outcome unless it already has one, and returns the actual one.
     Finish(Outcome),
-    /// Aborts the transaction if it has written here and not prepared. Returns its outcome, if any.
+    /// Aborts the transaction if it was sent writes and has not prepared. Returns any outcome.
     AbortUnprepared,
     /// Waits for all other transactions to end, then rejects those that began before the timestamp.
     Fence(Timestamp),
@@ -296,6 +296,11 @@ impl ShardRequest {
                 | Self::Export { .. }
                 | Self::Verify { .. }
         )
+    }
+
+    /// Whether the command may record write intents, which makes its shard vote on the commit.
+    pub(crate) fn is_write(&self) -> bool {
+        matches!(self, Self::Write { .. } | Self::Modify(_))
     }
 
     /// Whether the command may commit writes that no prepare has announced to readers.

@@ -158,6 +158,22 @@ fn a_shard_rolls_back_an_unprepared_orphan_without_its_record() {
     ));
 }
 
+/// Ann's place in the lock queue would reserve the row once Bob has committed.
+#[test]
+fn a_shard_rolls_back_an_orphan_whose_write_was_blocked() {
+    let cluster = cluster("");
+    check(&format!(
+        r#"{cluster}
+        at 900ms bob: run "begin; update t set v = 5 where id = 1"
+        at 1s ann: run "begin; update t set v = 1 where id = 2; update t set v = 1 where id = 1"
+        at 1100ms crash n2 gateway
+        at 1200ms restart gateway
+        at 1300ms bob: run "commit; update t set v = v + 2 where id = 1 returning v"
+        end 3s
+        expect result(bob) = 7"#
+    ));
+}
+
 /// A shard that holds only locks is not asked to prepare, so it cannot know that Ann has not committed.
 #[test]
 fn a_wait_for_an_orphan_in_doubt_times_out() {
