@@ -112,6 +112,15 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     fn holds(self, cluster: Observed<'_, L>) -> bool;
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(self, cluster: Observed<'_, L>) -> Option<&'static str>;
+    /// The particulars of `vacuous_reason`, such as the error that made an audit fail.
+    fn vacuous_detail(self, _cluster: Observed<'_, L>) -> Option<String> {
+        None
+    }
+    /// Whether the cluster has the optional component that the invariant is about. An expectation
+    /// that covers several clusters ignores those without it, provided that one has it.
+    fn is_applicable(self, _cluster: Observed<'_, L>) -> bool {
+        true
+    }
     /// Describes the observations behind the verdict.
     fn describe(self, clusters: &[Observed<'_, L>], nodes: &NodeTable) -> String;
     /// Sequence numbers of the events that support the verdict.

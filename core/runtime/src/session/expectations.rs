@@ -68,9 +68,17 @@ impl ResolvedInvariant {
     }
 
     /// The index of the first cluster that has not exercised the invariant, with the reason.
-    fn first_vacuous_cluster(&self, source: &MetricSource<'_>) -> Option<(usize, &'static str)> {
-        let mut inputs = self.cluster_ids.iter().zip(self.inputs(source));
-        inputs.find_map(|(index, input)| Some((*index, self.invariant.vacuous_reason(&input)?)))
+    fn first_vacuous_cluster(&self, source: &MetricSource<'_>) -> Option<(usize, String)> {
+        let invariant = &self.invariant;
+        let applies_nowhere = !self.inputs(source).any(|input| invariant.is_applicable(&input));
+        let inputs = self.cluster_ids.iter().zip(self.inputs(source));
+        let mut relevant =
+            inputs.filter(|(_, input)| applies_nowhere || invariant.is_applicable(input));
+        relevant.find_map(|(index, input)| {
+            let reason = invariant.vacuous_reason(&input)?;
+            let detail = invariant.vacuous_detail(&input);
+            Some((*index, detail.map_or(reason.into(), |detail| format!("{reason} ({detail})"))))
+        })
     }
 
     fn describe(&self, source: &MetricSource<'_>) -> String {
@@ -289,12 +297,13 @@ impl ExpectationChecker {
                     .and_then(|resolved| resolved.first_vacuous_cluster(source));
                 // Any comparison of a metric without samples is vacuous too.
                 let no_samples_reason = metric_vacuous_reason(source, &expectation.assertion);
-                let vacuous = vacuous_cluster.map(|(_, reason)| reason);
+                let vacuous = vacuous_cluster.as_ref().map(|(_, reason)| reason.as_str());
                 let vacuous = vacuous.or(no_samples_reason.filter(|_| ended));
                 // Name the cluster if there are several.
                 let in_cluster = vacuous_cluster
+                    .as_ref()
                     .filter(|_| resolved.is_some_and(|resolved| resolved.cluster_ids.len() > 1))
-                    .and_then(|(cluster, _)| source.scenario.cluster(cluster))
+                    .and_then(|(cluster, _)| source.scenario.cluster(*cluster))
                     .filter(|spec| !spec.name.is_empty())
                     .map_or_else(String::new, |spec| format!(" in cluster {}", spec.name));
                 if vacuous.is_some() {

@@ -142,6 +142,14 @@ pub trait DynInvariant: Any + Debug {
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool;
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
+    /// See [`Invariant::vacuous_detail`].
+    fn vacuous_detail(&self, _cluster: &ErasedCheckInput<'_>) -> Option<String> {
+        None
+    }
+    /// See [`Invariant::is_applicable`].
+    fn is_applicable(&self, _cluster: &ErasedCheckInput<'_>) -> bool {
+        true
+    }
     /// Describes the observations behind the verdict.
     fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String;
     /// Sequence numbers of the trace events that support the verdict.
@@ -163,6 +171,14 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
         self.0.vacuous_reason(downcast_input::<L>(cluster)?)
+    }
+
+    fn vacuous_detail(&self, cluster: &ErasedCheckInput<'_>) -> Option<String> {
+        self.0.vacuous_detail(downcast_input::<L>(cluster)?)
+    }
+
+    fn is_applicable(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        downcast_input::<L>(cluster).is_none_or(|cluster| self.0.is_applicable(cluster))
     }
 
     fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String {
