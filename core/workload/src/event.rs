@@ -1,8 +1,18 @@
 //! The observations of workload clients.
 
-use crate::Isolation;
+use crate::{Isolation, Workload};
 use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec::Vec};
+use core::hash::{Hash, Hasher};
 use shardlab_base::{Duration, tagged};
+
+/// A field that only the checker reads. The rest of the trace determines its value, so it is left
+/// out of the trace hash.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unhashed<T>(pub T);
+
+impl<T> Hash for Unhashed<T> {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
 
 /// A read or write of a row. A version or list element is the ID of the transaction that wrote it,
 /// and version 0 is the initial one.
@@ -79,6 +89,7 @@ pub enum TrafficEvent {
         summary: Rc<str>,
         dataset: &'static str,
         level: Isolation,
+        workload: Unhashed<Rc<Workload>>,
     },
     /// A request arrived while all clients were busy.
     Queued {
@@ -111,7 +122,10 @@ pub enum TrafficEvent {
     },
     /// No more requests start, and the queued ones are abandoned.
     Stopped,
-    AuditStarted,
+    /// The final audit follows the last request, and also checks the `final-audit` conditions.
+    AuditStarted {
+        is_final: Unhashed<bool>,
+    },
     AuditFinished {
         totals: Rc<[(&'static str, i64)]>,
     },
@@ -127,14 +141,14 @@ pub enum TrafficEvent {
 tagged!(TrafficEvent {
     0 SetupStarted,
     1 SetupFailed { error },
-    2 Started { summary, dataset, level },
+    2 Started { summary, dataset, level, workload },
     3 Queued { kind },
     4 Shed { kind },
     5 Began { client, txn, kind, origin },
     6 Committing { txn, effects },
     7 Ended { client, txn, outcome, latency, cost, effects },
     8 Stopped,
-    9 AuditStarted,
+    9 AuditStarted { is_final },
     10 AuditFinished { totals },
     11 AuditFailed { error },
     12 WrongResult { description },
@@ -163,7 +177,7 @@ impl TrafficEvent {
                 Outcome::Unknown(error) => format!("T{txn} has an unknown outcome: {error}"),
             },
             Self::Stopped => "workload stopped".into(),
-            Self::AuditStarted => "audit started".into(),
+            Self::AuditStarted { .. } => "audit started".into(),
             Self::AuditFinished { totals } if totals.is_empty() => "audit finished".into(),
             Self::AuditFinished { totals } => {
                 let totals: Vec<_> =

@@ -4,7 +4,8 @@
 //! execute, and into [`TrafficEvent`]s, the only input of [`TrafficChecker`] and
 //! [`TrafficMetrics`]. Nothing performs I/O, and a clone continues exactly as the original would.
 //!
-//! The checker assumes that it sees every write to the tables of a built-in workload.
+//! The checker cannot see a write that does not come from a workload. A caller that allows such
+//! writes reports them through [`TrafficChecker::on_write`].
 #![no_std]
 
 extern crate alloc;
@@ -19,9 +20,9 @@ mod spec;
 mod sql_text;
 mod workloads;
 
-pub use checker::{TrafficChecker, TrafficInvariant};
+pub use checker::{EvidenceGap, TrafficChecker, TrafficInvariant, Writer};
 pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic};
-pub use event::{Access, Effects, Origin, Outcome, RequestCost, TrafficEvent};
+pub use event::{Access, Effects, Origin, Outcome, RequestCost, TrafficEvent, Unhashed};
 pub use metrics::{TrafficMetrics, TxnCounts};
 pub use spec::{Isolation, TrafficSpec};
 pub use sql_text::{parameter_names, read_sql, split_template, substitute};

@@ -1,6 +1,7 @@
 //! Records one history per dataset and passes it to the isolation checker.
 
-use super::Violation;
+use super::foreign_writes::ForeignWrites;
+use super::{EvidenceGap, Violation};
 use crate::script::join;
 use crate::{Access, Effects, Isolation, Outcome, TrafficEvent};
 use alloc::string::{String, ToString};
@@ -12,7 +13,7 @@ use shardlab_check::isolation::{
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 
-/// Recording stops here to bound memory. The prefix is still a valid history.
+/// Recording stops here to bound memory. The prefix can still show a violation, but not a pass.
 const MAX_ACCESSES: usize = 2_000_000;
 
 #[derive(Clone, Debug)]
@@ -28,9 +29,9 @@ struct Attempt {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Verdict {
     pub(super) violation: Option<Violation>,
-    /// One description for each history that has commits and no violation.
-    passed: Vec<String>,
-    is_undecided: bool,
+    /// Describes each history that was tested and has no violation, and what was left unchecked.
+    pub(super) passed: Vec<String>,
+    pub(super) gap: Option<EvidenceGap>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -41,13 +42,19 @@ pub(super) struct Histories {
     open: BTreeMap<u64, Attempt>,
     ended: CowLog<Attempt>,
     access_count: usize,
+    /// Commits that recorded no access, like those of TPC-C and of templates.
+    commits_without_accesses: u64,
+    commits_beyond_limit: u64,
     verdict: OnceCell<Verdict>,
 }
 
 impl Histories {
     pub(super) fn observe(&mut self, seq: u32, event: &TrafficEvent) {
         match event {
-            _ if self.access_count >= MAX_ACCESSES => return,
+            TrafficEvent::Ended { outcome: Outcome::Committed, .. } if self.is_full() => {
+                self.commits_beyond_limit += 1;
+            }
+            _ if self.is_full() => return,
             TrafficEvent::Started { dataset, level, .. } => {
                 self.current_dataset = dataset;
                 let weakest = self.levels.entry(dataset).or_insert(*level);
@@ -75,8 +82,13 @@ impl Histories {
         self.verdict.take();
     }
 
+    fn is_full(&self) -> bool {
+        self.access_count >= MAX_ACCESSES
+    }
+
     fn end(&mut self, seq: u32, txn: u64, outcome: &Outcome, effects: &Rc<Effects>) {
         let Some(attempt) = self.open.remove(&txn).filter(|_| !effects.accesses.is_empty()) else {
+            self.commits_without_accesses += u64::from(*outcome == Outcome::Committed);
             return;
         };
         let outcome = match outcome {
@@ -93,47 +105,61 @@ impl Histories {
         });
     }
 
-    pub(super) fn verdict(&self) -> &Verdict {
+    pub(super) fn verdict(&self, foreign: &ForeignWrites) -> &Verdict {
         self.verdict.get_or_init(|| {
             let mut verdict = Verdict::default();
             for (dataset, level) in &self.levels {
-                self.check(dataset, checker_level(*level), &mut verdict);
+                self.check(dataset, checker_level(*level), foreign, &mut verdict);
+            }
+            verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
+            if self.commits_without_accesses > 0 {
+                let count = pluralize(self.commits_without_accesses, "commit");
+                verdict.passed.push(format!("{count} without a recorded history unchecked"));
             }
             verdict
         })
     }
 
-    fn check(&self, dataset: &str, level: Level, verdict: &mut Verdict) {
+    fn coverage_gap(&self, verdict: &Verdict) -> Option<EvidenceGap> {
+        if self.commits_beyond_limit > 0 {
+            let detail = pluralize(self.commits_beyond_limit, "later commit") + " unchecked";
+            let reason = "the history exceeded two million row accesses";
+            return Some(EvidenceGap::with_detail(reason, detail));
+        }
+        verdict.passed.is_empty().then(|| {
+            EvidenceGap::new(
+                "no two transactions of bank, append, SmallBank or YCSB committed, of which one wrote",
+            )
+        })
+    }
+
+    fn check(&self, dataset: &str, level: Level, foreign: &ForeignWrites, verdict: &mut Verdict) {
         let all = self.ended.iter_from(0).chain(self.open.values());
         let mut attempts: Vec<_> = all.filter(|attempt| attempt.dataset == dataset).collect();
         attempts.sort_by_key(|attempt| attempt.call_time());
         let mut symbols = SymbolTable::default();
-        let transactions = attempts.iter().map(|it| it.to_transaction(&mut symbols)).collect();
+        let transactions =
+            attempts.iter().map(|attempt| attempt.to_transaction(&mut symbols)).collect();
         let report = isolation::check(&TxnHistory { transactions, symbols });
-        verdict.is_undecided |= report.hit_work_limit || report.undecided.contains(&level);
-        if let Some(anomaly) = report.anomalies.iter().find(|anomaly| violates(anomaly, level)) {
-            verdict.violation.get_or_insert_with(|| explain(anomaly, level, &attempts));
-        } else if report.committed_count > 0 {
+        if report.hit_work_limit || report.undecided.contains(&level) {
+            let reason = "the isolation checker could not decide within its work limit";
+            verdict.gap.get_or_insert(EvidenceGap::new(reason));
+        }
+        for anomaly in report.anomalies.iter().filter(|anomaly| violates(anomaly, level)) {
+            let violation = explain(anomaly, level, &attempts);
+            let last_seq = violation.evidence.last().copied().unwrap_or(u32::MAX);
+            let Some(write) = foreign.first(dataset).filter(|write| write.seq < last_seq) else {
+                verdict.violation.get_or_insert(violation);
+                return;
+            };
+            verdict.gap.get_or_insert_with(|| write.excuse(&violation.description));
+        }
+        // Every level allows a lone transaction, and any number of readers of unchanging rows.
+        if report.committed_count > 1 && attempts.iter().any(|attempt| attempt.committed_a_write())
+        {
             let count = pluralize(report.committed_count, "committed transaction");
             verdict.passed.push(format!("no violation of {level} in {count} of {dataset}"));
         }
-    }
-
-    pub(super) fn vacuous_reason(&self) -> Option<&'static str> {
-        let verdict = self.verdict();
-        if verdict.is_undecided {
-            return Some("the isolation checker could not decide within its work limit");
-        }
-        verdict
-            .passed
-            .is_empty()
-            .then_some("no transaction of bank, append, SmallBank or YCSB committed")
-    }
-
-    pub(super) fn summary(&self) -> String {
-        let is_full = self.access_count >= MAX_ACCESSES;
-        self.verdict().passed.join("; ")
-            + if is_full { "; later transactions were not recorded" } else { "" }
     }
 }
 
@@ -164,6 +190,11 @@ fn explain(anomaly: &Anomaly, level: Level, attempts: &[&Attempt]) -> Violation 
 }
 
 impl Attempt {
+    fn committed_a_write(&self) -> bool {
+        let is_write = |access| matches!(access, &Access::Write { .. } | &Access::Append { .. });
+        self.outcome == TxnOutcome::Committed && self.effects.accesses.iter().any(is_write)
+    }
+
     /// A stale read may take effect at any time before it returns.
     fn call_time(&self) -> u32 {
         if self.effects.may_be_stale { 0 } else { self.begin_seq }

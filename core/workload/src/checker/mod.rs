@@ -1,13 +1,20 @@
 //! The black-box checker. One instance must observe all workloads that run on a cluster.
 
+mod audits;
+mod foreign_writes;
 mod history;
 mod ledger;
 
+pub use foreign_writes::Writer;
+
 use crate::TrafficEvent;
-use alloc::{string::String, vec::Vec};
+use crate::script::Row;
+use alloc::{format, string::String, vec::Vec};
+use audits::Audits;
+use foreign_writes::ForeignWrites;
 use history::Histories;
-use ledger::Ledger;
 use shardlab_base::Time;
+use shardlab_sql::SqlResult;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TrafficInvariant {
@@ -37,23 +44,85 @@ struct Violation {
     evidence: Vec<u32>,
 }
 
+/// The reason why the absence of a violation proves nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EvidenceGap {
+    pub reason: &'static str,
+    /// The particulars, such as the SQL error of a failed audit.
+    pub detail: Option<String>,
+}
+
+impl EvidenceGap {
+    #[must_use]
+    pub fn new(reason: &'static str) -> Self {
+        Self { reason, detail: None }
+    }
+
+    #[must_use]
+    pub fn with_detail(reason: &'static str, detail: impl Into<String>) -> Self {
+        Self { reason, detail: Some(detail.into()) }
+    }
+
+    #[must_use]
+    pub fn describe(&self) -> String {
+        let reason = self.reason;
+        self.detail.as_ref().map_or_else(|| reason.into(), |detail| format!("{reason} ({detail})"))
+    }
+}
+
+/// Checks the [`TrafficInvariant`]s of one database.
 #[derive(Clone, Debug, Default)]
 pub struct TrafficChecker {
-    ledger: Ledger,
+    audits: Audits,
     histories: Histories,
+    foreign_writes: ForeignWrites,
 }
 
 impl TrafficChecker {
     /// `seq` must increase from one event to the next.
     pub fn observe(&mut self, seq: u32, time: Time, event: &TrafficEvent) {
-        self.ledger.observe(seq, time, event);
+        self.foreign_writes.observe(event);
+        self.audits.observe(seq, time, event, &self.foreign_writes);
         self.histories.observe(seq, event);
+    }
+
+    /// Reports a committed change to the rows of `table`, which outdates the audits so far.
+    pub fn on_write(&mut self, seq: u32, time: Time, table: &str, writer: Writer<'_>) {
+        self.foreign_writes.on_write(seq, time, table, writer);
+        self.audits.invalidate();
+    }
+
+    /// Reports an event that may have changed any table without a commit, such as the loss of a disk.
+    pub fn invalidate_audits(&mut self) {
+        self.audits.invalidate();
+    }
+
+    /// Whether the driver's own audits have left the final state of some tables unchecked.
+    #[must_use]
+    pub fn needs_final_state(&self) -> bool {
+        self.audits.needs_final_state()
+    }
+
+    /// Runs the outstanding audits through `query`, which must read the final state of the database,
+    /// including every acknowledged commit.
+    pub fn audit_final_state(&mut self, query: &mut dyn FnMut(&str) -> SqlResult<Vec<Row>>) {
+        self.audits.audit_final_state(query, &self.foreign_writes);
+    }
+
+    /// The `audit` and `final-audit` queries of the current workload.
+    #[must_use]
+    pub fn user_audit_queries(&self) -> Vec<String> {
+        self.audits.user_queries()
+    }
+
+    fn history_verdict(&self) -> &history::Verdict {
+        self.histories.verdict(&self.foreign_writes)
     }
 
     fn violation(&self, invariant: TrafficInvariant) -> Option<&Violation> {
         match invariant {
-            TrafficInvariant::ConsistentTables => self.ledger.violation.as_ref(),
-            TrafficInvariant::IsolatedTransactions => self.histories.verdict().violation.as_ref(),
+            TrafficInvariant::ConsistentTables => self.audits.violation.as_ref(),
+            TrafficInvariant::IsolatedTransactions => self.history_verdict().violation.as_ref(),
         }
     }
 
@@ -62,23 +131,25 @@ impl TrafficChecker {
         self.violation(invariant).is_none()
     }
 
-    /// The reason why the absence of a violation proves nothing, if there is one.
+    /// `None` if the invariant is violated, or holds with sufficient evidence.
     #[must_use]
-    pub fn vacuous_reason(&self, invariant: TrafficInvariant) -> Option<&'static str> {
+    pub fn evidence_gap(&self, invariant: TrafficInvariant) -> Option<EvidenceGap> {
         match invariant {
             _ if !self.holds(invariant) => None,
-            TrafficInvariant::ConsistentTables => self.ledger.vacuous_reason(),
-            TrafficInvariant::IsolatedTransactions => self.histories.vacuous_reason(),
+            TrafficInvariant::ConsistentTables => self.audits.gap(),
+            TrafficInvariant::IsolatedTransactions => self.history_verdict().gap.clone(),
         }
     }
 
     #[must_use]
     pub fn describe(&self, invariant: TrafficInvariant) -> String {
-        match (self.violation(invariant), self.vacuous_reason(invariant), invariant) {
+        match (self.violation(invariant), self.evidence_gap(invariant), invariant) {
             (Some(violation), ..) => violation.description.clone(),
-            (_, Some(reason), _) => reason.into(),
-            (.., TrafficInvariant::ConsistentTables) => self.ledger.summary(),
-            (.., TrafficInvariant::IsolatedTransactions) => self.histories.summary(),
+            (_, Some(gap), _) => gap.describe(),
+            (.., TrafficInvariant::ConsistentTables) => self.audits.summary(),
+            (.., TrafficInvariant::IsolatedTransactions) => {
+                self.history_verdict().passed.join("; ")
+            }
         }
     }
 

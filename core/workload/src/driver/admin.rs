@@ -1,10 +1,9 @@
 //! The client that loads the tables and audits them.
 
 use super::{ADMIN_CLIENT, Context, error_text, timed_out};
-use crate::script::{Row, first_row, integer, join, text};
 use crate::workloads::AuditQuery;
-use crate::{TrafficEvent, Workload};
-use alloc::{collections::VecDeque, format, string::String, vec::Vec};
+use crate::{TrafficEvent, Unhashed, Workload};
+use alloc::{collections::VecDeque, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
 use shardlab_sql::{Reply, SqlError};
 
@@ -98,11 +97,13 @@ impl Admin {
         if self.wakeup.take_if(|time| *time <= cx.now).is_none() {
             return;
         }
-        if let Task::Setup(statements) = &self.task {
-            cx.execute(ADMIN_CLIENT, &statements[0]);
-        } else {
-            cx.emit(TrafficEvent::AuditStarted);
-            cx.execute(ADMIN_CLIENT, "begin isolation level repeatable read read only");
+        match &self.task {
+            Task::Idle => {}
+            Task::Setup(statements) => cx.execute(ADMIN_CLIENT, &statements[0]),
+            Task::Audit(audit) => {
+                cx.emit(TrafficEvent::AuditStarted { is_final: Unhashed(audit.round.is_none()) });
+                cx.execute(ADMIN_CLIENT, "begin isolation level repeatable read read only");
+            }
         }
     }
 
@@ -179,14 +180,16 @@ impl Audit {
                 self.step = AuditStep::Rollback { succeeded: false };
             }
             (_, Ok(reply)) => {
-                if let Err(problem) = self.read(&reply.rows) {
+                if let AuditStep::Query(query) = &self.step
+                    && let Err(problem) = query.read(&reply.rows, &mut self.totals)
+                {
                     cx.emit(TrafficEvent::WrongResult { description: problem.into() });
                 }
                 self.step = self.next_step(cx);
             }
         }
         let sql = match &self.step {
-            AuditStep::Query(AuditQuery::Totals(_, sql) | AuditQuery::Violations(_, sql)) => sql,
+            AuditStep::Query(query) => query.sql(),
             _ => "rollback",
         };
         cx.execute(ADMIN_CLIENT, sql);
@@ -199,23 +202,5 @@ impl Audit {
         }
         cx.emit(TrafficEvent::AuditFinished { totals: self.totals.as_slice().into() });
         AuditStep::Rollback { succeeded: true }
-    }
-
-    fn read(&mut self, rows: &[Row]) -> Result<(), String> {
-        match (&self.step, rows) {
-            (AuditStep::Query(AuditQuery::Totals(names, _)), _) => {
-                for (column, name) in names.iter().enumerate() {
-                    let value = first_row(rows).and_then(|row| integer(row, column));
-                    let value = value.map_err(|_| format!("an audit found no value for {name}"))?;
-                    self.totals.push((name, value));
-                }
-                Ok(())
-            }
-            (AuditStep::Query(AuditQuery::Violations(condition, _)), [row, ..]) => {
-                let row = join((0..row.len()).map(|column| text(row, column)), ", ");
-                Err(format!("an audit found ({row}), which violates {condition}"))
-            }
-            _ => Ok(()),
-        }
     }
 }

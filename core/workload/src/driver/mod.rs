@@ -6,7 +6,7 @@ mod client;
 mod pool;
 
 use crate::workloads::Generator;
-use crate::{RequestCost, TrafficEvent, TrafficSpec};
+use crate::{RequestCost, TrafficEvent, TrafficSpec, Unhashed};
 use admin::Admin;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use pool::ClientPool;
@@ -62,7 +62,7 @@ impl Context<'_> {
     }
 }
 
-fn error_text(error: &SqlError) -> Rc<str> {
+pub(crate) fn error_text(error: &SqlError) -> Rc<str> {
     format!("{} {}", error.state.code(), error.message).into()
 }
 
@@ -250,6 +250,7 @@ impl Traffic {
             summary: spec.summary().into(),
             dataset: spec.workload.dataset(),
             level: spec.checked_level(),
+            workload: Unhashed(Rc::new(spec.workload.clone())),
         });
         // Requests that were due during a slow set-up arrive late, and their wait counts as latency.
         let start = spec.start.map_or(cx.now, |at| at.max(self.requested_at));

@@ -19,6 +19,7 @@ pub use templates::Templates;
 pub use tpcc::Tpcc;
 pub use ycsb::YcsbMix;
 
+use crate::script::{Row, first_row, integer, join, text};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_base::{number::pluralize, tagged};
 
@@ -49,12 +50,42 @@ tagged!(Workload {
     5 Templates(templates),
 });
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AuditQuery {
     /// Returns one row with the named totals.
     Totals(&'static [&'static str], String),
     /// Returns the rows that violate the named condition.
     Violations(&'static str, String),
+}
+
+impl AuditQuery {
+    pub(crate) fn sql(&self) -> &str {
+        let (Self::Totals(_, sql) | Self::Violations(_, sql)) = self;
+        sql
+    }
+
+    /// Interprets the query's result: appends its totals, or describes the violation that it shows.
+    pub(crate) fn read(
+        &self,
+        rows: &[Row],
+        totals: &mut Vec<(&'static str, i64)>,
+    ) -> Result<(), String> {
+        match (self, rows) {
+            (Self::Totals(names, _), _) => {
+                for (column, name) in names.iter().enumerate() {
+                    let value = first_row(rows).and_then(|row| integer(row, column));
+                    let value = value.map_err(|_| format!("an audit found no value for {name}"))?;
+                    totals.push((name, value));
+                }
+                Ok(())
+            }
+            (Self::Violations(condition, _), [row, ..]) => {
+                let row = join((0..row.len()).map(|column| text(row, column)), ", ");
+                Err(format!("an audit found ({row}), which violates {condition}"))
+            }
+            (Self::Violations(..), []) => Ok(()),
+        }
+    }
 }
 
 impl Workload {
@@ -87,6 +118,23 @@ impl Workload {
             Self::Append { .. } => "append",
             Self::Templates(_) => "templates",
         }
+    }
+
+    /// The dataset of the built-in workload that has a table of this name.
+    pub(crate) fn dataset_of_table(table: &str) -> Option<&'static str> {
+        Some(match table {
+            "warehouse" | "district" | "customer" | "history" | "new_order" | "orders"
+            | "order_line" | "item" | "stock" => "tpcc",
+            "account_names" | "savings" | "checking" => "smallbank",
+            "usertable" => "ycsb",
+            "bank" => "bank",
+            "lists" => "append",
+            _ => return None,
+        })
+    }
+
+    pub(crate) fn is_built_in(&self) -> bool {
+        !matches!(self, Self::Templates(_))
     }
 
     pub(crate) fn summary(&self) -> String {

@@ -22,9 +22,9 @@ fn workloads_pass_at_every_level() {
         for level in ["read committed", "repeatable read", "serializable"] {
             let run = Run::new(&format!("{workload}, isolation {level}, for 2s")).finish();
             run.assert_correct();
-            assert_eq!(run.checker.vacuous_reason(ConsistentTables), None);
+            assert_eq!(run.checker.evidence_gap(ConsistentTables), None);
             assert_eq!(
-                run.checker.vacuous_reason(IsolatedTransactions).is_some(),
+                run.checker.evidence_gap(IsolatedTransactions).is_some(),
                 workload.starts_with("tpcc")
             );
             assert_eq!(run.metric("failed"), 0.0, "{workload}, {level}");

@@ -63,7 +63,7 @@ fn a_parameter_has_one_value_per_transaction() {
         *run.cluster.run(sql).unwrap()[0].rows[0],
         [100, 11, 1, 5, 3].map(shardlab_sql::Value::Integer)
     );
-    assert!(TrafficInvariant::ALL.iter().all(|it| run.checker.vacuous_reason(*it).is_some()));
+    assert!(TrafficInvariant::ALL.iter().all(|it| run.checker.evidence_gap(*it).is_some()));
 }
 
 #[test]

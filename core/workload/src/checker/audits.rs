@@ -1,0 +1,278 @@
+//! Decides `consistent-tables`: whether an audit found a violation, and whether the audits suffice.
+//!
+//! An audit speaks only for the state that it read. The invariant therefore holds only if a
+//! complete audit succeeded after the last commit and after the last loss of a disk. When the
+//! traffic stops in time, the driver's final audit provides that evidence. Otherwise the caller
+//! offers the final state of the database, and the same queries run on that.
+//!
+//! For example, suppose that an audit passes at 0.5 s, a disk is wiped at 1 s, and all later audits
+//! time out. The first audit says nothing about the rows that are left, so it cannot make a pass.
+
+use super::foreign_writes::ForeignWrites;
+use super::ledger::Ledger;
+use super::{EvidenceGap, Violation};
+use crate::driver::error_text;
+use crate::script::Row;
+use crate::{Outcome, TrafficEvent, Workload};
+use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
+use shardlab_base::{Time, number::pluralize};
+use shardlab_sql::SqlResult;
+
+/// The evidence about one built-in dataset, or about one workload of templates.
+#[derive(Clone, Debug)]
+struct Subject {
+    /// The latest workload on the dataset.
+    workload: Rc<Workload>,
+    has_audit: bool,
+    commits: u64,
+    /// A complete audit has passed, and nothing has changed since it began.
+    is_audited: bool,
+    /// The failure of the latest audit.
+    failure: Option<EvidenceGap>,
+    /// A discrepancy that need not be the database's fault.
+    doubt: Option<EvidenceGap>,
+}
+
+impl Subject {
+    fn gap(&self) -> Option<EvidenceGap> {
+        let is_stale = self.commits > 0 && !self.is_audited;
+        let stale =
+            is_stale.then(|| EvidenceGap::new("no complete audit followed the last commit"));
+        self.doubt.clone().or_else(|| self.failure.clone()).or(stale)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Audits {
+    ledger: Ledger,
+    /// The current subject comes last.
+    subjects: Vec<Subject>,
+    setup_error: Option<Rc<str>>,
+    audit_start_seq: u32,
+    /// The running audit is a final one, and nothing has changed since it began.
+    is_audit_conclusive: bool,
+    passed: u64,
+    failed: u64,
+    has_read_final_state: bool,
+    /// The first one found.
+    pub(super) violation: Option<Violation>,
+}
+
+impl Audits {
+    pub(super) fn observe(
+        &mut self,
+        seq: u32,
+        time: Time,
+        event: &TrafficEvent,
+        foreign: &ForeignWrites,
+    ) {
+        match event {
+            TrafficEvent::SetupFailed { error } => self.setup_error = Some(Rc::clone(error)),
+            TrafficEvent::Started { workload, .. } => self.start(&workload.0),
+            TrafficEvent::Committing { txn, effects } => self.ledger.on_committing(*txn, effects),
+            TrafficEvent::Ended { txn, outcome, .. } => {
+                self.ledger.on_ended(*txn, outcome);
+                self.update_current(|subject| {
+                    subject.commits += u64::from(*outcome == Outcome::Committed);
+                });
+            }
+            TrafficEvent::AuditStarted { is_final } => {
+                self.ledger.on_audit_started();
+                (self.audit_start_seq, self.is_audit_conclusive) = (seq, is_final.0);
+            }
+            TrafficEvent::AuditFinished { totals } => {
+                let is_conclusive = self.is_audit_conclusive;
+                self.passed += 1;
+                self.update_current(|subject| {
+                    (subject.is_audited, subject.failure) = (is_conclusive, None);
+                });
+                if let Err(problem) = self.ledger.check(totals) {
+                    let evidence = vec![self.audit_start_seq, seq];
+                    self.report_current(time, &problem, evidence, foreign);
+                }
+            }
+            TrafficEvent::AuditFailed { error } => {
+                self.failed += 1;
+                let failure = EvidenceGap::with_detail("the last audit failed", &**error);
+                self.update_current(|subject| subject.failure = Some(failure));
+            }
+            TrafficEvent::WrongResult { description } => {
+                self.report_current(time, description, vec![seq], foreign);
+            }
+            _ => {}
+        }
+    }
+
+    fn start(&mut self, workload: &Rc<Workload>) {
+        let is_continued = |earlier: &Subject| {
+            earlier.workload == *workload
+                || workload.is_built_in() && earlier.workload.dataset() == workload.dataset()
+        };
+        let earlier = self.subjects.iter().position(is_continued);
+        let earlier = earlier.map(|position| self.subjects.remove(position));
+        self.setup_error = None;
+        self.subjects.push(Subject {
+            workload: Rc::clone(workload),
+            has_audit: !workload.audit(None).is_empty(),
+            commits: earlier.as_ref().map_or(0, |subject| subject.commits),
+            is_audited: false,
+            failure: earlier.as_ref().and_then(|subject| subject.failure.clone()),
+            doubt: earlier.and_then(|subject| subject.doubt),
+        });
+    }
+
+    fn update_current(&mut self, update: impl FnOnce(&mut Subject)) {
+        if let Some(subject) = self.subjects.last_mut() {
+            update(subject);
+        }
+    }
+
+    /// The positions of the subjects whose conditions still apply. Those of earlier templates ended
+    /// with them, because the next workload may use the same tables differently.
+    fn live_subjects(&self) -> impl Iterator<Item = usize> {
+        (0..self.subjects.len()).filter(|position| {
+            let subject = &self.subjects[*position];
+            subject.has_audit
+                && (subject.workload.is_built_in() || position + 1 == self.subjects.len())
+        })
+    }
+
+    pub(super) fn invalidate(&mut self) {
+        self.is_audit_conclusive = false;
+        let built_in = self.subjects.iter_mut().filter(|subject| subject.workload.is_built_in());
+        built_in.for_each(|subject| subject.is_audited = false);
+        self.update_current(|subject| subject.is_audited = false);
+    }
+
+    fn report_current(
+        &mut self,
+        time: Time,
+        problem: &str,
+        evidence: Vec<u32>,
+        foreign: &ForeignWrites,
+    ) {
+        let violation = Violation { description: format!("at {time}, {problem}"), evidence };
+        self.report(self.subjects.len().saturating_sub(1), violation, foreign);
+    }
+
+    fn report(&mut self, position: usize, violation: Violation, foreign: &ForeignWrites) {
+        if let Some(subject) = self.subjects.get_mut(position)
+            && let Some(write) = foreign.first(subject.workload.dataset())
+        {
+            subject.doubt.get_or_insert_with(|| write.excuse(&violation.description));
+        } else {
+            self.violation.get_or_insert(violation);
+        }
+    }
+
+    fn unaudited_subjects(&self) -> impl Iterator<Item = usize> {
+        self.live_subjects().filter(|position| !self.subjects[*position].is_audited)
+    }
+
+    pub(super) fn needs_final_state(&self) -> bool {
+        self.violation.is_none() && self.unaudited_subjects().next().is_some()
+    }
+
+    pub(super) fn audit_final_state(
+        &mut self,
+        query: &mut dyn FnMut(&str) -> SqlResult<Vec<Row>>,
+        foreign: &ForeignWrites,
+    ) {
+        self.ledger.on_audit_started();
+        self.has_read_final_state = true;
+        for position in Vec::from_iter(self.unaudited_subjects()) {
+            let finding = self.run_queries(&self.subjects[position].workload, query);
+            let subject = &mut self.subjects[position];
+            match finding {
+                Ok(()) => {
+                    subject.is_audited = true;
+                    self.passed += 1;
+                }
+                Err(AuditError::Inconclusive(gap)) => _ = subject.failure.get_or_insert(gap),
+                Err(AuditError::Violated(problem)) => {
+                    let description = format!("at the end of the run, {problem}");
+                    self.report(position, Violation { description, evidence: Vec::new() }, foreign);
+                }
+            }
+        }
+    }
+
+    fn run_queries(
+        &self,
+        workload: &Workload,
+        query: &mut dyn FnMut(&str) -> SqlResult<Vec<Row>>,
+    ) -> Result<(), AuditError> {
+        let (periodic, mut totals, mut premature) = (workload.audit(Some(0)), Vec::new(), None);
+        for audit_query in workload.audit(None) {
+            let rows = query(audit_query.sql()).map_err(|error| {
+                let reason = "the audit of the final state failed";
+                AuditError::Inconclusive(EvidenceGap::with_detail(reason, &*error_text(&error)))
+            })?;
+            let Err(problem) = audit_query.read(&rows, &mut totals) else { continue };
+            if workload.is_built_in() || periodic.contains(&audit_query) {
+                return Err(AuditError::Violated(problem));
+            }
+            // A user's `final-audit` need only hold once the traffic has stopped. The run may have
+            // ended in the middle of a request, or gone on to change the tables.
+            let reason = "the `final-audit` fails at the end of the run, which is not the moment \
+                          when the traffic stopped";
+            premature.get_or_insert(EvidenceGap::with_detail(reason, problem));
+        }
+        self.ledger.check(&totals).map_err(AuditError::Violated)?;
+        premature.map_or(Ok(()), |gap| Err(AuditError::Inconclusive(gap)))
+    }
+
+    /// The queries of the audits that users wrote.
+    pub(super) fn user_queries(&self) -> Vec<String> {
+        let current = self.subjects.last().filter(|subject| !subject.workload.is_built_in());
+        let queries = current.into_iter().flat_map(|subject| subject.workload.audit(None));
+        queries.map(|query| query.sql().into()).collect()
+    }
+
+    fn audited(&self) -> impl Iterator<Item = &Subject> {
+        self.subjects.iter().filter(|subject| subject.has_audit)
+    }
+
+    pub(super) fn gap(&self) -> Option<EvidenceGap> {
+        if let Some(error) = &self.setup_error {
+            return Some(EvidenceGap::with_detail("the workload's set-up failed", &**error));
+        }
+        let reason = if self.subjects.is_empty() {
+            "no workload ran"
+        } else if self.audited().next().is_none() {
+            "the workload has no audit"
+        } else if let Some(gap) = self.audited().find_map(Subject::gap) {
+            return Some(gap);
+        } else if self.audited().all(|subject| subject.commits == 0) {
+            "no transaction of the workload committed"
+        } else {
+            return None;
+        };
+        Some(EvidenceGap::new(reason))
+    }
+
+    pub(super) fn summary(&self) -> String {
+        let commits: u64 = self.audited().map(|subject| subject.commits).sum();
+        let all_commits: u64 = self.subjects.iter().map(|subject| subject.commits).sum();
+        let last = if self.has_read_final_state { "on the final state, after" } else { "after" };
+        let mut text = format!(
+            "{} passed, the last {last} {}",
+            pluralize(self.passed, "audit"),
+            pluralize(commits, "commit")
+        );
+        if self.failed > 0 {
+            text += &format!("; {} could not finish", pluralize(self.failed, "earlier audit"));
+        }
+        if all_commits > commits {
+            let unaudited = pluralize(all_commits - commits, "commit");
+            text += &format!("; {unaudited} of workloads without an audit unchecked");
+        }
+        text
+    }
+}
+
+/// The reason why an audit of the final state did not pass.
+enum AuditError {
+    Violated(String),
+    Inconclusive(EvidenceGap),
+}
