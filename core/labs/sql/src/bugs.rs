@@ -35,6 +35,8 @@ pub enum Bug {
     ExpireWithoutRecheck,
     RoundPartitionsUp,
     SkipFinalCatchUp,
+    RewriteLosesRow,
+    RollbackPreparedCommits,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -60,6 +62,16 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         Bug::RetryUnknownOutcome,
         "retry-unknown-outcome",
         "a client repeats a write that may have committed",
+    ),
+    (
+        Bug::RewriteLosesRow,
+        "rewrite-loses-row",
+        "a schema change that rewrites a table omits each shard's last row",
+    ),
+    (
+        Bug::RollbackPreparedCommits,
+        "rollback-prepared-commits",
+        "a gateway handles ROLLBACK PREPARED as if it were COMMIT PREPARED",
     ),
     (
         Bug::BackfillStaleValues,

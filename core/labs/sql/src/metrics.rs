@@ -5,6 +5,7 @@
 
 mod errors;
 mod feeds;
+mod hedges;
 mod migration;
 mod shard_load;
 mod statements;
@@ -57,6 +58,7 @@ pub struct SqlMetrics {
     transactions: transactions::TransactionMetrics,
     migration: migration::MigrationMetrics,
     feeds: feeds::FeedLag,
+    hedges: hedges::HedgeCounts,
     pub(crate) shard_load: shard_load::ShardLoad,
     errors: errors::ErrorLog,
     elections: u64,
@@ -121,7 +123,10 @@ impl SqlMetrics {
             }
             _ => self.statements.get(keyword, now),
         };
-        let parts = scripted.into_iter().chain(self.workload_metric(keyword, None, now));
+        let parts = scripted
+            .into_iter()
+            .chain(self.workload_metric(keyword, None, now))
+            .chain(self.hedges.get(keyword));
         parts.reduce(|a, b| Number { millionths: a.millionths.saturating_add(b.millionths), ..a })
     }
 
@@ -134,6 +139,13 @@ impl SqlMetrics {
         let mut value = get(keyword)?;
         if keyword == "failed" {
             value.millionths += get("unknown-commits")?.millionths;
+        } else if keyword == "rows-written-per-request" {
+            let outcomes = ["commits", "rollbacks", "failed", "unknown-commits"].map(get);
+            let requests: i64 =
+                outcomes.iter().flatten().map(|count| count.millionths / 1_000_000).sum();
+            let deferred: i64 =
+                self.parts.iter().map(|(_, part)| part.deferred_rows(template)).sum();
+            value.millionths += deferred / requests.max(1);
         }
         Some(value)
     }
@@ -333,10 +345,11 @@ impl MetricHooks for Spec {
 
     fn sync_metrics(
         metrics: &mut SqlMetrics,
-        _: &crate::invariants::Checkers,
+        checkers: &crate::invariants::Checkers,
         cluster: &ClusterView<'_, crate::Process>,
     ) {
         metrics.transfer.locate_nodes(cluster);
+        metrics.parts.reload_rows(cluster.now(), checkers.tables());
         metrics.parts.iter_mut().for_each(|it| it.inspect(cluster, &metrics.transfer.geography));
     }
 
@@ -360,6 +373,9 @@ impl MetricHooks for Spec {
         metrics.parts.iter_mut().for_each(|it| it.on_sent(message, transmission));
         if let Message::Result { connection, seq, outcome } = message {
             metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
+            if !metrics.statements.is_scripted(&outcome.client) {
+                metrics.hedges.on_result(*connection, *seq, outcome);
+            }
         }
         metrics.follower_reads +=
             u64::from(matches!(message, Message::ShardReply(reply) if reply.is_from_follower));

@@ -1,17 +1,21 @@
-//! A single-shard `Cluster` as the reference database of a checker.
+//! Support for checkers: a single-shard `Cluster` as their reference database, and the evaluation
+//! of a table's expressions on rows that the checker holds.
 
 use super::dml::Continuation;
 use super::job::Owner;
 use super::state::JobState;
 use super::{Cluster, Gateway, Job, Progress, Settings};
-use crate::SqlResult;
-use crate::catalog::Catalog;
+use crate::bind::Binder;
+use crate::catalog::{Catalog, Table};
+use crate::executor::{Executor, PhysicalExpr};
 use crate::metadata::Metadata;
-use crate::parse::statement::IndexScope;
+use crate::parse::ast::Expr;
+use crate::parse::statement::{IndexScope, Prepare, Statement};
 use crate::plan::{ColumnInfo, LogicalPlan};
 use crate::shard::{SchemaOp, ShardStore, Sharding, ShardingRule};
 use crate::txn::protocol_error;
-use crate::value::Row;
+use crate::value::{Row, Value};
+use crate::{Dialect, SqlResult};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -59,6 +63,19 @@ impl Cluster {
         Ok(())
     }
 
+    /// The statement that the EXECUTE statement `execute` runs after `prepare`, with its arguments.
+    pub fn expand_execute(
+        &mut self,
+        prepare: &Prepare,
+        execute: Rc<Statement>,
+    ) -> SqlResult<Rc<Statement>> {
+        self.gateway.with_session(0, |gateway| {
+            gateway.session.statements.clear();
+            gateway.prepare_statement(prepare)?;
+            gateway.expand_execute(execute)
+        })
+    }
+
     /// Evaluates a bound query, or an uncorrelated part of one, in session 0.
     pub fn run_plan(&mut self, plan: LogicalPlan, columns: &[ColumnInfo]) -> SqlResult<Vec<Row>> {
         let names = plan.columns.iter().map(|id| columns[*id as usize].name.clone()).collect();
@@ -69,5 +86,34 @@ impl Cluster {
             Progress::Done(reply) => Ok(reply?.rows),
             Progress::Blocked => Err(protocol_error()),
         }
+    }
+}
+
+impl Catalog {
+    /// Compiles an immutable expression over the columns of `table`, for [`Table::column_value`].
+    pub fn compile_row_expr(&self, table: &Table, expr: &Expr) -> SqlResult<PhysicalExpr> {
+        Ok(Binder::new(self, &Settings::default()).bind_row_expr(table, expr)?.0)
+    }
+}
+
+impl Table {
+    /// Evaluates `expr` on `row`, and converts the result as an assignment to a column would.
+    pub fn column_value(
+        &self,
+        position: usize,
+        expr: &PhysicalExpr,
+        row: &[Value],
+    ) -> SqlResult<Value> {
+        let meter = Settings::default().meter();
+        let value = Executor::scalar(Dialect::Postgres, &meter).evaluate(expr, row)?;
+        self.coerce_value(position, &value, Dialect::Postgres)
+    }
+
+    /// Whether `row` belongs to the declarative partition `name` or to one of its descendants.
+    #[must_use]
+    pub fn is_in_partition(&self, row: &[Value], name: &str) -> bool {
+        let meter = Settings::default().meter();
+        let leaf = self.partitions.route(row, &Executor::scalar(Dialect::Postgres, &meter));
+        leaf.is_ok_and(|leaf| self.partitions.is_within(leaf, name))
     }
 }

@@ -33,6 +33,14 @@ pub(crate) enum ClientId {
     Shared(u32),
 }
 
+impl ClientId {
+    /// Whether the session called `name` belongs to the workload, or is shared by the parts that
+    /// act on its behalf. A scripted client's name has no spaces.
+    pub(crate) fn serves_workload(name: &str) -> bool {
+        name.starts_with("client ") || name.starts_with("part session ")
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Pool {
     config: Rc<ClusterConfig>,

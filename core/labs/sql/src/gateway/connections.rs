@@ -4,8 +4,10 @@
 //! the connection's earlier statements.
 
 use super::Gateway;
+use super::planted_bugs::corrupt_statement;
 use super::task::Origin;
 use crate::Message;
+use crate::config::ClusterConfig;
 use crate::event::{StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
 use crate::message::CONNECTIONS_PER_NODE;
@@ -57,14 +59,22 @@ impl Ping {
     }
 }
 
-pub(super) fn new_job(request: &StatementRequest) -> SqlResult<Job> {
+pub(super) fn new_job(request: &StatementRequest, config: &ClusterConfig) -> SqlResult<Job> {
     let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
     let [(statement, _)] = statements
         .map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;
-    Ok(Job::new(request.connection, Rc::new(statement)))
+    Ok(Job::new(request.connection, Rc::new(corrupt_statement(statement, config))))
 }
 
 impl Gateway {
+    /// The statements that the connections of `client` are running.
+    pub(crate) fn running_statements(&self, client: &str) -> impl Iterator<Item = &str> {
+        let running =
+            self.connections.open.values().filter(|connection| connection.outcome.is_none());
+        let requests = running.map(|connection| &connection.request);
+        requests.filter(move |request| *request.client == *client).map(|request| &*request.text)
+    }
+
     fn owner(&self, connection: u32) -> NodeId {
         self.config
             .application_nodes()
@@ -103,7 +113,7 @@ impl Gateway {
         }
         connections.open.insert(id, Connection { request: Rc::clone(&request), outcome: None });
         self.update_stale_snapshot(ctx.now);
-        match new_job(&request) {
+        match new_job(&request, &self.config) {
             Ok(job) => self.start_task(job, Origin::Client(request), ctx),
             Err(error) => {
                 self.engine.fail_session(id);

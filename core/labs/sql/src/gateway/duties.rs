@@ -159,7 +159,7 @@ impl Gateway {
             text: text.into(),
             is_scripted: text == ADD_SHARD,
         };
-        if let Ok(job) = new_job(&request) {
+        if let Ok(job) = new_job(&request, &self.config) {
             self.engine.open_session(connection, Rc::clone(&request.client));
             self.start_task(job, Origin::Duty(Rc::new(request)), ctx);
         }

@@ -4,6 +4,7 @@ mod admission;
 mod calls;
 mod connections;
 mod duties;
+mod planted_bugs;
 mod round;
 mod router;
 mod task;

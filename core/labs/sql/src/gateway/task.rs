@@ -180,7 +180,10 @@ impl Gateway {
         ctx: &mut ProcessContext<'_>,
     ) {
         let result = match step {
-            Ok(JobStep::Send(round)) => return self.request_round(task, round, ctx),
+            Ok(JobStep::Send(round)) => {
+                let round = super::planted_bugs::corrupt_round(round, &self.config);
+                return self.request_round(task, round, ctx);
+            }
             Ok(JobStep::Sleep) => return self.sleep(task, ctx),
             Ok(JobStep::Done(reply))
                 if task.skipped.is_empty() || self.config.has_bug(Bug::HiddenPartialResults) =>

@@ -1,89 +1,92 @@
-//! Checks the final state of every running replica that has applied its group's whole log.
+//! Compares the final state of the shards with the committed history, and looks for leftovers.
 
 use super::commits::CommitChecker;
 use super::compare::format_row;
+use super::final_state::{FinalState, ShardCopies};
+use super::history::History;
 use super::versions::TableVersions;
 use super::{Check, Violations};
-use crate::Process;
 use crate::service::SqlService;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_raft::Index;
-use shardlab_raft::host::GroupId;
-use shardlab_runtime::lab::ClusterView;
+use shardlab_base::number::pluralize;
 use shardlab_sharding::display::group_name;
 use shardlab_sharding::store::GroupStore;
-use shardlab_sql::catalog::ForeignKeyConstraint;
+use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::shard::{ShardStore, TablePartition};
 use shardlab_sql::txn::Timestamp;
-use shardlab_sql::value::{Row, Value};
+use shardlab_sql::value::Row;
 
-/// A shard's number and the state of one of its replicas.
-type Replica<'c> = (usize, &'c ShardStore);
-
+/// The findings about the final state, other than the violations of `atomic-commits`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Audit {
     pub(super) compared_shards: usize,
-    pub(super) has_unavailable_shard: bool,
+    /// The shards of the catalog that no up-to-date replica was serving.
+    pub(super) unavailable_shards: usize,
+    pub(super) has_metadata: bool,
+    /// The tables whose stored rows differ from the committed ones.
+    pub(super) damaged_tables: BTreeSet<String>,
     pub(super) leftovers: Violations,
 }
 
+/// `commits` must have been settled on `copies`. A loss of data is attributed to `disk_fault_seq`.
 pub(super) fn run(
-    cluster: &ClusterView<'_, Process>,
-    applied: &BTreeMap<GroupId, Index>,
+    state: &FinalState,
+    copies: &ShardCopies,
     commits: &mut CommitChecker,
+    disk_fault_seq: Option<u32>,
 ) -> Audit {
-    let (groups, mut audit) = (current_replicas(cluster, applied), Audit::default());
-    let mut replicas: Vec<Replica<'_>> = groups
-        .iter()
-        .flat_map(|group| {
-            group.served().filter_map(|id| Some((id.index(), group.served_shard(id)?)))
-        })
-        .collect();
-    let shards: BTreeMap<_, _> = replicas.iter().copied().collect();
-    let shard_count = commits.history.current.catalog.layout.shard_count();
-    audit.has_unavailable_shard = (0..shard_count).any(|shard| !shards.contains_key(&shard));
-    for (shard, store) in shards {
-        commits.audit_in_flight(shard, store);
+    let CommitChecker { history, violations, .. } = commits;
+    let (running, metadata) = (state.running_shards(), state.metadata());
+    let shards = 0..history.current.catalog.layout.shard_count();
+    let mut audit = Audit {
+        compared_shards: copies.range(shards.clone()).count(),
+        unavailable_shards: shards.filter(|shard| !running.contains_key(shard)).count(),
+        has_metadata: metadata.is_some(),
+        ..Audit::default()
+    };
+    for (shard, store) in running {
         audit.leftovers.record(None, check_idle(shard, store));
     }
-    audit.leftovers.record(None, groups.into_iter().try_for_each(check_migrations));
+    audit.leftovers.record(None, state.running_groups().try_for_each(check_migrations));
+    audit.leftovers.record(None, metadata.map_or(Ok(()), check_metadata_idle));
 
-    // A shard that is still in a schema change may be one catalog version behind.
-    replicas.retain(|(_, store)| store.active_txns().all(|txn| txn.primary.is_some()));
-    audit.compared_shards = replicas.iter().map(|(shard, _)| shard).collect::<BTreeSet<_>>().len();
-    let first_unapplied = commits.first_unapplied();
-    for versions in commits.history.current.tables.values() {
-        commits.violations.record(None, check_table(versions, &replicas, first_unapplied));
-        for key in versions.table.foreign_keys.iter().filter(|_| first_unapplied == Timestamp::MAX)
-        {
-            let parent = commits
-                .history
-                .current
-                .tables
-                .values()
-                .find(|it| it.table.name == key.referenced_table);
-            commits.violations.record(None, check_foreign_key(versions, key, parent));
-        }
+    violations.record(disk_fault_seq, check_catalog(history, metadata));
+    for (name, versions) in &history.current.tables {
+        let stored = check_survival(versions, copies).and_then(|()| check_table(versions, copies));
+        audit.damaged_tables.extend(stored.is_err().then(|| name.clone()));
+        violations.record(disk_fault_seq, stored);
+        violations.record(None, versions.check_unique(Timestamp::MAX));
+        violations.record(None, history.check_foreign_keys(versions));
     }
     audit
 }
 
-fn current_replicas<'c>(
-    cluster: &ClusterView<'c, Process>,
-    applied: &BTreeMap<GroupId, Index>,
-) -> Vec<&'c GroupStore<SqlService>> {
-    let mut stores = Vec::new();
-    for node in cluster.nodes() {
-        let Some(Process::Server(server)) = cluster.machine(node) else { continue };
-        let current = server
-            .replicas()
-            .filter(|(group, it)| Some(&it.node().applied_index()) >= applied.get(group));
-        stores.extend(current.map(|(_, replica)| &replica.state().store));
+fn check_catalog(history: &History, metadata: Option<&Metadata>) -> Check {
+    let committed = history.current.catalog.version;
+    if metadata.map_or(Timestamp::ZERO, |metadata| metadata.catalog.version) >= committed {
+        return Ok(());
     }
-    stores
+    Err(format!("no controller's disk has the catalog that was committed at {committed}"))
+}
+
+fn check_survival(versions: &TableVersions, copies: &ShardCopies) -> Check {
+    let mut lost = versions.latest().filter(|(_, shard, _)| !copies.contains_key(shard));
+    let Some((_, first, _)) = lost.next() else { return Ok(()) };
+    let rows = pluralize(1 + lost.filter(|(_, shard, _)| *shard == first).count(), "committed row");
+    Err(format!("no disk has s{first} any more, which held {rows} of {}", versions.table.name))
+}
+
+/// Either leftover would hold up every later schema change.
+fn check_metadata_idle(metadata: &Metadata) -> Check {
+    match metadata.prepared_names().next() {
+        Some(name) => Err(format!("the prepared transaction '{name}' is still registered")),
+        None if metadata.is_changing_schema() => Err("the schema lock is still held".into()),
+        None => Ok(()),
+    }
 }
 
 fn check_idle(shard: usize, store: &ShardStore) -> Check {
@@ -103,57 +106,19 @@ fn check_migrations(group: &GroupStore<SqlService>) -> Check {
     Err(format!("{} has an unfinished migration", group_name(group.id())))
 }
 
-fn check_foreign_key(
-    child: &TableVersions,
-    key: &ForeignKeyConstraint,
-    parent: Option<&TableVersions>,
-) -> Check {
-    let project = |row: &Row, columns: &[usize]| -> Row {
-        columns.iter().map(|it| row[*it].clone()).collect()
-    };
-    let parents: BTreeSet<Row> = parent
-        .into_iter()
-        .flat_map(TableVersions::latest)
-        .map(|(.., row)| project(row, &key.referenced_columns))
-        .collect();
-    let mut references = child.latest().map(|(.., row)| project(row, &key.columns));
-    match references.find(|it| !it.iter().any(Value::is_null) && !parents.contains(it)) {
-        Some(orphan) => Err(format!(
-            "{} references the missing key {} of {}",
-            child.table.name,
-            format_row(&orphan),
-            key.referenced_table
-        )),
-        None => Ok(()),
-    }
-}
-
-fn check_table(
-    versions: &TableVersions,
-    replicas: &[Replica<'_>],
-    first_unapplied: Timestamp,
-) -> Check {
+fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
     let TableVersions { table, shard_count, .. } = versions;
-    versions.check_unique(first_unapplied)?;
-    check_rows(
-        &table.name,
-        versions.latest().map(|(_, shard, row)| (shard, row.clone())),
-        replicas,
-    )?;
-    // Copies of a row may differ while a commit is in flight.
-    if first_unapplied < Timestamp::MAX {
-        return Ok(());
-    }
+    check_rows(&table.name, versions.latest().map(|(_, shard, row)| (shard, row.clone())), copies)?;
     if table.is_reference() {
-        let rows = versions.latest().filter(|(_, shard, _)| versions.is_original(*shard));
-        let copies = rows.flat_map(|(.., row)| (0..*shard_count).map(|shard| (shard, row.clone())));
-        check_rows(&table.name, copies, replicas)?;
+        let everywhere =
+            versions.rows().flat_map(|row| (0..*shard_count).map(|shard| (shard, row.clone())));
+        check_rows(&table.name, everywhere, copies)?;
     }
-    for index in table.indexes.iter().filter(|it| it.scope == IndexScope::Global) {
+    for index in table.indexes.iter().filter(|index| index.scope == IndexScope::Global) {
         let Some(backing) = &index.backing_table else { continue };
         let entries = versions.latest().filter_map(|(.., row)| index.global_entry(table, row));
         let placed = entries.map(|entry| (backing.sharding.shard(&entry, *shard_count), entry));
-        check_rows(&backing.name, placed, replicas)?;
+        check_rows(&backing.name, placed, copies)?;
     }
     Ok(())
 }
@@ -162,19 +127,24 @@ fn check_table(
 fn check_rows(
     table: &str,
     expected: impl Iterator<Item = (usize, Row)>,
-    replicas: &[Replica<'_>],
+    copies: &ShardCopies,
 ) -> Check {
     let mut by_shard: BTreeMap<usize, Vec<Row>> = BTreeMap::new();
     expected.for_each(|(shard, row)| by_shard.entry(shard).or_default().push(row));
-    for (shard, store) in replicas {
-        let expected = by_shard.get(shard).into_iter().flatten();
-        let actual = store.partition(table).into_iter().flat_map(TablePartition::rows);
-        let mut pairs = actual.map(Some).chain([None]).zip(expected.map(Some).chain([None]));
-        if let Some((actual, expected)) = pairs.find(|(actual, expected)| actual != expected) {
-            let [actual, expected] = [actual, expected].map(|row| {
-                row.map_or_else(|| "no row".into(), |row| format_row(&row[..row.len() - 1]))
-            });
-            return Err(format!("{table} on s{shard} has {actual} instead of {expected}"));
+    if let Some(shard) = by_shard.keys().find(|shard| !copies.contains_key(shard)) {
+        return Err(format!("no disk has s{shard} any more, which held a part of {table}"));
+    }
+    for (shard, stores) in copies {
+        for store in stores {
+            let expected = by_shard.get(shard).into_iter().flatten();
+            let actual = store.partition(table).into_iter().flat_map(TablePartition::rows);
+            let mut pairs = actual.map(Some).chain([None]).zip(expected.map(Some).chain([None]));
+            if let Some((actual, expected)) = pairs.find(|(actual, expected)| actual != expected) {
+                let [actual, expected] = [actual, expected].map(|row| {
+                    row.map_or_else(|| "no row".into(), |row| format_row(&row[..row.len() - 1]))
+                });
+                return Err(format!("{table} on s{shard} has {actual} instead of {expected}"));
+            }
         }
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! Checks that shards and clients agree on the outcome and timestamp of each transaction.
 
+use super::final_state::ShardCopies;
 use super::history::History;
 use super::{Check, Violations};
 use crate::service::AppliedCall;
@@ -11,8 +12,8 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::gateway::TxnTrace;
-use shardlab_sql::shard::{Change, ShardRequest, ShardResponse, ShardStore};
-use shardlab_sql::txn::{Outcome, Timestamp, TxnId};
+use shardlab_sql::shard::{Change, Effects, ShardRequest, ShardResponse, ShardStore};
+use shardlab_sql::txn::{Outcome, Timestamp, TxnContext, TxnId};
 
 /// Records are paged by transaction ID, so that checkpoints share all but the latest.
 const PAGE_TICKS: u32 = 256;
@@ -55,7 +56,18 @@ fn describe(outcome: Outcome, witness: Option<usize>) -> String {
     }
 }
 
+/// Ends `txn` on a copy of a shard. `None` if the copy does not know the transaction.
+fn finish(store: &mut ShardStore, txn: TxnId, outcome: Outcome) -> Option<Effects> {
+    let txn = store.active_txns().find(|active| active.id == txn)?.clone();
+    let context = TxnContext { txn, ..TxnContext::default() };
+    Some(store.apply(&context, &ShardRequest::Finish(outcome)).1)
+}
+
 impl CommitChecker {
+    pub(super) fn has_changed_rows(&self) -> bool {
+        !self.last_writers.is_empty()
+    }
+
     fn record(&self, txn: TxnId) -> Option<&TxnRecord> {
         self.records.get(&page_of(txn))?.get(&txn)
     }
@@ -92,9 +104,10 @@ impl CommitChecker {
         {
             self.in_flight.insert((txn, shard));
         }
-        if let ShardRequest::StageSchema { version, .. } = call.request {
-            self.history.on_staged(version, call.context.settings.txn_started_at);
-        }
+        self.on_effects(txn, shard, effects)
+    }
+
+    fn on_effects(&mut self, txn: TxnId, shard: usize, effects: &Effects) -> Check {
         let Some(outcome) = effects.ended else { return Ok(()) };
         // A shard that holds only locks may release them without learning of a commit.
         if !self.in_flight.remove(&(txn, shard)) && outcome == Outcome::Aborted {
@@ -140,14 +153,32 @@ impl CommitChecker {
         self.report(txn, Outcome::Aborted, None).map(|_| ())
     }
 
-    /// Checks that a shard still has the intents of the commits that it has yet to apply.
-    pub(super) fn audit_in_flight(&mut self, shard: usize, store: &ShardStore) {
-        let is_lost = |(txn, other): &(TxnId, usize)| {
-            *other == shard && store.active_txns().all(|it| it.id != *txn)
+    /// Completes the commits that were in flight at the end of the run, both on `copies` and in the
+    /// history, as the shards would have. A shard must still have the intents that it promised to keep.
+    pub(super) fn settle(&mut self, copies: &mut ShardCopies) {
+        if let Some((txn, _)) = self.history.current.author {
+            let outcome = Outcome::Committed(self.history.current.catalog.version);
+            copies.values_mut().flatten().for_each(|store| _ = finish(store, txn, outcome));
+        }
+        let mut in_flight: Vec<_> = core::mem::take(&mut self.in_flight).into_iter().collect();
+        let commit_timestamp = |txn: TxnId| match self.record(txn)?.outcome {
+            Outcome::Committed(timestamp) => Some(timestamp),
+            Outcome::Aborted => None,
         };
-        for (txn, _) in self.in_flight.extract_if(.., is_lost) {
-            let description = format!("s{shard} lost transaction {txn} after acknowledging it");
-            self.violations.record(None, Err(description));
+        in_flight.sort_by_key(|(txn, _)| commit_timestamp(*txn));
+        for (txn, shard) in in_flight {
+            let check = self.settle_on_shard(txn, shard, copies);
+            self.violations.record(None, check);
+        }
+    }
+
+    fn settle_on_shard(&mut self, txn: TxnId, shard: usize, copies: &mut ShardCopies) -> Check {
+        let outcome = self.record(txn).map_or(Outcome::Aborted, |record| record.outcome);
+        let stores = copies.get_mut(&shard).into_iter().flatten();
+        let effects: Option<Vec<_>> = stores.map(|store| finish(store, txn, outcome)).collect();
+        match effects.as_deref() {
+            Some([effects, ..]) => self.on_effects(txn, shard, effects),
+            _ => Err(format!("s{shard} lost transaction {txn} after acknowledging it")),
         }
     }
 

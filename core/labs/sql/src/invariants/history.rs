@@ -1,22 +1,24 @@
 //! The checker's copy of the database under each version of the catalog.
 //!
-//! ALTER TABLE and resharding log no row changes, so the copy derives their effects itself. All
+//! ALTER TABLE and resharding log no row changes, so `schema_change` derives their effects. All
 //! earlier transactions have ended on every shard by the time that a schema change commits.
 
 use super::Check;
+use super::compare::format_row;
+use super::schema_change::{Rows, SchemaChange};
 use super::versions::TableVersions;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
-use shardlab_sql::catalog::{Catalog, Column};
+use shardlab_sql::Value;
+use shardlab_sql::catalog::{Catalog, Column, ForeignKeyConstraint, Table};
 use shardlab_sql::shard::Change;
-use shardlab_sql::txn::Timestamp;
-use shardlab_sql::value::cast;
-use shardlab_sql::{Dialect, Settings, Value};
+use shardlab_sql::txn::{Timestamp, TxnId};
+use shardlab_sql::value::Row;
 
 /// The period between two schema changes.
 #[derive(Clone, Debug, Default)]
@@ -24,23 +26,59 @@ pub(super) struct Epoch {
     pub(super) catalog: Rc<Catalog>,
     /// Excludes global indexes.
     pub(super) tables: BTreeMap<String, TableVersions>,
+    /// The transaction and the client that committed the catalog.
+    pub(super) author: Option<(TxnId, Rc<str>)>,
+    /// The table names under which the schema change did more than append columns.
+    pub(super) overwritten: Vec<String>,
     began_at: Time,
     first_commit: Option<Timestamp>,
+}
+
+impl Epoch {
+    /// Finds a table by its identity, which a rename preserves.
+    pub(super) fn table_created_at(&self, created_at: Timestamp) -> Option<&TableVersions> {
+        self.tables.values().find(|versions| versions.table.created_at == created_at)
+    }
+
+    /// The table that stores the rows of the declarative partition `name`.
+    pub(super) fn root_of_partition(&self, name: &str) -> Option<&TableVersions> {
+        let partition =
+            self.catalog.table(name).filter(|table| table.target_partition.is_some())?;
+        self.tables.get(&partition.name)
+    }
+
+    /// The ID and the key of each row of `child` that references no row.
+    fn orphans(&self, child: &TableVersions, key: &ForeignKeyConstraint) -> Vec<(i64, Row)> {
+        let project = |row: &Row, columns: &[usize]| -> Row {
+            columns.iter().map(|position| row[*position].clone()).collect()
+        };
+        let parents =
+            self.tables.get(&key.referenced_table).into_iter().flat_map(TableVersions::rows);
+        let parents: BTreeSet<Row> =
+            parents.map(|row| project(row, &key.referenced_columns)).collect();
+        let references =
+            child.rows_by_id().map(|(row_id, row)| (row_id, project(row, &key.columns)));
+        references
+            .filter(|(_, values)| !values.iter().any(Value::is_null) && !parents.contains(values))
+            .collect()
+    }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     past: CowLog<Rc<Epoch>>,
     pub(super) current: Epoch,
-    /// The version and `now()` of the latest schema change that a shard has staged.
-    staged: (Timestamp, Time),
+    /// The latest schema change that a shard has staged, until it commits.
+    pub(super) pending: Rc<SchemaChange>,
+    /// By table name, the latest schema change after which its rows were not the same values.
+    pub(super) rewritten_at: BTreeMap<String, Timestamp>,
+    /// The values that schema changes stored and that could not be predicted.
+    pub(super) unchecked_values: usize,
+    /// The rows that a NOT VALID foreign key exempts, by `Table::created_at` and row ID.
+    exempt_rows: Rc<BTreeSet<(Timestamp, i64)>>,
 }
 
 impl History {
-    pub(super) fn on_staged(&mut self, version: Timestamp, started_at: Time) {
-        self.staged = self.staged.max((version, started_at));
-    }
-
     pub(super) fn apply(&mut self, shard: usize, change: &Change) -> Check {
         let Epoch { catalog, tables, first_commit, .. } = &mut self.current;
         *first_commit = Some(change.timestamp.min(first_commit.unwrap_or(Timestamp::MAX)));
@@ -58,26 +96,87 @@ impl History {
         if catalog.version <= self.current.catalog.version {
             return Ok(());
         }
-        let epoch = Epoch { catalog: Rc::clone(catalog), began_at: now, ..Epoch::default() };
-        let (_, txn_started_at) = self.staged;
-        let settings = Settings { txn_started_at, ..Settings::default() };
-        let mut retired = self.current.tables.clone();
-        self.past.push(Rc::new(core::mem::replace(&mut self.current, epoch)));
-        for (name, table) in &catalog.tables {
-            let mut new = TableVersions::new(table, catalog.layout.shard_count());
-            match retired.get(name) {
-                Some(old) if old.table == *table && old.shard_count == new.shard_count => {
-                    new = old.clone();
-                    retired.remove(name);
-                }
-                Some(old) if old.table.created_at == table.created_at => {
-                    copy_rows(old, &mut new, &settings);
-                }
-                _ => {}
-            }
-            self.current.tables.insert(name.clone(), new);
+        let is_staged = self.pending.version == catalog.version;
+        let change = if is_staged { core::mem::take(&mut self.pending) } else { Rc::default() };
+        let author = is_staged.then(|| (change.txn, Rc::clone(&change.client)));
+        let epoch =
+            Epoch { catalog: Rc::clone(catalog), author, began_at: now, ..Epoch::default() };
+        let before = Rc::new(core::mem::replace(&mut self.current, epoch));
+        self.past.push(Rc::clone(&before));
+        let mut check = Ok(());
+        for table in catalog.tables.values() {
+            check = check.and(self.carry_over(&before, table, &change));
         }
-        retired.values().try_for_each(|it| it.check_unique(Timestamp::MAX))
+        for (name, old) in
+            before.tables.iter().filter(|(name, _)| !catalog.tables.contains_key(*name))
+        {
+            self.rewritten_at.insert(name.clone(), catalog.version);
+            self.current.overwritten.push(name.clone());
+            check = check.and(old.check_unique(Timestamp::MAX));
+        }
+        for new in
+            self.current.tables.values().filter(|new| change.skips_validation(&before, &new.table))
+        {
+            let orphans =
+                new.table.foreign_keys.iter().flat_map(|key| self.current.orphans(new, key));
+            let created_at = new.table.created_at;
+            Rc::make_mut(&mut self.exempt_rows)
+                .extend(orphans.map(|(row_id, _)| (created_at, row_id)));
+        }
+        check
+    }
+
+    /// Adds `table` to the current epoch.
+    fn carry_over(&mut self, before: &Epoch, table: &Rc<Table>, change: &SchemaChange) -> Check {
+        let (name, catalog) = (&table.name, Rc::clone(&self.current.catalog));
+        let (old, shard_count) = (before.tables.get(name), catalog.layout.shard_count());
+        if let Some(old) = old.filter(|old| old.table == *table && old.shard_count == shard_count)
+            && !change.may_rewrite(before, table)
+        {
+            self.current.tables.insert(name.clone(), old.clone());
+            return Ok(());
+        }
+        let derived = change.derive(before, table);
+        let mut new = TableVersions::new(table, shard_count);
+        derived.rows.iter().for_each(|(row_id, row)| new.load(*row_id, row));
+        self.current.tables.insert(name.clone(), new);
+        self.unchecked_values += derived.unchecked_values;
+
+        let keeps_values =
+            old.map_or(derived.rows.is_empty(), |old| extends(old, table, &derived.rows));
+        let columns = old.map_or(&table.columns, |old| &old.table.columns);
+        if !keeps_values || columns.len() != table.columns.len() {
+            self.rewritten_at.insert(name.clone(), catalog.version);
+        }
+        if !keeps_values
+            || columns.iter().zip(&table.columns).any(|(old, new)| old.name != new.name)
+        {
+            self.current.overwritten.push(name.clone());
+        }
+        // The old versions are not seen again.
+        derived.check.and(old.map_or(Ok(()), |old| old.check_unique(Timestamp::MAX)))
+    }
+
+    pub(super) fn check_foreign_keys(&self, child: &TableVersions) -> Check {
+        let Table { name, created_at, foreign_keys, .. } = &*child.table;
+        for key in foreign_keys {
+            let mut orphans = self.current.orphans(child, key).into_iter();
+            if let Some((_, values)) =
+                orphans.find(|(row_id, _)| !self.exempt_rows.contains(&(*created_at, *row_id)))
+            {
+                let (values, parent) = (format_row(&values), &key.referenced_table);
+                return Err(format!("{name} references the missing key {values} of {parent}"));
+            }
+        }
+        Ok(())
+    }
+
+    fn epochs(&self) -> impl DoubleEndedIterator<Item = &Epoch> {
+        self.past.iter_from(0).map(Rc::as_ref).chain([&self.current])
+    }
+
+    pub(super) fn has_had_rows(&self, table: &str) -> bool {
+        self.epochs().any(|epoch| epoch.tables.get(table).is_some_and(TableVersions::has_versions))
     }
 
     /// The epoch of `snapshot`, and the previous one if a snapshot taken after `earliest` may still
@@ -87,8 +186,7 @@ impl History {
         snapshot: Timestamp,
         earliest: Time,
     ) -> (&Epoch, Option<&Epoch>) {
-        let all = self.past.iter_from(0).map(Rc::as_ref).chain([&self.current]);
-        let mut epochs = all.rev().skip_while(|it| it.catalog.version > snapshot);
+        let mut epochs = self.epochs().rev().skip_while(|it| it.catalog.version > snapshot);
         let epoch = epochs.next().unwrap_or(&self.current);
         let is_concurrent =
             earliest <= epoch.began_at && epoch.first_commit.is_none_or(|first| first > snapshot);
@@ -96,26 +194,18 @@ impl History {
     }
 }
 
-fn copy_rows(old: &TableVersions, new: &mut TableVersions, settings: &Settings) {
-    let source = |column: &Column| {
-        let default = column
-            .default_value(settings)
-            .and_then(|it| cast(&it, column.data_type, Dialect::Postgres));
-        (old.table.column_position(&column.name), default.unwrap_or(Value::Null))
+/// Whether `table` with `rows` is the table `old` with at most some more columns.
+fn extends(old: &TableVersions, table: &Table, rows: &Rows) -> bool {
+    let width = old.table.columns.len();
+    let has_same_type = |(old, new): (&Column, &Column)| {
+        old.data_type == new.data_type && old.refinement == new.refinement
     };
-    let sources: Vec<_> = new.table.columns.iter().map(source).collect();
-    let keeps_columns = old.table.columns == new.table.columns;
-    for (row_id, _, row) in old.latest().filter(|(_, shard, _)| old.is_original(*shard)) {
-        if keeps_columns {
-            let is_dropped =
-                new.table.time_partitions.is_some_and(|it| it.partition_of(row).is_none());
-            if !is_dropped {
-                new.load(row_id, row);
-            }
-        } else {
-            let values =
-                sources.iter().map(|(position, default)| position.map_or(default, |it| &row[it]));
-            new.load(row_id, &values.chain(row.last()).cloned().collect());
-        }
-    }
+    let is_kept = |(row_id, row): (i64, &Row)| {
+        rows.get(&row_id).is_some_and(|new| new.get(..width) == row.get(..width))
+    };
+    old.table.created_at == table.created_at
+        && width <= table.columns.len()
+        && old.table.columns.iter().zip(&table.columns).all(has_same_type)
+        && old.rows_by_id().count() == rows.len()
+        && old.rows_by_id().all(is_kept)
 }

@@ -4,43 +4,62 @@
 //! rely neither on the order in which gateways work nor on the shards' version storage.
 //!
 //! - `commits` matches the outcomes of each transaction, and feeds its writes to `history`, a
-//!   multi-version copy of the tables.
+//!   multi-version copy of the tables, which `schema_change` carries over each ALTER TABLE.
+//! - `prepared` matches the outcomes of prepared transactions with their clients' decisions.
 //! - `results` replays scripted statements on a `reference` database loaded from that copy.
-//! - `audit` compares the shards with the copy at the end of the run.
-//! - `shardlab_workload` checks the workload's histories and audits as a black box.
+//! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
+//! - `shardlab_workload` checks the workload's histories and audits as a black box, and
+//!   `workload_audit` gives it the final state.
+//! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
 
 mod audit;
+mod client_state;
 mod commits;
 mod compare;
+mod determinism;
+mod final_state;
 mod history;
 mod ordering;
+mod prepared;
 mod reference;
 mod results;
+mod schema_change;
 mod tables;
+mod verdicts;
 mod versions;
+mod workload_audit;
 
 pub use tables::Tables;
+pub use verdicts::SqlInvariant;
 
-use crate::parts::Verdict;
-use crate::service::LogOutput;
-use crate::{Process, SqlEvent, keywords};
+use crate::clients::ClientId;
+use crate::service::{AppliedCall, LogOutput};
+use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use commits::CommitChecker;
+use final_state::FinalState;
+use prepared::PreparedChecker;
 use results::ResultChecker;
-use shardlab_base::NodeTable;
+use schema_change::SchemaChange;
 use shardlab_base::number::pluralize;
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::lab::{
-    ClusterView, EventMeta, Invariant, Monitor, MonitorResult, Observation, Observed,
-};
+use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::message::ShardingEvent;
-use shardlab_workload::{TrafficChecker, TrafficInvariant};
+use shardlab_sim::Fault;
+use shardlab_sql::Dialect;
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::parse;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::shard::ShardRequest;
+use shardlab_workload::{EvidenceGap, TrafficChecker, TrafficInvariant, Writer};
+use workload_audit::FinalTables;
 
 /// The error describes a violation.
 type Check = Result<(), String>;
@@ -70,18 +89,47 @@ impl Violations {
     }
 }
 
+/// The state of all checkers of one cluster, other than the parts' observers.
 #[derive(Clone, Debug, Default)]
 pub struct Checkers {
     /// The last entry seen of each group. A new or restarted leader may apply it again.
     applied: BTreeMap<GroupId, Index>,
     commits: CommitChecker,
+    prepared: PreparedChecker,
     results: ResultChecker,
     workload: TrafficChecker,
+    /// Something has happened that could leave a lock, an intent or a migration behind.
+    has_shard_activity: bool,
+    /// The latest fault that destroyed data on a disk.
+    disk_fault_seq: Option<u32>,
     /// `None` until the run ends.
     audit: Option<audit::Audit>,
+    /// Why the final state denies `consistent-tables` a pass.
+    workload_gap: Option<EvidenceGap>,
+}
+
+fn parse_one(text: &str) -> Option<Statement> {
+    Some(parse(text, Dialect::Postgres).ok()?.pop()?.0)
+}
+
+/// The DDL statement that `client` is running. The shards receive only its effects, and the trace has
+/// the text of scripted statements alone, so it is read from the gateway's connection.
+fn running_ddl(cluster: &ClusterView<'_, Process>, client: &str) -> Option<Statement> {
+    let gateways = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+        Process::Gateway(gateway) => Some(gateway),
+        _ => None,
+    });
+    let texts = gateways.flat_map(|gateway| gateway.running_statements(client));
+    let mut statements = texts.filter_map(parse_one).filter(Statement::changes_schema);
+    let first = statements.next()?;
+    statements.all(|other| other == first).then_some(first)
 }
 
 impl Checkers {
+    pub(crate) fn tables(&self) -> Tables<'_> {
+        Tables(&self.commits)
+    }
+
     fn violation_flags(&self) -> [bool; 3] {
         [
             self.commits.violations.count > 0,
@@ -90,7 +138,12 @@ impl Checkers {
         ]
     }
 
-    fn on_event(&mut self, meta: EventMeta, event: &SqlEvent) -> Check {
+    fn on_event(
+        &mut self,
+        meta: EventMeta,
+        event: &SqlEvent,
+        cluster: &ClusterView<'_, Process>,
+    ) -> Check {
         match event {
             SqlEvent::Sharding(ShardingEvent::Applied { group, index, result })
                 if self.applied.get(group) < Some(index) =>
@@ -98,24 +151,32 @@ impl Checkers {
                 self.applied.insert(*group, *index);
                 match result {
                     ApplyResult::Service(LogOutput::Shard(call)) => {
-                        if let Some(change) = call.effects.changes.first() {
-                            self.results.on_commit(change.timestamp);
-                        }
-                        self.commits.on_applied(call)?;
+                        self.on_staged(call, cluster);
+                        self.on_applied(meta, call)?;
                     }
                     ApplyResult::Service(LogOutput::Metadata(metadata)) => {
-                        self.commits.history.set_catalog(&metadata.catalog, meta.at)?;
+                        self.on_catalog(meta, &metadata.catalog)?;
                     }
                     _ => {}
                 }
             }
-            SqlEvent::Started { client, .. } => self.results.on_started(client, meta.at),
+            SqlEvent::Sharding(ShardingEvent::MigrationStarted(_)) => {
+                self.has_shard_activity = true;
+            }
+            SqlEvent::Started { client, text } => {
+                let statement = parse_one(text).map(Rc::new);
+                if let Some(statement) = &statement {
+                    self.prepared.on_started(meta.seq, client, statement);
+                }
+                self.results.on_started(client, statement, meta.at);
+            }
             SqlEvent::Completed(outcome) => {
                 self.results.on_completed(meta.seq, outcome, &self.commits);
-                match outcome.rolled_back_txn() {
-                    Some(txn) => self.commits.on_rolled_back(txn)?,
-                    None => self.commits.on_acknowledged(&outcome.trace, meta.at)?,
-                }
+                let decision = self.prepared.on_completed(meta.seq, outcome, &mut self.commits);
+                decision.and(match outcome.rolled_back_txn() {
+                    Some(txn) => self.commits.on_rolled_back(txn),
+                    None => self.commits.on_acknowledged(&outcome.trace, meta.at),
+                })?;
             }
             SqlEvent::Acknowledged(trace) => self.commits.on_acknowledged(trace, meta.at)?,
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
@@ -123,6 +184,63 @@ impl Checkers {
             _ => {}
         }
         Ok(())
+    }
+
+    fn on_staged(&mut self, applied: &AppliedCall, cluster: &ClusterView<'_, Process>) {
+        let ShardRequest::StageSchema { version, ops } = &applied.call.request else { return };
+        let (context, history) = (&applied.call.context, &mut self.commits.history);
+        if *version > history.pending.version.max(history.current.catalog.version) {
+            history.pending = Rc::new(SchemaChange {
+                txn: context.txn.id,
+                client: Rc::clone(&context.txn.client),
+                version: *version,
+                settings: context.settings,
+                statement: running_ddl(cluster, &context.txn.client).map(Rc::new),
+                staged: BTreeMap::new(),
+            });
+        }
+        if *version == history.pending.version {
+            Rc::make_mut(&mut history.pending).stage(ops);
+        }
+    }
+
+    fn on_applied(&mut self, meta: EventMeta, applied: &AppliedCall) -> Check {
+        let (txn, effects) = (&applied.call.context.txn, &applied.effects);
+        self.has_shard_activity = true;
+        if let Some(change) = effects.changes.first() {
+            self.results.on_commit(change.timestamp);
+        }
+        let is_workload = ClientId::serves_workload(&txn.client);
+        let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
+        for change in
+            effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
+        {
+            self.workload.on_write(meta.seq, meta.at, &change.table, writer);
+        }
+        let decision =
+            effects.ended.map_or(Ok(()), |outcome| self.prepared.on_ended(txn.id, outcome));
+        self.commits.on_applied(applied).and(decision)
+    }
+
+    fn on_catalog(&mut self, meta: EventMeta, catalog: &Rc<Catalog>) -> Check {
+        if catalog.version <= self.commits.history.current.catalog.version {
+            return Ok(());
+        }
+        let check = self.commits.history.set_catalog(catalog, meta.at);
+        let epoch = &self.commits.history.current;
+        let author = epoch.author.as_ref().map_or("a schema change", |(_, client)| client);
+        self.workload.invalidate_audits();
+        for table in &epoch.overwritten {
+            self.workload.on_write(meta.seq, meta.at, table, Writer::Other(author));
+        }
+        check
+    }
+
+    fn on_fault(&mut self, seq: u32, fault: Fault) {
+        if matches!(fault, Fault::Wiped | Fault::Corrupted | Fault::UnsyncedWritesLost { .. }) {
+            self.disk_fault_seq = Some(seq);
+            self.workload.invalidate_audits();
+        }
     }
 }
 
@@ -134,6 +252,9 @@ impl Monitor<Process> for Checkers {
         cluster: &ClusterView<'_, Process>,
         _: &mut CommonMetrics,
     ) -> MonitorResult {
+        if let Observation::Fault(fault) = observation {
+            self.on_fault(meta.seq, fault);
+        }
         let Observation::Lab(event) = observation else { return MonitorResult::default() };
         let flags = self.violation_flags();
         if let SqlEvent::Started { .. } = event
@@ -141,7 +262,7 @@ impl Monitor<Process> for Checkers {
         {
             self.results.configure(config);
         }
-        let check = self.on_event(meta, event);
+        let check = self.on_event(meta, event, cluster);
         self.commits.violations.record(Some(meta.seq), check);
         self.results.check_settled(&self.commits);
         let violated = flags != self.violation_flags();
@@ -149,120 +270,27 @@ impl Monitor<Process> for Checkers {
     }
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
-        if self.audit.is_none() {
-            self.audit = Some(audit::run(cluster, &self.applied, &mut self.commits));
-            self.results.finish(&self.commits);
+        if self.audit.is_some() {
+            return;
         }
-    }
-}
-
-#[derive(Clone, Copy, Debug)]
-pub enum SqlInvariant {
-    CorrectResults,
-    AtomicCommits,
-    CleanedUp,
-    Workload(TrafficInvariant),
-    Part(&'static str),
-}
-
-fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Verdict {
-    cluster.metrics.parts.verdict(keyword, Tables(&cluster.monitor.commits))
-}
-
-impl SqlInvariant {
-    fn describe_cluster(self, cluster: Observed<'_, Process>) -> String {
-        let Checkers { commits, results, workload, audit, .. } = cluster.monitor;
-        let audited = pluralize(audit.as_ref().map_or(0, |it| it.compared_shards), "shard");
-        match self {
-            Self::CorrectResults => results.describe(),
-            Self::AtomicCommits => commits.violations.describe("violation").unwrap_or_else(|| {
-                let is_partial = audit.as_ref().is_some_and(|it| it.has_unavailable_shard);
-                let caveat = if is_partial {
-                    "; the others are unavailable and may have lost data"
-                } else {
-                    ""
-                };
-                format!("{} checked, {audited} audited{caveat}", pluralize(commits.count, "commit"))
-            }),
-            Self::CleanedUp => audit
-                .as_ref()
-                .and_then(|it| it.leftovers.describe("leftover"))
-                .unwrap_or_else(|| format!("no leftovers on {audited}")),
-            Self::Workload(invariant) => workload.describe(invariant),
-            Self::Part(keyword) => match part_verdict(keyword, cluster) {
-                Verdict::Holds(text) | Verdict::Violated(text, _) => text,
-                Verdict::Untested(reason) => reason.into(),
-            },
+        if let Some(config) = cluster.nodes().find_map(|node| cluster.config(node)) {
+            self.results.configure(config);
         }
-    }
-}
-
-impl Invariant<Process> for SqlInvariant {
-    fn from_keyword(word: &str) -> Option<Self> {
-        match word {
-            keywords::CORRECT_RESULTS => Some(Self::CorrectResults),
-            keywords::ATOMIC_COMMITS => Some(Self::AtomicCommits),
-            keywords::CLEANED_UP => Some(Self::CleanedUp),
-            _ => TrafficInvariant::from_keyword(word).map(Self::Workload).or_else(|| {
-                keywords::INVARIANTS.iter().find(|it| it.0 == word).map(|it| Self::Part(it.0))
-            }),
-        }
-    }
-
-    fn is_checked_at_end(self) -> bool {
-        match self {
-            Self::CorrectResults | Self::AtomicCommits => false,
-            Self::CleanedUp | Self::Part(_) => true,
-            Self::Workload(invariant) => invariant.is_checked_at_end(),
-        }
-    }
-
-    fn holds(self, cluster: Observed<'_, Process>) -> bool {
-        let Checkers { commits, results, workload, audit, .. } = cluster.monitor;
-        match self {
-            Self::CorrectResults => results.violations.count == 0,
-            Self::AtomicCommits => commits.violations.count == 0,
-            Self::CleanedUp => audit.as_ref().is_none_or(|it| it.leftovers.count == 0),
-            Self::Workload(invariant) => workload.holds(invariant),
-            Self::Part(keyword) => !matches!(part_verdict(keyword, cluster), Verdict::Violated(..)),
-        }
-    }
-
-    fn vacuous_reason(self, cluster: Observed<'_, Process>) -> Option<&'static str> {
-        let Checkers { commits, results, workload, audit, .. } = cluster.monitor;
-        match self {
-            Self::CorrectResults => (results.correct == 0).then_some("no result was checked"),
-            Self::AtomicCommits => (commits.count == 0).then_some("no transaction committed"),
-            Self::CleanedUp => audit
-                .as_ref()
-                .is_none_or(|it| it.has_unavailable_shard)
-                .then_some("a shard had no up-to-date replica running at the end"),
-            Self::Workload(invariant) => workload.vacuous_reason(invariant),
-            Self::Part(keyword) => match part_verdict(keyword, cluster) {
-                Verdict::Untested(reason) => Some(reason),
-                _ => None,
-            },
-        }
-    }
-
-    /// Describes the clusters that violate the invariant, or else all.
-    fn describe(self, clusters: &[Observed<'_, Process>], _: &NodeTable) -> String {
-        let all_hold = clusters.iter().all(|it| self.holds(*it));
-        let relevant = clusters.iter().filter(|it| all_hold || !self.holds(**it));
-        relevant.map(|it| self.describe_cluster(*it)).collect::<Vec<_>>().join("; ")
-    }
-
-    fn evidence(self, clusters: &[Observed<'_, Process>]) -> Vec<u32> {
-        let evidence = |cluster: &Observed<'_, Process>| match self {
-            Self::CorrectResults => cluster.monitor.results.violations.evidence(),
-            Self::AtomicCommits => cluster.monitor.commits.violations.evidence(),
-            Self::CleanedUp => Vec::new(),
-            Self::Workload(invariant) => cluster.monitor.workload.evidence(invariant),
-            Self::Part(keyword) => match part_verdict(keyword, *cluster) {
-                Verdict::Violated(_, seq) => Vec::from_iter(seq),
-                _ => Vec::new(),
-            },
+        let state = FinalState::collect(cluster, &self.applied);
+        // The parts' observers never see the commits that are settled here, so they keep the original.
+        let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());
+        settled.settle(&mut copies);
+        let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq);
+        self.results.finish(&settled);
+        let tables = FinalTables {
+            history: &settled.history,
+            copies: &copies,
+            audit: &audit,
+            budget: self.results.budget,
+            now: cluster.now(),
         };
-        clusters.iter().flat_map(evidence).collect()
+        self.workload_gap = tables.audit_workload(&mut self.workload);
+        self.commits.violations = settled.violations;
+        self.audit = Some(audit);
     }
 }

@@ -109,12 +109,15 @@ fn check_page(
     Ok(())
 }
 
+fn collects_in_order(function: Aggregate) -> bool {
+    use Aggregate::{ArrayAgg, JsonAgg, JsonObjectAgg, StringAgg};
+    matches!(function, StringAgg | ArrayAgg(_) | JsonAgg { .. } | JsonObjectAgg(_))
+}
+
 fn depends_on_peer_order(call: &WindowCall) -> bool {
     use WindowFunction::{CumeDist, DenseRank, PercentRank, Rank};
     match call.aggregate {
-        Some((function, _)) => {
-            function == Aggregate::StringAgg || call.frame.unit == FrameUnit::Rows
-        }
+        Some((function, _)) => collects_in_order(function) || call.frame.unit == FrameUnit::Rows,
         None => !matches!(call.function, Rank | DenseRank | PercentRank | CumeDist),
     }
 }
@@ -153,7 +156,7 @@ impl Evaluator<'_> {
                 })
             }
             LogicalOp::Aggregate(aggregation) => {
-                aggregation.calls.iter().any(|it| it.function == Aggregate::StringAgg)
+                aggregation.calls.iter().any(|call| collects_in_order(call.function))
             }
             _ => false,
         }

@@ -2,6 +2,7 @@
 
 use super::commits::CommitChecker;
 use super::compare::check_same_rows;
+use super::determinism::StatementText;
 use super::history::Epoch;
 use super::results::{Replay, Step};
 use super::versions::TableVersions;
@@ -14,20 +15,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::BudgetRef;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::ast::{CteBody, Query};
-use shardlab_sql::parse::scanner::scan;
-use shardlab_sql::parse::schema::Deferral;
+use shardlab_sql::parse::ast::Query;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
-use shardlab_sql::{Cluster, Reply, SqlResult, SqlState, Value};
-
-const VOLATILE_FUNCTIONS: [&str; 7] =
-    ["nextval", "currval", "lastval", "setval", "random", "gen_random_uuid", "uuid_generate_v4"];
-
-/// The effect of a write that uses one of these may depend on the order in which it reads rows.
-const ORDER_SENSITIVE_WORDS: [&str; 6] =
-    ["limit", "fetch", "offset", "over", "distinct", "string_agg"];
+use shardlab_sql::{Cluster, Reply, SqlError, SqlResult, SqlState, Value};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Finding {
@@ -97,68 +89,40 @@ impl Reference {
     }
 
     fn run(&mut self, step: &Step) -> Finding {
-        if !self.is_deterministic(step) {
+        let Some(prepared) = &step.prepared else {
+            return self.run_statement(step, &step.statement);
+        };
+        let expanded = self.cluster.expand_execute(&prepared.prepare, Rc::clone(&step.statement));
+        match expanded.map(|statement| self.run_statement(step, &statement)) {
+            // The session inferred the parameters' types from an older schema than the reference did.
+            Ok(Finding::Incorrect(_)) if prepared.catalog_version != self.catalog.version => {
+                Finding::Unchecked
+            }
+            finding => finding.unwrap_or(Finding::Unchecked),
+        }
+    }
+
+    fn run_statement(&mut self, step: &Step, statement: &Statement) -> Finding {
+        let text = StatementText::of(step);
+        if !text.is_deterministic(step, statement, &self.catalog) {
             return Finding::Unchecked;
         }
-        match (&step.outcome.result, self.cluster.run_statement((*step.statement).clone())) {
+        match (&step.outcome.result, self.cluster.run_statement(statement.clone())) {
             // Work that fits on the shards may exceed the limits of one node.
             (_, Err(error)) if error.is_interrupted() => Finding::Unchecked,
             (StatementResult::Done(actual), Ok(expected)) => {
-                self.compare(&step.statement, actual, &expected)
+                self.compare(statement, actual, &expected)
             }
-            // The plan decides which of several errors comes first.
-            (StatementResult::Error(error), Err(_)) if error.state != SqlState::InternalError => {
-                Finding::Correct
-            }
-            (StatementResult::Error(error), _) => {
+            (StatementResult::Error(actual), Err(expected)) => compare_errors(actual, &expected),
+            (StatementResult::Error(error), Ok(_)) if text.may_avoid(error) => Finding::Unchecked,
+            (StatementResult::Error(error), Ok(_)) => {
                 Finding::Incorrect(format!("unexpected error: {error}"))
             }
+            (_, Err(error)) if text.may_avoid(&error) => Finding::Unchecked,
             (_, Err(error)) => {
                 Finding::Incorrect(format!("succeeded, but the reference failed: {error}"))
             }
             (_, Ok(_)) => Finding::Unchecked,
-        }
-    }
-
-    fn is_deterministic(&self, step: &Step) -> bool {
-        let names: Vec<String> =
-            scan(&step.outcome.text).filter_map(|token| token.name()).collect();
-        let mut words = names.iter().map(String::as_str);
-        let has_word = |word: &str| names.iter().any(|name| name == word);
-        let mut foreign_keys = self.catalog.tables.values().flat_map(|it| &it.foreign_keys);
-        let has_identity = |table: &str| {
-            self.catalog.table(table).is_some_and(|it| it.columns.iter().any(|it| it.is_identity))
-        };
-        match &*step.statement {
-            Statement::Transaction(_) => true,
-            Statement::Update(it) if has_identity(&it.table.text) && has_word("default") => false,
-            // The reference has neither the session's prepared statements nor its variables.
-            Statement::Execute(_) => false,
-            _ if has_word("current_setting") => false,
-            _ if words.clone().any(|word| VOLATILE_FUNCTIONS.contains(&word)) => false,
-            // Any part of a compound statement may generate values or depend on row order.
-            statement if statement.ctes().iter().any(|it| matches!(it.body, CteBody::Write(_))) => {
-                false
-            }
-            _ if words.clone().zip(words.clone().skip(1)).any(|it| it == ("skip", "locked")) => {
-                false
-            }
-            Statement::Query(_) => {
-                !(step.outcome.trace.had_writes && words.any(|word| word == "rowid"))
-            }
-            Statement::Truncate(it) => !it.restart_identity,
-            // The replay neither commits nor repeats SET CONSTRAINTS.
-            _ if foreign_keys.any(|it| it.deferral != Deferral::NotDeferrable) => false,
-            // Each gateway generates values from its own block of the sequence.
-            Statement::Insert(insert) if has_identity(&insert.table.text) => false,
-            // The first of several conflicting or joined rows wins.
-            Statement::Insert(_) if has_word("conflict") && has_word("from") => false,
-            Statement::Update(update) if !update.from.is_empty() => false,
-            _ => !words.any(|word| {
-                word == "rowid"
-                    || ORDER_SENSITIVE_WORDS.contains(&word)
-                    || self.catalog.views.contains_key(word)
-            }),
         }
     }
 
@@ -198,6 +162,21 @@ impl Reference {
                 .map_err(|it| format!("the commit removed {it} from {name}"))?;
         }
         Ok(())
+    }
+}
+
+/// The plan decides which of several errors in the data comes first, but not whether a statement is
+/// valid (class 42).
+fn compare_errors(actual: &SqlError, expected: &SqlError) -> Finding {
+    let is_invalid = |error: &SqlError| error.state.code().starts_with("42");
+    if actual.state == SqlState::InternalError {
+        Finding::Incorrect(format!("unexpected error: {actual}"))
+    } else if actual.state == expected.state {
+        Finding::Correct
+    } else if is_invalid(actual) || is_invalid(expected) {
+        Finding::Incorrect(format!("failed with `{actual}` instead of `{expected}`"))
+    } else {
+        Finding::Unchecked
     }
 }
 

@@ -5,6 +5,7 @@
 //! check waits until the shards have applied the commits that it depends on.
 
 use super::Violations;
+use super::client_state::{ClientState, Prepared};
 use super::commits::CommitChecker;
 use super::history::Epoch;
 use super::reference::{Finding, Reference};
@@ -19,8 +20,7 @@ use alloc::vec::Vec;
 use core::cell::RefCell;
 use shardlab_base::number::pluralize;
 use shardlab_base::{BudgetRef, Duration, Time};
-use shardlab_sql::Dialect;
-use shardlab_sql::parse::parse;
+use shardlab_sql::SqlState;
 use shardlab_sql::parse::statement::{IsolationLevel, Statement, TransactionControl};
 use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::txn::{Timestamp, TxnId};
@@ -36,12 +36,16 @@ const RECHECK_WINDOW: usize = 16;
 pub(super) struct Step {
     seq: u32,
     pub(super) statement: Rc<Statement>,
+    /// Set for EXECUTE.
+    pub(super) prepared: Option<Rc<Prepared>>,
     pub(super) outcome: Rc<StatementOutcome>,
 }
 
 impl Step {
     fn is_plain_query(&self) -> bool {
-        matches!(&*self.statement, Statement::Query(query) if query.is_read_only())
+        let statement =
+            self.prepared.as_ref().map_or(&*self.statement, |prepared| &prepared.template);
+        matches!(statement, Statement::Query(query) if query.is_read_only())
     }
 }
 
@@ -65,24 +69,31 @@ impl Replay {
 
 #[derive(Clone, Debug, Default)]
 struct Session {
+    running: Option<Rc<Statement>>,
     /// The start of the running statement.
     started_at: Option<Time>,
     /// The start of a transaction that has one snapshot for all of its statements.
     began_at: Option<Time>,
     /// The open transaction, once it has written or locked.
     writer: Option<TxnId>,
-    is_overlapped: bool,
+    /// The rest of the transaction cannot be replayed.
+    has_diverged: bool,
     replay: Replay,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ResultChecker {
     pub(super) violations: Violations,
-    pub(super) correct: u64,
+    correct: u64,
+    /// A matching error alone does not show that the database can answer anything.
+    pub(super) has_correct_reply: bool,
     partial: u64,
+    /// Statements that a fault, a conflict or a limit left without a result.
+    interrupted: u64,
     unchecked: u64,
     max_staleness: Duration,
-    budget: BudgetRef,
+    pub(super) budget: BudgetRef,
+    clients: BTreeMap<Rc<str>, ClientState>,
     sessions: BTreeMap<Rc<str>, Session>,
     waiting: VecDeque<Rc<Replay>>,
     /// The latest queries that were found correct.
@@ -97,8 +108,16 @@ impl ResultChecker {
         self.budget = config.budget;
     }
 
-    pub(super) fn on_started(&mut self, client: &Rc<str>, now: Time) {
-        self.sessions.entry(Rc::clone(client)).or_default().started_at = Some(now);
+    pub(super) fn on_started(
+        &mut self,
+        client: &Rc<str>,
+        statement: Option<Rc<Statement>>,
+        now: Time,
+    ) {
+        let session = self.sessions.entry(Rc::clone(client)).or_default();
+        // The previous statement is still running only if the clients' node crashed.
+        self.interrupted += u64::from(session.running.is_some());
+        (session.running, session.started_at) = (statement, Some(now));
     }
 
     pub(super) fn on_completed(
@@ -108,23 +127,30 @@ impl ResultChecker {
         commits: &CommitChecker,
     ) {
         let Some(mut session) = self.sessions.remove(&outcome.client) else { return };
+        let statement = session.running.take();
         if session.writer.zip(outcome.trace.txn).is_some_and(|(open, txn)| open != txn) {
             // The client has restarted in the middle of a transaction.
             let restarted = Session { started_at: session.started_at, ..Session::default() };
             self.end_transaction(core::mem::replace(&mut session, restarted));
         }
-        if let Some((statement, _)) =
-            parse(&outcome.text, Dialect::Postgres).unwrap_or_default().pop()
-        {
-            let step = Step { seq, statement: Rc::new(statement), outcome: Rc::clone(outcome) };
+        if let Some(statement) = statement {
+            let client = self.clients.entry(Rc::clone(&outcome.client)).or_default();
+            client.observe(&statement, outcome);
+            if client.may_keep_snapshot && outcome.in_block {
+                session.began_at = session.began_at.or(session.started_at);
+            }
+            let prepared = client.prepared_for(&statement);
+            let step = Step { seq, statement, prepared, outcome: Rc::clone(outcome) };
             self.add_step(&mut session, step, commits);
+        } else {
+            self.unchecked += 1;
         }
         if outcome.in_block {
             self.sessions.insert(Rc::clone(&outcome.client), session);
             return;
         }
         if let Some(commit) = &outcome.trace.commit
-            && !session.is_overlapped
+            && !session.has_diverged
         {
             session.replay.commit = session.writer.zip(Some(commit.timestamp));
         }
@@ -139,10 +165,19 @@ impl ResultChecker {
         use TransactionControl::{Begin, Release, RollbackTo, Savepoint, Set};
         match (&*step.statement, &step.outcome.result) {
             (_, StatementResult::Partial { .. }) => self.partial += 1,
-            (_, StatementResult::TimedOut(_) | StatementResult::Unknown(_)) => {}
+            (_, StatementResult::TimedOut(_) | StatementResult::Unknown(_)) => {
+                self.interrupted += 1;
+            }
             (_, StatementResult::Error(error))
-                if ENVIRONMENT_ERRORS.contains(&&error.state.code()[..2]) => {}
-            (_, StatementResult::Error(error)) if error.message.ends_with(MISSING_ON_SHARD) => {
+                if ENVIRONMENT_ERRORS.contains(&&error.state.code()[..2]) =>
+            {
+                self.interrupted += 1;
+            }
+            // The reference knows neither the columns of each shard nor DEALLOCATE.
+            (_, StatementResult::Error(error))
+                if error.message.ends_with(MISSING_ON_SHARD)
+                    || error.state == SqlState::InvalidSqlStatementName =>
+            {
                 self.unchecked += 1;
             }
             (Statement::Transaction(control), StatementResult::Done(_)) => match control {
@@ -163,13 +198,17 @@ impl ResultChecker {
                 | Statement::Execute(_),
                 _,
             ) => self.add_data_step(session, step, commits),
-            _ => {}
+            (statement, result) => {
+                session.has_diverged |= may_write_rows(statement);
+                let is_bare_success = result.reply().is_some_and(|reply| reply.columns.is_empty());
+                self.unchecked += u64::from(!is_bare_success || may_write_rows(statement));
+            }
         }
     }
 
     fn add_data_step(&mut self, session: &mut Session, step: Step, commits: &CommitChecker) {
         let (txn, Some(snapshot)) = (step.outcome.trace.txn, step.outcome.trace.snapshot) else {
-            self.unchecked += u64::from(step.outcome.trace.txn.is_some_and(TxnId::is_local));
+            self.unchecked += 1;
             return;
         };
         // Only a follower read has no transaction ID.
@@ -177,7 +216,8 @@ impl ResultChecker {
         let start = session.began_at.or(session.started_at).unwrap_or_default();
         let earliest = Time(start.0.saturating_sub(staleness.0));
         self.check_freshness(step.seq, snapshot, commits.acknowledged_by(earliest));
-        if session.writer.is_none() {
+        session.has_diverged |= step.outcome.trace.had_writes && session.writer.is_none();
+        if session.writer.is_none() && !session.has_diverged {
             if step.is_plain_query() {
                 let replay = Replay { steps: vec![step], commit: None, snapshot, earliest };
                 return self.waiting.push_back(Rc::new(replay));
@@ -185,8 +225,8 @@ impl ResultChecker {
             (session.writer, session.replay.snapshot, session.replay.earliest) =
                 (txn, snapshot, earliest);
         }
-        session.is_overlapped |= commits.has_other_writer(txn, session.replay.snapshot);
-        if session.is_overlapped {
+        session.has_diverged |= commits.has_other_writer(txn, session.replay.snapshot);
+        if session.has_diverged {
             self.unchecked += 1;
         } else {
             session.replay.steps.push(step);
@@ -221,6 +261,7 @@ impl ResultChecker {
 
     pub(super) fn finish(&mut self, commits: &CommitChecker) {
         for session in core::mem::take(&mut self.sessions).into_values() {
+            self.interrupted += u64::from(session.running.is_some());
             self.end_transaction(session);
         }
         while let Some(replay) = self.waiting.pop_front() {
@@ -248,7 +289,10 @@ impl ResultChecker {
                     self.violations.record(Some(step.seq), Err(description));
                 }
                 _ if matches!(*step.statement, Statement::Transaction(_)) => {}
-                Finding::Correct => self.correct += 1,
+                Finding::Correct => {
+                    self.correct += 1;
+                    self.has_correct_reply |= step.outcome.result.reply().is_some();
+                }
                 Finding::Unchecked => self.unchecked += 1,
             }
         }
@@ -274,11 +318,28 @@ impl ResultChecker {
     pub(super) fn describe(&self) -> String {
         self.violations.describe("incorrect result").unwrap_or_else(|| {
             let mut text = format!("{} correct", pluralize(self.correct, "result"));
-            let others = [(self.partial, "marked as partial"), (self.unchecked, "unchecked")];
+            let others = [
+                (self.partial, "marked as partial"),
+                (self.unchecked, "unchecked"),
+                (self.interrupted, "without an answer"),
+            ];
             for (count, label) in others.into_iter().filter(|(count, _)| *count > 0) {
                 text += &format!(", {count} {label}");
             }
             text
         })
+    }
+}
+
+/// Whether a statement that is not replayed can write rows.
+fn may_write_rows(statement: &Statement) -> bool {
+    match statement {
+        Statement::Explain(options, inner) => {
+            options.analyze && !matches!(&**inner, Statement::Query(query) if query.is_read_only())
+        }
+        Statement::CreateTable(create) => create.query.is_some(),
+        Statement::OnShard(_, inner) => !matches!(**inner, Statement::Query(_)),
+        Statement::CopyIn(_) => true,
+        _ => false,
     }
 }

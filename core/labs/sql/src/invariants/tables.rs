@@ -31,6 +31,13 @@ impl<'a> Tables<'a> {
         epoch.tables.get(table).map(|versions| (&*versions.table, versions.rows_at(snapshot)))
     }
 
+    /// Whether a schema change after the catalog `version` replaced the table or changed its rows.
+    /// Such a change has no row events, so sums over an observer's events no longer describe the table.
+    #[must_use]
+    pub fn is_rewritten_since(self, table: &str, version: Timestamp) -> bool {
+        self.0.history.rewritten_at.get(table).is_some_and(|rewrite| *rewrite > version)
+    }
+
     /// All shards have applied their shares of the commits below this timestamp.
     #[must_use]
     pub fn settled_before(self) -> Timestamp {

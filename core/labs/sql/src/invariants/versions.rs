@@ -120,6 +120,20 @@ impl TableVersions {
             .filter_map(|(id, shard, head)| Some((id, shard, self.visible(head, Timestamp::MAX)?)))
     }
 
+    /// The newest rows with their IDs, without the copies of a reference table.
+    pub(super) fn rows_by_id(&self) -> impl Iterator<Item = (i64, &Row)> {
+        let originals = self.latest().filter(|(_, shard, _)| self.is_original(*shard));
+        originals.map(|(row_id, _, row)| (row_id, row))
+    }
+
+    pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
+        self.rows_by_id().map(|(_, row)| row)
+    }
+
+    pub(super) fn has_versions(&self) -> bool {
+        !self.versions.is_empty()
+    }
+
     pub(super) fn rows_at(&self, snapshot: Timestamp) -> Vec<&Row> {
         self.pages.keys().flat_map(|page| self.page_rows(*page, snapshot).into_values()).collect()
     }

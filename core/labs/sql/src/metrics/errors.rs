@@ -57,6 +57,9 @@ fn describe_error(event: &SqlEvent) -> Option<String> {
             outcome: Outcome::Failed(error) | Outcome::Unknown(error),
             ..
         }) => format!("workload: {error}"),
+        SqlEvent::Workload(TrafficEvent::AuditFailed { error }) => {
+            format!("workload audit: {error}")
+        }
         SqlEvent::PartError(message) => String::from(&**message),
         _ => return None,
     })

@@ -38,6 +38,10 @@ impl StatementMetrics {
         update(&mut self.total, *number);
     }
 
+    pub(super) fn is_scripted(&self, client: &str) -> bool {
+        self.clients.contains_key(client)
+    }
+
     pub(super) fn latencies(&self, now: Time) -> Histogram {
         self.total.requests.histogram(now)
     }

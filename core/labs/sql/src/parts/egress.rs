@@ -142,6 +142,10 @@ impl Observer for ChargeChecker {
         None
     }
 
+    fn relies_on_rows(&self, _: &str) -> bool {
+        false
+    }
+
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => Verdict::Violated(violation.clone(), None),

@@ -8,13 +8,14 @@ use crate::invariants::Tables;
 use crate::service::LogOutput;
 use crate::{Message, Process, SqlEvent};
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use dyn_clone::DynClone;
-use shardlab_base::Time;
 use shardlab_base::number::{DisplayUnit, Number};
+use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_sim::Fault;
@@ -84,7 +85,21 @@ pub trait Observer: DynClone + Debug {
     /// Receives the sizes of the time partitions at deployment.
     fn inherit_partitions(&mut self, _sizes: &PartitionSizes) {}
 
+    /// Offers the committed rows at deployment and after each schema change, which no row event shows.
+    fn reload_rows(&mut self, _now: Time, _tables: Tables<'_>) {}
+
     fn metric(&self, keyword: &str, now: Time) -> Option<Number>;
+
+    /// The rows, in millionths, that the part wrote for requests that it had already taken over:
+    /// those of one template, or all.
+    fn deferred_rows(&self, _template: Option<&str>) -> i64 {
+        0
+    }
+
+    /// Whether the verdict assumes that the shards still store the committed rows of `table`.
+    fn relies_on_rows(&self, _table: &str) -> bool {
+        true
+    }
 
     /// Evaluates an invariant at the end of the run. `None` if it does not concern this part.
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict>;
@@ -101,6 +116,8 @@ pub struct Observers {
     catalog: Rc<Catalog>,
     partitions: PartitionSizes,
     last_seq: u32,
+    /// A part was deployed or the schema changed since the last `reload_rows`.
+    needs_rows: bool,
     errors: Vec<Rc<str>>,
 }
 
@@ -127,6 +144,7 @@ impl Observers {
             observer.inherit_partitions(&self.partitions);
             observer.observe(meta, Observation::Catalog(&self.catalog));
             self.parts.push((Rc::clone(deployment), observer));
+            self.needs_rows = true;
         }
         for (index, (_, observer)) in self.parts.iter_mut().enumerate() {
             let observation = match event {
@@ -157,7 +175,7 @@ impl Observers {
                 );
             }
             LogOutput::Metadata(it) if it.catalog.version > self.catalog.version => {
-                self.catalog = Rc::clone(&it.catalog);
+                (self.catalog, self.needs_rows) = (Rc::clone(&it.catalog), true);
                 self.notify(meta, Observation::Catalog(&it.catalog));
             }
             _ => {}
@@ -166,6 +184,12 @@ impl Observers {
 
     pub(crate) fn on_fault(&mut self, node: shardlab_base::NodeId, at: Time, fault: Fault) {
         self.notify(EventMeta { at, seq: self.last_seq, node }, Observation::Fault(fault));
+    }
+
+    pub(crate) fn reload_rows(&mut self, now: Time, tables: Tables<'_>) {
+        if core::mem::take(&mut self.needs_rows) {
+            self.iter_mut().for_each(|observer| observer.reload_rows(now, tables));
+        }
     }
 
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Box<dyn Observer>> {
@@ -188,8 +212,27 @@ impl Observers {
         })
     }
 
-    pub(crate) fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Verdict {
-        let verdicts = self.iter().filter_map(|(_, it)| it.verdict(keyword, tables));
-        verdicts.max().unwrap_or(Verdict::Untested("no such part was deployed"))
+    /// The most severe verdict of the parts that have the invariant. `tables` has the rows that were
+    /// committed, of which the shards have lost some in the `damaged` tables.
+    pub(crate) fn verdict(
+        &self,
+        keyword: &str,
+        tables: Tables<'_>,
+        damaged: &BTreeSet<String>,
+    ) -> Option<Verdict> {
+        let verdicts = self.iter().filter_map(|(_, observer)| {
+            let is_undermined = damaged.iter().any(|table| observer.relies_on_rows(table));
+            Some(match observer.verdict(keyword, tables)? {
+                Verdict::Holds(_) if is_undermined => {
+                    Verdict::Untested("the shards have lost committed data")
+                }
+                verdict => verdict,
+            })
+        });
+        verdicts.max()
     }
 }
+
+/// Background work that makes no progress for this long, beyond its own interval, has stopped.
+/// A verdict about the work that was done would then hide the work that was not.
+pub(super) const STALL_TIME: Duration = Duration::seconds(2);

@@ -33,7 +33,8 @@ struct Restore {
     /// The last commit before the backup began.
     earliest: Timestamp,
     seq: u32,
-    catalog: Rc<Catalog>,
+    catalog_version: Timestamp,
+    rows: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -83,8 +84,15 @@ impl BackupObserver {
             Event::Completed(dump, budget) => {
                 let (started_at, earliest) = self.started;
                 self.longest = self.longest.max(meta.at.since(started_at));
-                let (checksum, catalog) = (self.restore(dump, *budget), Rc::clone(&self.catalog));
-                self.restores.push(Restore { checksum, earliest, seq: meta.seq, catalog });
+                let checksum = self.restore(dump, *budget);
+                let (catalog_version, rows) = (self.catalog.version, self.restored_rows);
+                self.restores.push(Restore {
+                    checksum,
+                    earliest,
+                    seq: meta.seq,
+                    catalog_version,
+                    rows,
+                });
             }
         }
     }
@@ -130,13 +138,8 @@ impl BackupObserver {
     }
 
     fn check(&self, restore: &Restore, tables: Tables<'_>) -> Verdict {
-        let is_altered = self.spec.tables.iter().any(|name| {
-            let [then, now] = [&*restore.catalog, tables.catalog()].map(|it| {
-                let table = it.tables.get(name)?;
-                Some((table.created_at, &table.columns, table.time_partitions.map(|it| it.start)))
-            });
-            then != now
-        });
+        let mut names = self.spec.tables.iter();
+        let is_altered = names.any(|name| tables.is_rewritten_since(name, restore.catalog_version));
         let violated = |text| Verdict::Violated(text, Some(restore.seq));
         match &restore.checksum {
             Err(error) => violated(format!("the restore test failed: {}", error.message)),
@@ -144,10 +147,10 @@ impl BackupObserver {
             Ok(sum) if !self.existed(*sum, restore.earliest, tables) => {
                 violated("the restored rows match no snapshot".into())
             }
-            Ok(_) if self.restored_rows == 0 => Verdict::Untested("the backup was empty"),
+            Ok(_) if restore.rows == 0 => Verdict::Untested("the backup was empty"),
             Ok(_) => Verdict::Holds(format!(
                 "{} restored from one snapshot",
-                pluralize(self.restored_rows, "row")
+                pluralize(restore.rows, "row")
             )),
         }
     }
@@ -177,6 +180,10 @@ impl Observer for BackupObserver {
             "pinned-versions" => Some(Number::count(self.peak_pinned)),
             _ => None,
         }
+    }
+
+    fn relies_on_rows(&self, _: &str) -> bool {
+        false
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {

@@ -2,6 +2,7 @@
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
+use crate::clients::ClientId;
 use crate::parts::shape::Operation;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
@@ -49,7 +50,8 @@ impl Client {
         // Increments of a column in WHERE do not commute.
         let commutes = !columns.iter().any(|it| key.contains_key(it));
         let counter = Rc::new(Counter { key, columns });
-        commutes.then(|| Rc::new(Increment { id: self.next_id, counter, amounts }))
+        let ClientId::Workload(client) = call.session else { return None };
+        commutes.then(|| Rc::new(Increment { id: self.next_id, client, counter, amounts }))
     }
 
     fn transmit(&mut self, id: u64, cx: &mut PartContext<'_, '_>) {

@@ -8,6 +8,18 @@ use shardlab_base::Time;
 use shardlab_sql::Value;
 use shardlab_sql::value::Row;
 
+/// Covers the rounding of a REAL column, relative to its value.
+const FLOAT_TOLERANCE: f64 = 1e-6;
+
+fn as_float(value: &Value) -> Option<f64> {
+    match value {
+        Value::Integer(number) => Some(*number as f64),
+        Value::Real(number) => Some(*number),
+        Value::Numeric(number) => Some(number.to_f64()),
+        _ => None,
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Batch {
     pub(super) counter: Rc<Counter>,
@@ -17,7 +29,7 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// Only integer columns are compared.
+    /// Adding to NULL leaves it NULL, so only numbers are compared.
     fn explains(&self, key: &Key, change: &KeyedChange) -> bool {
         if self.key != *key {
             return false;
@@ -31,7 +43,10 @@ impl Batch {
                 (Value::Integer(old), Value::Integer(new)) => {
                     new.checked_sub(old) == Some(sum(&self.increments, column))
                 }
-                _ => true,
+                (old, new) => as_float(&old).zip(as_float(&new)).is_none_or(|(old, new)| {
+                    let error = new - old - sum(&self.increments, column) as f64;
+                    error.abs() <= FLOAT_TOLERANCE * old.abs().max(new.abs()) || !error.is_finite()
+                }),
             }
         })
     }

@@ -3,8 +3,10 @@
 use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
 use super::{BufferSpec, INVARIANT};
+use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::keyed::{Key, KeyWatcher};
+use crate::parts::observer::STALL_TIME;
 use crate::parts::{Observation, Observer, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -17,6 +19,7 @@ use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
+use shardlab_workload::TrafficEvent;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Progress {
@@ -28,6 +31,8 @@ enum Progress {
 #[derive(Clone, Debug, Default)]
 pub(super) struct BufferObserver {
     acks_after_flush: bool,
+    interval: Duration,
+    now: Time,
     watcher: KeyWatcher,
     worker: Option<NodeId>,
     progress: LayeredMap<Progress>,
@@ -35,7 +40,14 @@ pub(super) struct BufferObserver {
     ledger: Ledger,
     /// Destroyed by a crash, or rejected by the database.
     dropped: CowLog<Batch>,
+    /// The template of each workload client's current request, and that of each increment.
+    client_templates: Rc<BTreeMap<u32, Rc<str>>>,
+    increment_templates: LayeredMap<Rc<str>>,
+    /// Each flush writes one row, which its increments share. In millionths, by template.
+    written_rows: BTreeMap<Rc<str>, i64>,
     flushes: u64,
+    /// The flushes that found their row.
+    committed_flushes: u64,
     flushed_writes: u64,
     delay: Duration,
     violation: Option<Verdict>,
@@ -45,6 +57,7 @@ impl BufferObserver {
     pub(super) fn new(spec: &BufferSpec) -> Self {
         Self {
             acks_after_flush: spec.acks_after_flush,
+            interval: spec.interval,
             watcher: KeyWatcher::new(&spec.table),
             ..Self::default()
         }
@@ -75,6 +88,9 @@ impl BufferObserver {
         }
         self.worker = Some(meta.node);
         self.progress.insert(increment.id, Progress::Accepted);
+        if let Some(template) = self.client_templates.get(&increment.client) {
+            self.increment_templates.insert(increment.id, Rc::clone(template));
+        }
         let counter = Rc::clone(&increment.counter);
         let key = self.watcher.watch(&Key::new(&counter.key));
         self.enqueue(Batch {
@@ -121,6 +137,9 @@ impl BufferObserver {
         if matches!(outcome, Committed | NoSuchRow) {
             self.record_success(&batch, meta.at);
         }
+        if outcome == Committed {
+            self.record_written_row(&batch);
+        }
         match outcome {
             Committed if !is_applied => self.ledger.unapplied.push((batch, meta.seq)),
             Unknown if !is_applied => self.ledger.in_doubt.push(batch),
@@ -138,6 +157,32 @@ impl BufferObserver {
         batch.increments.iter().for_each(|it| self.progress.insert(it.id, Progress::Flushed));
     }
 
+    fn record_written_row(&mut self, batch: &Batch) {
+        self.committed_flushes += 1;
+        let share = fraction_millionths(1, batch.increments.len() as u64);
+        for increment in &batch.increments {
+            if let Some(template) = self.increment_templates.get(&increment.id) {
+                *self.written_rows.entry(Rc::clone(template)).or_default() += share;
+            }
+        }
+    }
+
+    fn is_stalled(&self) -> bool {
+        let in_flight = self.ledger.in_flight.iter().map(|(batch, _)| batch);
+        let mut batches = self.waiting.values().chain(in_flight);
+        batches.any(|batch| self.now.since(batch.opened_at) > self.interval + STALL_TIME)
+    }
+
+    fn describe_checked(&self, checked: u64) -> String {
+        let mut text = format!("{} checked", pluralize(checked, "flush"));
+        for (count, label) in [(self.unflushed(), "not yet flushed"), (self.lost(), "lost")] {
+            if count > 0 {
+                text += &format!(", {} {label}", pluralize(count, "increment"));
+            }
+        }
+        text
+    }
+
     fn lost(&self) -> usize {
         let missing =
             self.dropped.iter_from(0).chain(&self.ledger.in_doubt).flat_map(|it| &it.increments);
@@ -150,7 +195,7 @@ impl BufferObserver {
     }
 
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
-        let checked = self.flushes - self.ledger.unapplied.len() as u64;
+        let checked = self.committed_flushes - self.ledger.unapplied.len() as u64;
         match self.ledger.unapplied.first().filter(|_| tables.is_settled()) {
             Some((batch, seq)) => {
                 let increments = pluralize(batch.increments.len(), "increment");
@@ -159,15 +204,24 @@ impl BufferObserver {
                     Some(*seq),
                 )
             }
-            None if checked == 0 => Verdict::Untested("no flush committed"),
-            None => Verdict::Holds(format!("{} checked", pluralize(checked, "flush"))),
+            None if checked == 0 => Verdict::Untested("no flush changed a row"),
+            None if self.is_stalled() => {
+                Verdict::Untested("buffered increments stopped being flushed")
+            }
+            None => Verdict::Holds(self.describe_checked(checked)),
         }
     }
 }
 
 impl Observer for BufferObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        self.now = meta.at;
         match observation {
+            Observation::Other(SqlEvent::Workload(TrafficEvent::Began {
+                client, kind, ..
+            })) => {
+                Rc::make_mut(&mut self.client_templates).insert(*client, Rc::clone(kind));
+            }
             Observation::Own(payload) if let Some(event) = payload.get::<Event>() => {
                 if let Err(text) = self.on_event(meta, event) {
                     self.violation.get_or_insert(Verdict::Violated(text.into(), Some(meta.seq)));
@@ -203,6 +257,14 @@ impl Observer for BufferObserver {
             "lost-increments" => Number::count(self.lost() as u64),
             _ => return None,
         })
+    }
+
+    fn deferred_rows(&self, template: Option<&str>) -> i64 {
+        let shares = self.written_rows.iter();
+        shares
+            .filter(|(name, _)| template.is_none_or(|wanted| ***name == *wanted))
+            .map(|(_, rows)| rows)
+            .sum()
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {

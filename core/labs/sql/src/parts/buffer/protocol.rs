@@ -23,6 +23,8 @@ pub(super) struct Counter {
 #[derive(Debug)]
 pub(super) struct Increment {
     pub(super) id: u64,
+    /// The workload client that sent it.
+    pub(super) client: u32,
     pub(super) counter: Rc<Counter>,
     /// One per column. They are narrow so that their sums cannot overflow.
     pub(super) amounts: Vec<i32>,

@@ -29,6 +29,10 @@ impl WriteHistory {
         }
     }
 
+    pub(super) fn has_writes(&self) -> bool {
+        !self.writes.is_empty()
+    }
+
     /// The time of the oldest write that `fill` provably lacks: it holds the overwritten value, or
     /// had been fetched before the write.
     pub(super) fn stale_since(&self, key: &Key, fill: &Fill, fetched_at: Time) -> Option<Time> {

@@ -12,8 +12,8 @@ use crate::parts::usage::Usage;
 use crate::parts::{Call, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_sql::catalog::Catalog;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::ExprKind;
 use shardlab_sql::parse::statement::{ConflictTarget, Statement, TransactionControl};
 

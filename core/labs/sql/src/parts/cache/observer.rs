@@ -171,6 +171,9 @@ impl Observer for CacheObserver {
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
+            None if !self.history.has_writes() => {
+                Verdict::Untested("no row of the cached table changed, so no hit could be stale")
+            }
             None => Verdict::Holds(format!(
                 "{} checked, {stale_hits} stale within the bound",
                 pluralize(hits, "hit")

@@ -4,13 +4,14 @@ use super::cursor::Cursor;
 use super::delta::Checksum;
 use super::subscription::Subscription;
 use crate::invariants::Tables;
-use crate::parts::Observation;
+use crate::parts::observer::STALL_TIME;
+use crate::parts::{Observation, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::number::Number;
+use alloc::{format, vec};
+use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
@@ -29,7 +30,11 @@ pub(super) struct Progress {
     source: String,
     cursor_table: String,
     catalog: Rc<Catalog>,
-    is_altered: bool,
+    /// The version of the catalog under which the backfill completed.
+    backfill_version: Timestamp,
+    poll: Duration,
+    now: Time,
+    advanced_at: Time,
     pub(super) cursor: Cursor,
     /// The commit timestamp of the promotion.
     pub(super) promotion: Option<Timestamp>,
@@ -50,22 +55,18 @@ impl Progress {
         Self {
             source: subscription.source.clone(),
             cursor_table: subscription.cursor_table_name(),
+            poll: subscription.poll,
             ..Self::default()
         }
     }
 
     pub(super) fn observe(&mut self, at: Time, observation: Observation<'_>) {
+        self.now = at;
         match observation {
             Observation::Catalog(catalog) => {
-                let [old, new] = [&self.catalog, catalog].map(|it| {
-                    let table = it.tables.get(&self.source)?;
-                    Some((
-                        table.created_at,
-                        table.columns.len(),
-                        table.time_partitions.map(|it| it.start),
-                    ))
-                });
-                self.is_altered |= old != new && self.cursor.is_backfilled();
+                if !self.cursor.is_backfilled() {
+                    self.backfill_version = catalog.version;
+                }
                 self.catalog = Rc::clone(catalog);
             }
             Observation::Committed { shard, changes } => {
@@ -103,7 +104,7 @@ impl Progress {
         if self.cursor.is_backfilled() {
             self.peak_lag = self.peak_lag.max(self.lag(at));
         }
-        self.cursor = cursor;
+        (self.cursor, self.advanced_at) = (cursor, at);
         self.promotion = self.promotion.or(cursor.is_promoted.then_some(change.timestamp));
         let applied = Rc::make_mut(&mut self.pending)
             .extract_if(..=(cursor.position, usize::MAX), |_, _| true);
@@ -124,12 +125,32 @@ impl Progress {
     pub(super) fn source_at_cursor(&self, tables: Tables<'_>) -> Result<Checksum, &'static str> {
         let mut checksum = table_checksum(tables, &self.source);
         self.pending.values().for_each(|it| checksum.add(it.checksum, -1));
-        if self.is_altered {
+        if self.cursor.is_backfilled() && self.is_rewritten(tables, &self.source) {
             Err("the source table was altered or dropped, or lost time partitions")
         } else if !self.cursor.is_backfilled() || self.applied == 0 && checksum.rows == 0 {
             Err("no change was applied")
         } else {
             Ok(checksum)
+        }
+    }
+
+    /// Whether a schema change has altered the rows of `table` since the backfill.
+    pub(super) fn is_rewritten(&self, tables: Tables<'_>, table: &str) -> bool {
+        tables.is_rewritten_since(table, self.backfill_version)
+    }
+
+    /// The verdict when everything up to the cursor matches, as `matched` describes it.
+    pub(super) fn verdict_on_match(&self, matched: String) -> Verdict {
+        let waiting = self.lag(self.now).min(self.now.since(self.advanced_at));
+        if waiting > self.poll + STALL_TIME {
+            return Verdict::Untested("the cursor stopped advancing while changes were waiting");
+        }
+        match self.pending.values().map(|commit| commit.changes).sum::<u64>() {
+            0 => Verdict::Holds(matched),
+            changes => Verdict::Holds(format!(
+                "{matched}; {} beyond the cursor unchecked",
+                pluralize(changes, "change")
+            )),
         }
     }
 

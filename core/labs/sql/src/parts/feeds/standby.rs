@@ -258,6 +258,11 @@ impl Observer for StandbyObserver {
         }
     }
 
+    /// Surviving the loss of the source is the purpose of a standby.
+    fn relies_on_rows(&self, table: &str) -> bool {
+        table == self.copy
+    }
+
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         if keyword != INVARIANT {
             return None;
@@ -267,7 +272,12 @@ impl Observer for StandbyObserver {
         let rows = format!("the {} copied to {}", pluralize(copied.rows, "row"), self.copy);
         Some(match self.progress.source_at_cursor(tables) {
             Err(reason) => Verdict::Untested(reason),
-            Ok(expected) if expected == copied => Verdict::Holds(format!("{rows} matched")),
+            Ok(expected) if expected == copied => {
+                self.progress.verdict_on_match(format!("{rows} matched"))
+            }
+            Ok(_) if self.progress.is_rewritten(tables, &self.copy) => {
+                Verdict::Untested("the copy was altered or dropped")
+            }
             Ok(_) if !tables.is_settled() => Verdict::Untested("the run ended during a commit"),
             Ok(expected) => Verdict::Violated(
                 format!("{rows} differed from the source's {}", expected.rows),

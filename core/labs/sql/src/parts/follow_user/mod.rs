@@ -186,8 +186,8 @@ impl Part for Directory {
         }
         let ((head, filter), column) =
             (call.sql.split_at(offset), identifier(&self.spec.home_column));
-        let token = self.track(id, Pending::AtHome(call.clone(), cx.now()));
-        cx.trace(Routed { is_abroad });
+        let token = self.track(id.clone(), Pending::AtHome(call.clone(), cx.now()));
+        cx.trace(Routed { user: id, is_abroad });
         let sql = format!(
             "{} {column} = {} and {filter}",
             head.trim_end_matches(' '),

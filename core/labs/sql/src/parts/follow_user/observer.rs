@@ -1,6 +1,7 @@
 //! Checks each "no such user" against the committed rows.
 
 use super::FollowSpec;
+use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::shape::literal;
 use crate::parts::{Observation, Observer, Payload, Verdict};
@@ -14,9 +15,11 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
 use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_workload::{Outcome, TrafficEvent};
 
 #[derive(Debug)]
 pub(super) struct Routed {
+    pub(super) user: Value,
     pub(super) is_abroad: bool,
 }
 
@@ -57,6 +60,10 @@ pub(super) struct HomeObserver {
     exists_since: Rc<BTreeMap<Value, Time>>,
     requests: u64,
     requests_abroad: u64,
+    /// The requests that named a user whose row existed.
+    checked: u64,
+    /// The workload has received a result since the first of them.
+    has_answer: bool,
     moves: u64,
     violation: Option<Verdict>,
 }
@@ -65,7 +72,17 @@ impl HomeObserver {
     pub(super) fn new(spec: Rc<FollowSpec>) -> Self {
         let (user_position, exists_since, requests, requests_abroad, moves, violation) =
             Default::default();
-        Self { spec, user_position, exists_since, requests, requests_abroad, moves, violation }
+        Self {
+            spec,
+            user_position,
+            exists_since,
+            requests,
+            requests_abroad,
+            checked: 0,
+            has_answer: false,
+            moves,
+            violation,
+        }
     }
 
     fn on_change(&mut self, change: &Change, at: Time) {
@@ -84,7 +101,8 @@ impl HomeObserver {
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &dyn Payload) {
-        if let Some(Routed { is_abroad }) = event.get() {
+        if let Some(Routed { user, is_abroad }) = event.get() {
+            self.checked += u64::from(self.exists_since.contains_key(user));
             self.requests += 1;
             self.requests_abroad += u64::from(*is_abroad);
         } else if let Some(NotFound { user, latency }) = event.get()
@@ -104,10 +122,11 @@ impl Observer for HomeObserver {
                 let table = catalog.tables.get(&*self.spec.table);
                 self.user_position =
                     table.and_then(|it| it.column_position(&self.spec.user_column));
-                if table.is_none() {
-                    self.exists_since = Rc::default();
-                }
             }
+            Observation::Other(SqlEvent::Workload(TrafficEvent::Ended {
+                outcome: Outcome::Committed,
+                ..
+            })) => self.has_answer |= self.checked > 0,
             Observation::Committed { changes, .. } => {
                 let table = Rc::clone(&self.spec.table);
                 changes
@@ -119,6 +138,13 @@ impl Observer for HomeObserver {
         }
     }
 
+    fn reload_rows(&mut self, now: Time, tables: Tables<'_>) {
+        let users =
+            tables.rows(&self.spec.table).filter_map(|(_, row)| row.get(self.user_position?));
+        let since = |user: &Value| self.exists_since.get(user).copied().unwrap_or(now);
+        self.exists_since = Rc::new(users.map(|user| (user.clone(), since(user))).collect());
+    }
+
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         (keyword == "rehomed-rows").then(|| Number::count(self.moves))
     }
@@ -126,12 +152,12 @@ impl Observer for HomeObserver {
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == "reachable-users").then(|| match &self.violation {
             Some(violation) => violation.clone(),
-            None if self.requests == 0 || self.exists_since.is_empty() => {
-                Verdict::Untested("no statement of `users` named an existing user")
+            None if !self.has_answer => {
+                Verdict::Untested("no statement of `users` about an existing user was answered")
             }
             None => Verdict::Holds(format!(
                 "no row was missed in {}",
-                pluralize(self.requests, "statement")
+                pluralize(self.checked, "statement")
             )),
         })
     }

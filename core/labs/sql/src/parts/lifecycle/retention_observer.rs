@@ -2,8 +2,10 @@
 
 use super::retention::RetentionSpec;
 use super::{PartitionSizes, age_of};
+use crate::SqlEvent;
 use crate::invariants::Tables;
-use crate::parts::{Observation, Observer, Verdict};
+use crate::parts::{Observation, Observer, PartId, Verdict};
+use crate::service::LogOutput;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -11,14 +13,20 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::time_partitions::TimePartitions;
+use shardlab_sql::txn::Timestamp;
 
 #[derive(Clone, Debug)]
 pub(super) struct RetentionObserver {
     spec: Rc<RetentionSpec>,
     sizes: PartitionSizes,
     dropped_rows: u64,
+    /// The latest schema change that a part has staged. Users may drop partitions at any age.
+    own_version: Timestamp,
     violation: Option<Verdict>,
 }
 
@@ -29,7 +37,13 @@ fn partitioned<'c>(catalog: &'c Catalog, name: &str) -> Option<(&'c Table, TimeP
 
 impl RetentionObserver {
     pub(super) fn new(spec: Rc<RetentionSpec>) -> Self {
-        Self { spec, sizes: PartitionSizes::default(), dropped_rows: 0, violation: None }
+        Self {
+            spec,
+            sizes: PartitionSizes::default(),
+            dropped_rows: 0,
+            own_version: Timestamp::ZERO,
+            violation: None,
+        }
     }
 
     fn check_drop(&mut self, meta: EventMeta, catalog: &Catalog) {
@@ -62,8 +76,21 @@ impl Observer for RetentionObserver {
     }
 
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        if let Observation::Catalog(catalog) = observation {
-            self.check_drop(meta, catalog);
+        match observation {
+            Observation::Catalog(catalog) if catalog.version == self.own_version => {
+                self.check_drop(meta, catalog);
+            }
+            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
+                result: ApplyResult::Service(LogOutput::Shard(applied)),
+                ..
+            })) => {
+                if let ShardRequest::StageSchema { version, .. } = applied.call.request
+                    && PartId::of_session(&applied.call.context.txn.client).is_some()
+                {
+                    self.own_version = self.own_version.max(version);
+                }
+            }
+            _ => {}
         }
         self.sizes.observe(observation);
     }

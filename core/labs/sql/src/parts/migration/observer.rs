@@ -100,7 +100,10 @@ impl MigrationObserver {
             expected.as_ref() != Ok(&row[target])
         });
         let Some(first) = different.next() else {
-            let text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
+            let mut text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
+            if !self.late_rows.is_empty() {
+                text += &format!(", {} unchecked", self.late_rows.len());
+            }
             return (!rows.is_empty()).then_some(Verdict::Holds(text));
         };
         let count = pluralize(1 + different.count(), "row");

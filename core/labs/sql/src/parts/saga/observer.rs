@@ -4,6 +4,7 @@ use super::{Progress, SagaSpec, State};
 use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::feeds::Redirected;
+use crate::parts::observer::STALL_TIME;
 use crate::parts::{Observation, Observer, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -40,6 +41,8 @@ pub(super) struct SagaObserver {
     completed: u64,
     compensated: u64,
     slowest: Option<Duration>,
+    now: Time,
+    advanced_at: Time,
     violation: Option<Verdict>,
 }
 
@@ -55,6 +58,8 @@ impl SagaObserver {
             completed: 0,
             compensated: 0,
             slowest,
+            now: Time::ZERO,
+            advanced_at: Time::ZERO,
             violation,
         }
     }
@@ -117,13 +122,27 @@ impl SagaObserver {
                 Some(it.seq),
             ),
             None if recorded.is_empty() => Verdict::Untested("no saga step committed"),
-            None => Verdict::Holds(format!("{} checked", pluralize(recorded.len(), "transition"))),
+            None if self.is_stalled() => Verdict::Untested("unfinished sagas stopped advancing"),
+            None if self.completed + self.compensated == 0 => Verdict::Untested("no saga finished"),
+            None => {
+                let mut text = format!("{} checked", pluralize(recorded.len(), "transition"));
+                if !self.open.is_empty() {
+                    text += &format!(", {} unfinished", pluralize(self.open.len(), "saga"));
+                }
+                Verdict::Holds(text)
+            }
         }
+    }
+
+    fn is_stalled(&self) -> bool {
+        let waiting_since = self.open.values().min().map(|oldest| self.advanced_at.max(*oldest));
+        waiting_since.is_some_and(|since| self.now.since(since) > self.spec.poll + STALL_TIME)
     }
 }
 
 impl Observer for SagaObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        self.now = meta.at;
         match observation {
             Observation::Catalog(catalog) => {
                 let table = catalog.tables.get(&*self.spec.table);
@@ -153,6 +172,7 @@ impl Observer for SagaObserver {
         for change in changes {
             has_progress |= self.check_transition(change, meta.seq);
         }
+        self.advanced_at = meta.at;
         self.commits.push(Commit { txn, timestamp, seq: meta.seq, has_progress });
     }
 

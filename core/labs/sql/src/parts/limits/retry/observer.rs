@@ -81,6 +81,10 @@ impl Observer for RetryObserver {
         })
     }
 
+    fn relies_on_rows(&self, _: &str) -> bool {
+        false
+    }
+
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),

@@ -90,6 +90,10 @@ impl Observer for ThrottleObserver {
         (keyword == "throttled").then(|| Number::count(self.throttled.values().sum()))
     }
 
+    fn relies_on_rows(&self, _: &str) -> bool {
+        false
+    }
+
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),

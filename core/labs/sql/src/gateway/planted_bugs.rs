@@ -1,0 +1,30 @@
+//! Planted bugs that corrupt what passes between a client, the SQL engine and the shards.
+
+use crate::bugs::Bug;
+use crate::config::ClusterConfig;
+use shardlab_sql::gateway::Round;
+use shardlab_sql::parse::statement::{Statement, TransactionControl};
+use shardlab_sql::shard::{SchemaOp, ShardRequest};
+
+pub(super) fn corrupt_statement(mut statement: Statement, config: &ClusterConfig) -> Statement {
+    if let Statement::Transaction(TransactionControl::FinishPrepared { commit, .. }) =
+        &mut statement
+    {
+        *commit |= config.has_bug(Bug::RollbackPreparedCommits);
+    }
+    statement
+}
+
+pub(super) fn corrupt_round(mut round: Round, config: &ClusterConfig) -> Round {
+    if config.has_bug(Bug::RewriteLosesRow) {
+        for (_, request) in &mut round.shards {
+            let ShardRequest::StageSchema { ops, .. } = request else { continue };
+            for op in ops {
+                if let SchemaOp::Load { rows, .. } = op {
+                    rows.pop();
+                }
+            }
+        }
+    }
+    round
+}

@@ -1,0 +1,123 @@
+//! Decides whether a statement has only one correct outcome.
+//!
+//! The reference runs another plan on another copy of the rows. A statement whose outcome depends on
+//! the plan, on the order of rows or on session state may differ there without being wrong, and is
+//! left unchecked. The tests are conservative: they look at the statement's tokens, and do not ask
+//! whether the construct matters in this case.
+
+use super::results::Step;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql::SqlError;
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::ast::CteBody;
+use shardlab_sql::parse::scanner::scan;
+use shardlab_sql::parse::schema::Deferral;
+use shardlab_sql::parse::statement::Statement;
+
+/// The reference has neither the session's variables nor its sequence values and random numbers.
+const SESSION_FUNCTIONS: [&str; 9] = [
+    "nextval",
+    "currval",
+    "lastval",
+    "setval",
+    "random",
+    "gen_random_uuid",
+    "uuid_generate_v4",
+    "current_setting",
+    "set_config",
+];
+
+/// These advance within a transaction, whereas a replay has only the time at which that began.
+const STATEMENT_CLOCKS: [&str; 2] = ["clock_timestamp", "statement_timestamp"];
+
+/// The effect of a write that uses one of these may depend on the order in which it reads rows.
+const ORDER_SENSITIVE_WORDS: [&str; 12] = [
+    "rowid",
+    "limit",
+    "fetch",
+    "offset",
+    "over",
+    "distinct",
+    "string_agg",
+    "array_agg",
+    "json_agg",
+    "jsonb_agg",
+    "json_object_agg",
+    "jsonb_object_agg",
+];
+
+/// With one of these, the plan decides for which rows an expression is evaluated at all.
+const FILTERING_WORDS: [&str; 9] =
+    ["limit", "fetch", "exists", "in", "any", "all", "join", "where", "having"];
+
+/// The keywords and identifiers of a step, including those of the statement that it executes.
+#[derive(Debug)]
+pub(super) struct StatementText {
+    tokens: Vec<String>,
+}
+
+impl StatementText {
+    pub(super) fn of(step: &Step) -> Self {
+        let prepared = step.prepared.iter().map(|prepared| &*prepared.prepare.text);
+        let tokens = prepared.chain([&*step.outcome.text]).flat_map(scan);
+        Self { tokens: tokens.filter_map(|token| token.name()).collect() }
+    }
+
+    fn has_any(&self, words: &[&str]) -> bool {
+        self.tokens.iter().any(|token| words.contains(&token.as_str()))
+    }
+
+    /// Whether another correct plan could have avoided `error`, like the division by zero in
+    /// `select 1 / v from t limit 1`.
+    pub(super) fn may_avoid(&self, error: &SqlError) -> bool {
+        ["21", "22"].contains(&&error.state.code()[..2]) && self.has_any(&FILTERING_WORDS)
+    }
+
+    /// `statement` is the step's own, or the one that it executes.
+    pub(super) fn is_deterministic(
+        &self,
+        step: &Step,
+        statement: &Statement,
+        catalog: &Catalog,
+    ) -> bool {
+        let has_identity = |name: &str| {
+            let table = catalog.table(name);
+            table.is_some_and(|table| table.columns.iter().any(|column| column.is_identity))
+        };
+        let mut foreign_keys = catalog.tables.values().flat_map(|table| &table.foreign_keys);
+        let is_in_block = step.outcome.in_block;
+        match statement {
+            Statement::Transaction(_) => true,
+            Statement::Execute(_) => false,
+            _ if self.has_any(&SESSION_FUNCTIONS) => false,
+            _ if is_in_block && self.has_any(&STATEMENT_CLOCKS) => false,
+            // Any part of a compound statement may generate values or depend on row order.
+            _ if statement.ctes().iter().any(|cte| matches!(cte.body, CteBody::Write(_))) => false,
+            _ if self.tokens.windows(2).any(|pair| pair == ["skip", "locked"]) => false,
+            Statement::Query(_) => !(step.outcome.trace.had_writes && self.has_any(&["rowid"])),
+            Statement::Truncate(truncate) => !truncate.restart_identity,
+            // The replay neither commits nor repeats SET CONSTRAINTS.
+            _ if foreign_keys.any(|key| key.deferral != Deferral::NotDeferrable) => false,
+            // Each gateway generates values from its own block of the sequence.
+            Statement::Insert(insert) if has_identity(&insert.table.text) => false,
+            Statement::Update(update)
+                if has_identity(&update.table.text) && self.has_any(&["default"]) =>
+            {
+                false
+            }
+            // The first of several conflicting or joined rows wins.
+            Statement::Insert(_)
+                if self.has_any(&["conflict", "ignore", "replace", "duplicate"])
+                    && self.has_any(&["from"]) =>
+            {
+                false
+            }
+            Statement::Update(update) if !update.from.is_empty() => false,
+            _ => {
+                !self.has_any(&ORDER_SENSITIVE_WORDS)
+                    && !catalog.views.keys().any(|view| self.tokens.contains(view))
+            }
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! Derives the rows of a table after a schema change.
+//!
+//! A schema change logs no row changes. If it has to rewrite a table, the gateway reads all rows and
+//! stages the new ones on the shards. The checker cannot simply adopt those, or a rewrite that lost a
+//! row would go unnoticed. It works out from the statement where each value must come from, computes
+//! the rows from its own copy, and compares them with the staged ones.
+//!
+//! For example, after `alter table t drop column a, alter column b type text, add column c serial`,
+//! every row ID must still exist and `b` must be the old `b` as text. Only `c` cannot be predicted,
+//! so its values are taken from the staged rows.
+
+use super::Check;
+use super::compare::{check_same_rows, format_row};
+use super::history::Epoch;
+use super::versions::TableVersions;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql::parse::schema::{AlterTableAction as Action, ColumnAction};
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::shard::SchemaOp;
+use shardlab_sql::txn::{Timestamp, TxnId};
+use shardlab_sql::value::Row;
+use shardlab_sql::{Settings, Value};
+
+/// Rows by ID. Each row also ends in its ID.
+pub(super) type Rows = BTreeMap<i64, Row>;
+
+/// A schema change that shards have staged, and that may or may not commit.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SchemaChange {
+    pub(super) txn: TxnId,
+    pub(super) client: Rc<str>,
+    pub(super) version: Timestamp,
+    /// Determines `now()` in defaults.
+    pub(super) settings: Settings,
+    /// `None` if no client sent the statement.
+    pub(super) statement: Option<Rc<Statement>>,
+    /// The new contents of the tables that are rewritten.
+    pub(super) staged: BTreeMap<String, Rows>,
+}
+
+/// The contents of a table after a schema change.
+#[derive(Debug)]
+pub(super) struct Derived {
+    pub(super) rows: Rows,
+    /// The number of values that were taken from the staged rows on trust.
+    pub(super) unchecked_values: usize,
+    /// Whether the staged rows agree.
+    pub(super) check: Check,
+}
+
+/// The origin of a column's values.
+#[derive(Clone, Debug)]
+enum Source {
+    /// This position of the old row.
+    Kept(usize),
+    /// An expression over the old row.
+    Converted(PhysicalExpr),
+    /// The default or the generation expression of a new column.
+    Added,
+    Unpredictable,
+}
+
+impl SchemaChange {
+    pub(super) fn stage(&mut self, ops: &[SchemaOp]) {
+        for op in ops {
+            let SchemaOp::Load { table, rows } = op else { continue };
+            let with_id = |row: &Row| match row.last() {
+                Some(Value::Integer(row_id)) => Some((*row_id, Rc::clone(row))),
+                _ => None,
+            };
+            self.staged.entry(table.clone()).or_default().extend(rows.iter().filter_map(with_id));
+        }
+    }
+
+    /// The statement's actions on `table`, in the order of their execution.
+    fn actions(&self, before: &Epoch, table: &Table) -> Vec<&Action> {
+        let Some(Statement::AlterTable(alter)) = self.statement.as_deref() else {
+            return Vec::new();
+        };
+        let target = before.catalog.table(&alter.name.text);
+        let is_target = target.is_some_and(|target| target.created_at == table.created_at);
+        let mut actions: Vec<_> = alter.actions.iter().filter(|_| is_target).collect();
+        actions.sort_by_key(|action| !matches!(action, Action::DropColumn(..)));
+        actions
+    }
+
+    /// Whether the rows of `table` may change even if its definition does not, as with USING.
+    pub(super) fn may_rewrite(&self, before: &Epoch, table: &Table) -> bool {
+        self.staged.contains_key(&table.name) || !self.actions(before, table).is_empty()
+    }
+
+    /// Whether the statement adds a NOT VALID constraint to `table`.
+    pub(super) fn skips_validation(&self, before: &Epoch, table: &Table) -> bool {
+        let mut actions = self.actions(before, table).into_iter();
+        actions.any(|action| matches!(action, Action::Add(element) if element.skips_validation))
+    }
+
+    pub(super) fn derive(&self, before: &Epoch, table: &Table) -> Derived {
+        let staged = self.staged.get(&table.name);
+        if let (None, Some(rows)) = (&self.statement, staged) {
+            let unchecked_values = rows.len() * table.columns.len();
+            return Derived { rows: rows.clone(), unchecked_values, check: Ok(()) };
+        }
+        let mut derived = Derived { rows: Rows::new(), unchecked_values: 0, check: Ok(()) };
+        if let Some(old) = before.table_created_at(table.created_at) {
+            self.transform(before, old, table, &mut derived);
+            derived.check = self.attach(before, table, &mut derived.rows);
+        } else if let Some(root) = before.root_of_partition(&table.name) {
+            // DETACH PARTITION turns a partition into a table.
+            let rows =
+                root.rows_by_id().filter(|(_, row)| root.table.is_in_partition(row, &table.name));
+            derived.rows.extend(rows.map(|(row_id, row)| (row_id, Rc::clone(row))));
+        }
+        if let Some(staged) = staged.filter(|_| derived.check.is_ok()) {
+            derived.check = check_staged(&table.name, staged, &derived.rows);
+        }
+        derived
+    }
+
+    /// The declarative partitions that the statement may drop or detach.
+    fn removed_partitions(&self, before: &Epoch, table: &Table) -> Vec<&str> {
+        if let Some(Statement::Drop(drop)) = self.statement.as_deref() {
+            let is_partition = |name: &&str| {
+                let root = before.root_of_partition(name);
+                root.is_some_and(|root| root.table.created_at == table.created_at)
+            };
+            return drop.names.iter().map(|name| &*name.text).filter(is_partition).collect();
+        }
+        let detached = self.actions(before, table).into_iter().filter_map(|action| match action {
+            Action::Detach(name) => Some(&*name.text),
+            _ => None,
+        });
+        detached.collect()
+    }
+
+    fn transform(&self, before: &Epoch, old: &TableVersions, table: &Table, derived: &mut Derived) {
+        let (sources, removed) =
+            (self.sources(before, &old.table, table), self.removed_partitions(before, table));
+        let keeps_columns = sources.len() == old.table.columns.len()
+            && (0..)
+                .zip(&sources)
+                .all(|(new, source)| matches!(source, Source::Kept(old) if *old == new));
+        for (row_id, row) in old.rows_by_id() {
+            if removed.iter().any(|partition| old.table.is_in_partition(row, partition)) {
+                continue;
+            }
+            let new = if keeps_columns {
+                Rc::clone(row)
+            } else {
+                let staged = self.staged.get(&table.name).and_then(|rows| rows.get(&row_id));
+                build_row(table, &sources, row, staged, &mut derived.unchecked_values)
+            };
+            if table.time_partitions.is_none_or(|range| range.partition_of(&new).is_some()) {
+                derived.rows.insert(row_id, new);
+            }
+        }
+    }
+
+    /// One source for each column of `table`.
+    fn sources(&self, before: &Epoch, old: &Table, table: &Table) -> Vec<Source> {
+        let actions = self.actions(before, table);
+        let mut columns: Vec<(&str, Source)> =
+            (0..).zip(&old.columns).map(|(at, column)| (&*column.name, Source::Kept(at))).collect();
+        for action in actions {
+            apply_action(action, &mut columns, before, old);
+        }
+        let source = |position: usize| {
+            let column = &table.columns[position];
+            let found = columns.iter().find(|(name, _)| *name == column.name);
+            match found.map_or(Source::Unpredictable, |(_, source)| source.clone()) {
+                Source::Converted(_) if column.generated.is_some() => Source::Added,
+                Source::Added if column.is_identity => Source::Unpredictable,
+                Source::Added if column.generated.is_none() => {
+                    column.default_value(&self.settings).map_or(Source::Unpredictable, |value| {
+                        Source::Converted(PhysicalExpr::Literal(value))
+                    })
+                }
+                source => source,
+            }
+        };
+        (0..table.columns.len()).map(source).collect()
+    }
+
+    /// Adds the rows of attached tables. They get new IDs, which only the staged rows reveal.
+    fn attach(&self, before: &Epoch, table: &Table, rows: &mut Rows) -> Check {
+        let children = self.actions(before, table).into_iter().filter_map(|action| match action {
+            Action::Attach(name, _) => before.tables.get(&name.text),
+            _ => None,
+        });
+        let expected: Vec<_> = children.flat_map(TableVersions::rows).map(without_id).collect();
+        if expected.is_empty() {
+            return Ok(());
+        }
+        let mut added = self.staged.get(&table.name).cloned().unwrap_or_default();
+        added.retain(|row_id, _| !rows.contains_key(row_id));
+        let check = check_same_rows(added.values().map(without_id).collect(), expected);
+        rows.append(&mut added);
+        check.map_err(|problem| format!("ATTACH PARTITION added {problem} to {}", table.name))
+    }
+}
+
+/// Follows one action of ALTER TABLE on the list of columns and their sources.
+fn apply_action<'a>(
+    action: &'a Action,
+    columns: &mut Vec<(&'a str, Source)>,
+    before: &Epoch,
+    old: &Table,
+) {
+    let find = |name: &str| columns.iter().position(|(other, _)| *other == name);
+    match action {
+        Action::DropColumn(name, _) => columns.retain(|(other, _)| *other != name.text),
+        Action::RenameColumn(name, new) => {
+            if let Some(position) = find(&name.text) {
+                columns[position].0 = &new.text;
+            }
+        }
+        Action::Add(element) | Action::Reserve(element) => {
+            if let Some(new) = element.columns.first().filter(|new| find(&new.name.text).is_none())
+            {
+                columns.push((&new.name.text, Source::Added));
+            }
+        }
+        Action::AlterColumn(name, change) => {
+            let Some(position) = find(&name.text) else { return };
+            let is_first_change =
+                columns.iter().all(|(_, source)| matches!(source, Source::Kept(_)));
+            let source = match (change, &columns[position].1) {
+                (ColumnAction::SetType(_, None), Source::Kept(kept)) => {
+                    Source::Converted(PhysicalExpr::Column(ColumnSlot::Local(*kept)))
+                }
+                (ColumnAction::SetType(_, Some(using)), _) if is_first_change => before
+                    .catalog
+                    .compile_row_expr(old, using)
+                    .map_or(Source::Unpredictable, Source::Converted),
+                // These values depend on a state between two actions, which no catalog records.
+                (ColumnAction::SetType(..), _)
+                | (
+                    ColumnAction::SetDefault(_) | ColumnAction::DropIdentity { .. },
+                    Source::Added,
+                ) => Source::Unpredictable,
+                _ => return,
+            };
+            columns[position].1 = source;
+        }
+        _ => {}
+    }
+}
+
+fn build_row(
+    table: &Table,
+    sources: &[Source],
+    old: &Row,
+    staged: Option<&Row>,
+    unchecked_values: &mut usize,
+) -> Row {
+    let mut adopt = |position: usize| {
+        *unchecked_values += 1;
+        staged.and_then(|row| row.get(position)).cloned().unwrap_or(Value::Null)
+    };
+    let mut row = Vec::with_capacity(sources.len() + 1);
+    for (position, source) in sources.iter().enumerate() {
+        row.push(match source {
+            Source::Kept(kept) => old[*kept].clone(),
+            Source::Converted(expr) => {
+                table.column_value(position, expr, old).unwrap_or_else(|_| adopt(position))
+            }
+            Source::Added => Value::Null,
+            Source::Unpredictable => adopt(position),
+        });
+    }
+    // Generated columns come last, because they read the other new values.
+    for (position, column) in table.columns.iter().enumerate() {
+        if let (Source::Added, Some(expr)) = (&sources[position], &column.generated) {
+            row[position] =
+                table.column_value(position, expr, &row).unwrap_or_else(|_| adopt(position));
+        }
+    }
+    row.extend(old.last().cloned());
+    row.into()
+}
+
+fn without_id(row: &Row) -> &[Value] {
+    &row[..row.len().saturating_sub(1)]
+}
+
+fn check_staged(table: &str, staged: &Rows, expected: &Rows) -> Check {
+    let mut row_ids = expected.keys().chain(staged.keys());
+    let Some(row_id) = row_ids.find(|row_id| staged.get(row_id) != expected.get(row_id)) else {
+        return Ok(());
+    };
+    let [staged, expected] = [staged, expected].map(|rows| {
+        rows.get(row_id).map_or_else(|| "no row".into(), |row| format_row(without_id(row)))
+    });
+    Err(format!("a schema change gave {table} {staged} instead of {expected}"))
+}

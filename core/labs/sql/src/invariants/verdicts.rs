@@ -1,0 +1,194 @@
+//! Turns the checkers' findings into verdicts.
+//!
+//! An invariant without a violation passes only if the run could have shown one. `evidence_gap`
+//! states for each invariant what the run must contain at least.
+
+use super::Checkers;
+use crate::parts::Verdict;
+use crate::{Process, keywords};
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeTable;
+use shardlab_base::number::pluralize;
+use shardlab_runtime::lab::{Invariant, Observed};
+use shardlab_workload::{EvidenceGap, TrafficInvariant};
+
+/// An invariant of the SQL lab, as `keywords::INVARIANTS` describes it.
+#[derive(Clone, Copy, Debug)]
+pub enum SqlInvariant {
+    CorrectResults,
+    AtomicCommits,
+    CleanedUp,
+    Workload(TrafficInvariant),
+    Part(&'static str),
+}
+
+/// `None` if no deployed part has the invariant.
+fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict> {
+    let none = BTreeSet::new();
+    let damaged = cluster.monitor.audit.as_ref().map_or(&none, |audit| &audit.damaged_tables);
+    cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(), damaged)
+}
+
+impl Checkers {
+    fn describe_commits(&self) -> String {
+        let audit = self.audit.clone().unwrap_or_default();
+        let (commits, shards) =
+            (pluralize(self.commits.count, "commit"), pluralize(audit.compared_shards, "shard"));
+        let mut text = format!("{commits} checked, {shards} audited");
+        if audit.unavailable_shards > 0 {
+            text += &format!(", {} of them unavailable", audit.unavailable_shards);
+        }
+        if self.prepared.checked > 0 {
+            let decisions = pluralize(self.prepared.checked, "decision");
+            text += &format!("; {decisions} on prepared transactions checked");
+        }
+        if self.commits.history.unchecked_values > 0 {
+            let values = pluralize(self.commits.history.unchecked_values, "value");
+            text += &format!("; {values} from schema changes unchecked");
+        }
+        text
+    }
+
+    fn describe_leftovers(&self) -> String {
+        let audit = self.audit.clone().unwrap_or_default();
+        let shards = self.commits.history.current.catalog.layout.shard_count();
+        let running = pluralize(shards.saturating_sub(audit.unavailable_shards), "shard");
+        audit.leftovers.describe("leftover").unwrap_or_else(|| format!("no leftovers on {running}"))
+    }
+
+    fn cleanup_gap(&self) -> Option<&'static str> {
+        match &self.audit {
+            _ if !self.has_shard_activity => {
+                Some("no transaction wrote or locked, and no shard moved")
+            }
+            Some(audit) if audit.unavailable_shards == 0 => {
+                (!audit.has_metadata && self.commits.count > 0).then_some("the metadata is lost")
+            }
+            _ => Some("a shard had no up-to-date replica running at the end"),
+        }
+    }
+}
+
+impl SqlInvariant {
+    fn evidence_gap(self, cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
+        let Checkers { commits, results, workload, workload_gap, .. } = cluster.monitor;
+        match self {
+            Self::CorrectResults => (!results.has_correct_reply).then(|| {
+                EvidenceGap::with_detail("no successful statement was checked", results.describe())
+            }),
+            Self::AtomicCommits => (!commits.has_changed_rows())
+                .then(|| EvidenceGap::new("no transaction committed a change to a row")),
+            Self::CleanedUp => cluster.monitor.cleanup_gap().map(EvidenceGap::new),
+            Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
+                let final_gap = || workload_gap.clone().filter(|_| workload.holds(invariant));
+                workload.evidence_gap(invariant).or_else(final_gap)
+            }
+            Self::Workload(invariant) => workload.evidence_gap(invariant),
+            Self::Part(keyword) => match part_verdict(keyword, cluster) {
+                Some(Verdict::Untested(reason)) => {
+                    let detail = cluster.metrics.parts.errors().next().map(String::from);
+                    Some(EvidenceGap { reason, detail })
+                }
+                Some(_) => None,
+                None => Some(EvidenceGap::new("no such part was deployed")),
+            },
+        }
+    }
+
+    fn describe_cluster(self, cluster: Observed<'_, Process>) -> String {
+        let checkers = cluster.monitor;
+        let describe_gap = || self.evidence_gap(cluster).map(|gap| gap.describe());
+        match self {
+            Self::CorrectResults => checkers.results.describe(),
+            Self::AtomicCommits => {
+                let violations = checkers.commits.violations.describe("violation");
+                violations.unwrap_or_else(|| checkers.describe_commits())
+            }
+            Self::CleanedUp => checkers.describe_leftovers(),
+            Self::Workload(invariant) => {
+                describe_gap().unwrap_or_else(|| checkers.workload.describe(invariant))
+            }
+            Self::Part(keyword) => match part_verdict(keyword, cluster) {
+                Some(Verdict::Holds(text) | Verdict::Violated(text, _)) => text,
+                _ => describe_gap().unwrap_or_default(),
+            },
+        }
+    }
+}
+
+impl Invariant<Process> for SqlInvariant {
+    fn from_keyword(word: &str) -> Option<Self> {
+        match word {
+            keywords::CORRECT_RESULTS => Some(Self::CorrectResults),
+            keywords::ATOMIC_COMMITS => Some(Self::AtomicCommits),
+            keywords::CLEANED_UP => Some(Self::CleanedUp),
+            _ => TrafficInvariant::from_keyword(word).map(Self::Workload).or_else(|| {
+                let mut known = keywords::INVARIANTS.iter().map(|(keyword, _)| *keyword);
+                known.find(|keyword| *keyword == word).map(Self::Part)
+            }),
+        }
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        match self {
+            Self::CorrectResults | Self::AtomicCommits => false,
+            Self::CleanedUp | Self::Part(_) => true,
+            Self::Workload(invariant) => invariant.is_checked_at_end(),
+        }
+    }
+
+    fn holds(self, cluster: Observed<'_, Process>) -> bool {
+        let Checkers { commits, results, workload, audit, .. } = cluster.monitor;
+        match self {
+            Self::CorrectResults => results.violations.count == 0,
+            Self::AtomicCommits => commits.violations.count == 0,
+            Self::CleanedUp => audit.as_ref().is_none_or(|audit| audit.leftovers.count == 0),
+            Self::Workload(invariant) => workload.holds(invariant),
+            Self::Part(keyword) => {
+                !matches!(part_verdict(keyword, cluster), Some(Verdict::Violated(..)))
+            }
+        }
+    }
+
+    fn vacuous_reason(self, cluster: Observed<'_, Process>) -> Option<&'static str> {
+        Some(self.evidence_gap(cluster)?.reason)
+    }
+
+    fn vacuous_detail(self, cluster: Observed<'_, Process>) -> Option<String> {
+        self.evidence_gap(cluster)?.detail
+    }
+
+    fn is_applicable(self, cluster: Observed<'_, Process>) -> bool {
+        let Self::Part(keyword) = self else { return true };
+        let kinds = cluster.metrics.parts.iter().map(|(deployment, _)| deployment.kind());
+        kinds.flat_map(|kind| kind.invariants).any(|(known, _)| *known == keyword)
+    }
+
+    /// Describes the clusters that violate the invariant, or else all to which it applies.
+    fn describe(self, clusters: &[Observed<'_, Process>], _: &NodeTable) -> String {
+        let all_hold = clusters.iter().all(|cluster| self.holds(*cluster));
+        let applies_nowhere = !clusters.iter().any(|cluster| self.is_applicable(*cluster));
+        let is_relevant = |cluster: &Observed<'_, Process>| {
+            (all_hold || !self.holds(*cluster)) && (applies_nowhere || self.is_applicable(*cluster))
+        };
+        let relevant = clusters.iter().copied().filter(is_relevant);
+        relevant.map(|cluster| self.describe_cluster(cluster)).collect::<Vec<_>>().join("; ")
+    }
+
+    fn evidence(self, clusters: &[Observed<'_, Process>]) -> Vec<u32> {
+        let evidence = |cluster: &Observed<'_, Process>| match self {
+            Self::CorrectResults => cluster.monitor.results.violations.evidence(),
+            Self::AtomicCommits => cluster.monitor.commits.violations.evidence(),
+            Self::CleanedUp => Vec::new(),
+            Self::Workload(invariant) => cluster.monitor.workload.evidence(invariant),
+            Self::Part(keyword) => match part_verdict(keyword, *cluster) {
+                Some(Verdict::Violated(_, seq)) => Vec::from_iter(seq),
+                _ => Vec::new(),
+            },
+        };
+        clusters.iter().flat_map(evidence).collect()
+    }
+}

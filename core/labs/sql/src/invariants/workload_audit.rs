@@ -1,0 +1,85 @@
+//! Runs a workload's audit on the final state of the shards.
+//!
+//! Most scenarios keep their traffic running until the end, so the workload's own final audit never
+//! starts. The same queries then run here, on an unsharded database that is loaded with the rows
+//! that the shards actually store. This takes no simulated time and does not change the trace.
+
+use super::audit::Audit;
+use super::final_state::ShardCopies;
+use super::history::History;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{BudgetRef, Time};
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::find_identifier;
+use shardlab_sql::shard::TablePartition;
+use shardlab_sql::value::Row;
+use shardlab_sql::{Cluster, SqlResult, Value};
+use shardlab_workload::{EvidenceGap, TrafficChecker};
+
+/// The end of a run, as the workload's audit needs it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FinalTables<'a> {
+    pub(super) history: &'a History,
+    pub(super) copies: &'a ShardCopies,
+    pub(super) audit: &'a Audit,
+    pub(super) budget: BudgetRef,
+    pub(super) now: Time,
+}
+
+impl FinalTables<'_> {
+    /// Completes the workload's evidence. Returns a gap in it that the workload's checker cannot see.
+    pub(super) fn audit_workload(self, workload: &mut TrafficChecker) -> Option<EvidenceGap> {
+        let needs_final_state = workload.needs_final_state();
+        if needs_final_state {
+            let mut database = self.load();
+            workload.audit_final_state(&mut |sql| {
+                let replies = database.as_mut().map_err(|error| error.clone())?.run(sql)?;
+                Ok(replies.into_iter().next_back().unwrap_or_default().rows)
+            });
+        }
+        if let Some(table) = self.audit.damaged_tables.first() {
+            // A user's conditions, such as "no balance is negative", may well survive a loss of rows.
+            return Some(EvidenceGap::with_detail("a table has lost committed data", table));
+        }
+        if needs_final_state && self.audit.unavailable_shards > 0 {
+            return Some(EvidenceGap::new("a shard was unavailable for the final audit"));
+        }
+        self.reads_only_unused_tables(&workload.user_audit_queries())
+            .then(|| EvidenceGap::new("the audited tables never had a row"))
+    }
+
+    fn catalog(&self) -> &Catalog {
+        &self.history.current.catalog
+    }
+
+    fn load(self) -> SqlResult<Cluster> {
+        let mut database = Cluster::unsharded(self.catalog());
+        database.set_budget(self.budget);
+        database.set_wall_clock(self.now);
+        for (name, table) in &self.catalog().tables {
+            let stores = self.copies.values().filter_map(|stores| stores.first());
+            let stored = stores.filter_map(|store| store.partition(name));
+            // The key merges the copies of a reference table.
+            let rows: BTreeMap<i64, Option<&Row>> = stored
+                .flat_map(TablePartition::rows)
+                .filter_map(|row| match row.get(table.columns.len()..) {
+                    Some([Value::Integer(row_id)]) => Some((*row_id, Some(row))),
+                    _ => None,
+                })
+                .collect();
+            database.overwrite_rows(name, &Vec::from_iter(rows))?;
+        }
+        Ok(database)
+    }
+
+    fn reads_only_unused_tables(self, queries: &[String]) -> bool {
+        let is_read =
+            |name: &&String| queries.iter().any(|sql| !find_identifier(sql, name).is_empty());
+        let mut tables = self.catalog().tables.keys().filter(is_read).peekable();
+        tables.peek().is_some()
+            && tables.all(|name| !self.history.has_had_rows(name))
+            && self.catalog().views.keys().filter(is_read).count() == 0
+    }
+}

@@ -1,0 +1,31 @@
+//! Counts the hedged reads of the workload and of parts, whose results are not trace events.
+
+use crate::event::StatementOutcome;
+use alloc::collections::BTreeMap;
+use shardlab_base::number::Number;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct HedgeCounts {
+    /// The last counted statement of each connection. A gateway may send its result again.
+    last_seq: BTreeMap<u32, u64>,
+    hedges: u64,
+    won: u64,
+}
+
+impl HedgeCounts {
+    pub(super) fn on_result(&mut self, connection: u32, seq: u64, outcome: &StatementOutcome) {
+        let hedges = &outcome.hedge_stats.hedges;
+        if !hedges.is_empty() && self.last_seq.insert(connection, seq) != Some(seq) {
+            self.hedges += hedges.len() as u64;
+            self.won += hedges.iter().filter(|(_, has_won)| *has_won).count() as u64;
+        }
+    }
+
+    pub(super) fn get(&self, keyword: &str) -> Option<Number> {
+        match keyword {
+            "hedges" => Some(Number::count(self.hedges)),
+            "hedges-won" => Some(Number::count(self.won)),
+            _ => None,
+        }
+    }
+}
