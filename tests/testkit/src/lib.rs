@@ -6,6 +6,7 @@
 pub mod bugs;
 pub mod evidence;
 pub mod files;
+pub mod options;
 pub mod replay;
 
 use shardlab_runtime::lab::Registry;

@@ -17,7 +17,7 @@ pub enum ClientInvariant {
     Available,
     /// No acknowledged write is lost.
     Durable,
-    /// Every key is fully replicated at the end of the run.
+    /// Every key is fully replicated on running nodes at the end of the run.
     Replicated,
     /// No read misses a write that was acknowledged before it began.
     Fresh,
@@ -78,24 +78,19 @@ impl ClientInvariant {
     /// The reason why the run has not exercised the invariant, if it has not.
     #[must_use]
     pub fn vacuous_reason(self, cluster: &ClientObservations<'_>) -> Option<&'static str> {
-        let ledger = &cluster.common.ledger;
+        let (ledger, client) = (&cluster.common.ledger, cluster.client);
         let (reason_if_unexercised, exercised) = match self {
-            Self::Available => (
-                "there were no keys and no operations",
-                ledger.live_key_count() > 0
-                    || cluster.client.answered_count() + cluster.client.failed > 0,
-            ),
-            Self::Durable if cluster.client.writes > 0 && !ledger.has_acked_writes() => (
-                "no write reached a storage node",
-                // Writes were sent but none was acknowledged. The invariant still counts as
-                // exercised if the store was reachable: it could then have acknowledged a write
-                // that was not durable.
-                cluster.client.write_reached_store || cluster.client.answered_count() > 0,
-            ),
-            Self::Durable => ("no key was loaded or written", ledger.has_acked_writes()),
+            Self::Available if client.has_stalled_op(cluster.input.now) => {
+                ("the run ended while an operation had long been waiting for its answer", false)
+            }
+            Self::Available => ("no operation was answered", client.answered_count() > 0),
+            Self::Durable | Self::Fresh if client.writes > 0 && !ledger.has_acked_values() => {
+                ("no write of a value was acknowledged", false)
+            }
+            Self::Durable => ("no key was loaded or written", ledger.has_acked_values()),
             Self::Replicated => ("there are no keys", ledger.live_key_count() > 0),
             // A read is checked only if its key had an acknowledged write when the read began.
-            Self::Fresh => (NO_CHECKED_READS, cluster.client.staleness_checked_reads > 0),
+            Self::Fresh => (NO_CHECKED_READS, client.staleness_checked_reads > 0),
             Self::Linearizable => return None,
         };
         (!exercised).then_some(reason_if_unexercised)

@@ -101,7 +101,7 @@ pub const INVARIANTS: &[KeywordDoc] = &[
          stored; writes misordered by clock skew are detected by `fresh` and `linearizable` \
          instead",
     ),
-    ("replicated", "every key is fully replicated at the end of the run"),
+    ("replicated", "every key is fully replicated on running nodes at the end of the run"),
     (
         "fresh",
         "no read misses a write that was acknowledged before it began; non-concurrent writes are \

@@ -13,6 +13,9 @@ use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Item, Key, Value};
 
+/// The least waiting time that counts as a stall. It equals the clients' default deadline.
+const MIN_STALL: Duration = Duration::seconds(1);
+
 #[derive(Clone, Debug)]
 struct PendingOp {
     started_at: Time,
@@ -48,8 +51,6 @@ pub struct ClientMetrics {
     pub first_rejected_seq: Option<u32>,
     /// Writes invoked.
     pub writes: u64,
-    /// A storage node received a message from a client that had a write in flight.
-    pub write_reached_store: bool,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.
@@ -126,14 +127,6 @@ impl ClientMetrics {
         None
     }
 
-    /// Records that a storage node received a message from `from`.
-    pub fn record_delivery(&mut self, from: NodeId) {
-        if self.writes > 0 && !self.write_reached_store {
-            let mut pending = self.pending.iter().filter(|((node, _), _)| *node == from);
-            self.write_reached_store = pending.any(|(_, pending)| !pending.kind.is_read());
-        }
-    }
-
     /// Forgets a crashed client's operations; its deletes become indeterminate.
     pub fn remove_client(&mut self, client: NodeId) {
         let pending_deletes = &mut self.pending_deletes;
@@ -166,7 +159,10 @@ impl ClientMetrics {
         let is_read_result = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
         let is_checked =
             pending.kind == OpKind::Get && pending.latest_ack.is_some() && !pending.is_historical;
-        self.staleness_checked_reads += u64::from(is_checked && is_read_result);
+        // While a delete is unresolved, absence is accepted whatever was written, and proves nothing.
+        let is_excused =
+            *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
+        self.staleness_checked_reads += u64::from(is_checked && is_read_result && !is_excused);
         if outcome.is_failure(pending.kind) {
             self.failed += 1;
             self.first_failed_seq.get_or_insert(seq);
@@ -332,6 +328,15 @@ impl ClientMetrics {
             }
         }
         count
+    }
+
+    /// Whether an operation has waited for longer than any answered one, and for so long that it
+    /// cannot pass for ordinary traffic in flight. With a long deadline, it has not failed yet.
+    #[must_use]
+    pub fn has_stalled_op(&self, now: Time) -> bool {
+        let longest_answered = self.latency.quantile(1_000);
+        let limit = longest_answered.max(MIN_STALL);
+        self.pending.values().any(|pending| now.since(pending.started_at) > limit)
     }
 
     #[must_use]

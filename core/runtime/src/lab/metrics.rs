@@ -165,13 +165,6 @@ impl RunMetrics {
         result.violated
     }
 
-    /// Records that a storage node received a message from `from`.
-    pub fn record_delivery(&mut self, cluster: usize, from: NodeId) {
-        if let Some(metrics) = self.clusters.get_mut(cluster) {
-            metrics.client.record_delivery(from);
-        }
-    }
-
     /// Records the time that a storage node spent on a message.
     pub fn record_processing(
         &mut self,
@@ -241,8 +234,7 @@ impl ClusterMetrics {
             Fault::Crashed | Fault::Halted | Fault::Paused => {
                 self.common.ledger.set_running(node, false, now);
             }
-            // The ledger's list of the node's items becomes empty.
-            Fault::Wiped => self.common.ledger.reset_from_disk(node, core::iter::empty(), now),
+            Fault::Wiped => self.common.ledger.record_wipe(node, now),
             _ => {}
         }
         if matches!(fault, Fault::Crashed | Fault::Halted) {

@@ -72,7 +72,15 @@ impl CommonConfig {
                 break;
             }
         }
+        self.extend_deadline_to_timeout();
         Ok(())
+    }
+
+    /// The first attempt always gets its full timeout. Call this after all options are parsed, so
+    /// that the result does not depend on their order.
+    pub(super) fn extend_deadline_to_timeout(&mut self) {
+        let (timeout, deadline) = &mut self.timeout_and_deadline;
+        *deadline = (*deadline).max(*timeout);
     }
 
     /// Parses a `timeout` or `deadline` option; returns false if neither is next.

@@ -68,6 +68,7 @@ pub fn parse_options(
             break;
         }
     }
+    common.extend_deadline_to_timeout();
     finalize(reader, common)
 }
 
@@ -129,10 +130,10 @@ fn parse_keyword_option(
             *points = updated.into();
         }
         (
-            Strategy::Ring {
-                space: hash_space @ (HashSpace::Hash64(_) | HashSpace::Hash32(_)),
-                ..
-            },
+            strategy @ (Strategy::Ring {
+                space: HashSpace::Hash64(_) | HashSpace::Hash32(_), ..
+            }
+            | Strategy::ManualRing { .. }),
             "hash",
         ) => {
             reader.next_token();
@@ -145,10 +146,12 @@ fn parse_keyword_option(
             let Some(hash_function) = HashFunction::from_name(token.raw) else {
                 return reader.fail_unknown_keyword("hash function", token, &known);
             };
-            *hash_space = match hash_space {
-                HashSpace::Hash32(_) => HashSpace::Hash32(hash_function),
-                _ => HashSpace::Hash64(hash_function),
-            };
+            if let Strategy::Ring { space, .. } = strategy {
+                *space = match space {
+                    HashSpace::Hash32(_) => HashSpace::Hash32(hash_function),
+                    _ => HashSpace::Hash64(hash_function),
+                };
+            }
         }
         (Strategy::Ring { space: hash_space @ HashSpace::Cassandra, .. }, "random") => {
             reader.next_token();
@@ -306,6 +309,9 @@ fn parse_numeric_option(
             }
             Ok(())
         }
+        // Explicit points override the options for hashed ones, whichever is written first.
+        ("vnodes" | "vnode", Strategy::ManualRing { .. }) => check_range(1, MAX_VNODES).map(drop),
+        ("bits", Strategy::ManualRing { .. }) if count == 64 => Ok(()),
         ("slots", Strategy::Maglev { size }) => {
             check_range(7, if is_simulated { MAX_SIMULATED_MAGLEV_SIZE } else { MAX_MAGLEV_SIZE })
                 .map(|n| *size = n)

@@ -5,7 +5,8 @@
 //! store, a version is a log index. `Key::position` is the key's hash.
 //!
 //! A key is *live* if its newest acknowledged version is not a tombstone. Only live keys can be
-//! lost or unavailable. A *hint* is a write that a node holds for an unreachable replica.
+//! unavailable. A delete is lost if its tombstone is gone while an older value remains. A *hint* is
+//! a write that a node holds for an unreachable replica.
 
 mod durable_logs;
 mod entry;
@@ -58,8 +59,10 @@ pub struct ReplicaLedger {
     node_usage: BTreeMap<NodeId, NodeUsage>,
     /// By (sender, receiver).
     transfers: BTreeMap<(NodeId, NodeId), TransferStats>,
-    /// Number of live keys, of which `lost` and `unavailable` count subsets.
+    /// Number of live keys, of which `unavailable` counts a subset.
     live_keys: u64,
+    /// Whether any key has ever been live.
+    has_acked_values: bool,
     lost: u64,
     unavailable: u64,
     /// Keys that rebalancing has copied to a new node, each counted once per placement change.
@@ -79,10 +82,11 @@ impl ReplicaLedger {
         hints: &HintedVersions,
         entry: &LedgerEntry,
     ) -> KeyStatus {
-        if !entry.is_live() {
+        let is_live = entry.is_live();
+        if !is_live && !entry.depends_on_tombstone() {
             return KeyStatus::default();
         }
-        let mut status = KeyStatus { is_live: true, lost: true, unavailable: true };
+        let mut status = KeyStatus { is_live, lost: true, unavailable: is_live };
         for KeyReplica { version, node, .. } in &entry.replicas {
             if *version >= entry.highest_acked_version {
                 status.lost = false;
@@ -120,6 +124,7 @@ impl ReplicaLedger {
             key: key.clone(),
             highest_acked_version: Version(0),
             is_tombstone: false,
+            required_tombstone: Version(0),
             last_write_start: Time::ZERO,
             moved_in_epoch: 0,
             replicas: SmallVec::new(),
@@ -203,11 +208,14 @@ impl ReplicaLedger {
         let max_running_index = logs
             .last_index
             .iter()
-            .filter(|(node, _)| running(node))
+            .filter(|(node, _)| running(node) && !logs.wiped.contains(node))
             .map(|(_, last_index)| *last_index);
         let max_running_index = max_running_index.max();
         // `keys_after` counts the keys whose acknowledged version lies beyond a log index.
-        self.lost = logs.keys_after(max_durable_index);
+        self.lost = match logs.are_all_wiped() {
+            true => self.live_keys,
+            false => logs.keys_after(max_durable_index),
+        };
         self.unavailable =
             max_running_index.map_or(self.live_keys, |last_index| logs.keys_after(last_index));
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
@@ -246,8 +254,26 @@ impl ReplicaLedger {
         is_new
     }
 
+    /// Like `record_replica`, for a store in which only a tombstone shields a deleted key from the
+    /// older values on other replicas.
+    pub fn record_versioned_replica(&mut self, node: NodeId, item: &Item, now: Time) {
+        self.record_replica(node, item, now);
+        if item.value == Value::Tombstone {
+            self.update_entry(&item.key, now, |entry, _| {
+                entry.required_tombstone = entry.required_tombstone.max(item.version);
+            });
+        }
+    }
+
+    /// Records that `node` has purged a tombstone that the store no longer needs.
+    pub fn purge_tombstone(&mut self, node: NodeId, key: &Key, now: Time) {
+        self.update_entry(key, now, |entry, _| entry.required_tombstone = Version(0));
+        self.drop_key(node, key, now);
+    }
+
     /// Records the acknowledgement of a write invoked at `started_at`.
     pub fn record_acked_write(&mut self, item: &Item, started_at: Time, now: Time) {
+        self.has_acked_values |= item.value != Value::Tombstone;
         self.update_entry(&item.key, now, |entry, _| {
             entry.last_write_start = entry.last_write_start.max(started_at);
             if item.version >= entry.highest_acked_version {
@@ -338,6 +364,14 @@ impl ReplicaLedger {
                 self.recount(now);
             }
         }
+    }
+
+    /// Records that a node's disk was erased.
+    pub fn record_wipe(&mut self, node: NodeId, now: Time) {
+        if let Some(logs) = &mut self.logs {
+            logs.wiped.insert(node);
+        }
+        self.reset_from_disk(node, core::iter::empty(), now);
     }
 
     /// Resets a node's replicas to its disk contents and drops its hints, after data loss that no

@@ -204,7 +204,7 @@ pub fn events(labs: Registry) -> impl Iterator<Item = KeywordDoc> + Clone {
 const NODE_METRICS: &[KeywordDoc] = &[
     ("touched", "data partitions read by the query of the last `explain` statement"),
     ("keys", "acknowledged keys in a cluster, or keys stored on a node"),
-    ("share", "fraction of all keys stored on a node"),
+    ("share", "fraction of all keys stored on a node; summed over a set of nodes"),
     ("queue", "peak length of a node's message processing queue"),
     ("disk-queue", "peak number of outstanding disk writes on a node"),
     ("nic-queue", "peak length of a bandwidth-limited NIC's send queue"),

@@ -290,9 +290,9 @@ impl MetricSource<'_> {
         Some(Number::bytes(bytes))
     }
 
-    /// A metric over all nodes that `name` matches: the peak of queues and utilization, the mean of
-    /// `share`, else the sum. A name that matches no node is looked up as another kind of object,
-    /// such as a client.
+    /// A metric over all nodes that `name` matches: the peak of queues and utilization, else the
+    /// sum. A `share` is relative to the keys of the clusters to which the nodes belong. A name that
+    /// matches no node is looked up as another kind of object, such as a client.
     fn node_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let nodes = self.nodes.resolve(name);
         if nodes.is_empty() {
@@ -302,6 +302,7 @@ impl MetricSource<'_> {
             return self.queue_or_utilization_metric(keyword, nodes.into_iter());
         }
         let (mut keys, mut bytes, mut cluster_keys) = (0, 0, 0);
+        let mut counted_clusters = alloc::collections::BTreeSet::new();
         let mut lab_value: Option<Number> = None;
         for node in nodes {
             let entry = self.nodes.get(node)?;
@@ -309,7 +310,9 @@ impl MetricSource<'_> {
             keys += node_keys;
             bytes += node_bytes;
             let metrics = self.metrics.clusters().get(entry.cluster)?;
-            cluster_keys += metrics.common.ledger.live_key_count();
+            if counted_clusters.insert(entry.cluster) {
+                cluster_keys += metrics.common.ledger.live_key_count();
+            }
             let node_value = metrics.lab.node_metric(keyword, node);
             lab_value = match (lab_value, node_value) {
                 (Some(total), Some(value)) => Some(Number {

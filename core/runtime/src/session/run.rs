@@ -497,10 +497,9 @@ impl Run {
         let revision_before = self.metrics.revision();
         let mut violated = false;
         if let Some((cluster, role)) = node_info {
-            if let (SimEventKind::Delivered { from }, Role::Storage | Role::Replica) =
+            if let (SimEventKind::Delivered { .. }, Role::Storage | Role::Replica) =
                 (&event.kind, role)
             {
-                self.metrics.record_delivery(cluster, *from);
                 // The delivered message has just left the CPU queue, so add it back for the peak.
                 if let Some(load) = self.world.cpu_load(node) {
                     self.metrics.queue_peaks.record(node, now, load.queue_len + 1);

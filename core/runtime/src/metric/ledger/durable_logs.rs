@@ -4,7 +4,7 @@
 //! `entries` is the simulator's record of acknowledged writes, with one `LedgerEntry` per key.
 
 use super::entry::LedgerEntry;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_base::NodeId;
 use shardlab_storage::{CowMap, Version};
 
@@ -13,6 +13,9 @@ use shardlab_storage::{CowMap, Version};
 pub(super) struct DurableLogs {
     /// Last durable log index per node.
     pub(super) last_index: BTreeMap<NodeId, u64>,
+    /// Nodes whose disk was erased and has received no entry since. They hold no key, not even a
+    /// preloaded one.
+    pub(super) wiped: BTreeSet<NodeId>,
     /// Every disk holds the log up to this index.
     floor: u64,
     /// Number of live keys per latest acknowledged version, for versions above `floor`.
@@ -20,7 +23,7 @@ pub(super) struct DurableLogs {
 }
 
 /// The version of keys loaded before the run. A node boots with these keys rather than reading them
-/// from its log, so disk loss does not affect them.
+/// from its log, so a log that loses entries still holds them.
 const PRELOADED_VERSION: u64 = 1;
 
 impl DurableLogs {
@@ -60,6 +63,9 @@ impl DurableLogs {
         index: u64,
         entries: &CowMap<LedgerEntry>,
     ) -> bool {
+        if index > 0 {
+            self.wiped.remove(&node);
+        }
         if self.last_index.insert(node, index) == Some(index) {
             return false;
         }
@@ -72,6 +78,10 @@ impl DurableLogs {
         // Discard the counts of all versions that every disk now holds.
         self.key_counts.extract_if(..=min_index, |_, _| true).for_each(drop);
         true
+    }
+
+    pub(super) fn are_all_wiped(&self) -> bool {
+        !self.last_index.is_empty() && self.last_index.keys().all(|node| self.wiped.contains(node))
     }
 
     /// Number of live keys whose acknowledged version is above `index`.

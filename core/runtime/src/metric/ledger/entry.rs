@@ -1,7 +1,7 @@
 //! Per-key state of the replica ledger, which records the nodes that store each key.
 
 use shardlab_base::{NodeId, Time};
-use shardlab_storage::{Item, Key, Keyed, Version};
+use shardlab_storage::{Item, Key, Keyed, Value, Version};
 use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]
@@ -10,6 +10,9 @@ pub(super) struct LedgerEntry {
     pub(super) highest_acked_version: Version,
     /// Whether the highest acknowledged version is a deletion.
     pub(super) is_tombstone: bool,
+    /// The version of the latest tombstone that a replica has stored and that must not vanish while
+    /// an older value remains. Zero if there is none, or once the store has purged it.
+    pub(super) required_tombstone: Version,
     /// The latest start time among the key's acknowledged writes.
     pub(super) last_write_start: Time,
     /// The last rebalance that moved the key, counting from one; zero if none has. A key counts as
@@ -24,12 +27,13 @@ pub(super) struct KeyReplica {
     pub(super) version: Version,
     pub(super) node: NodeId,
     pub(super) bytes: u32,
+    pub(super) is_tombstone: bool,
 }
 
 impl KeyReplica {
     pub(super) fn new(node: NodeId, item: &Item) -> Self {
         let bytes = item.bytes().min(u64::from(u32::MAX)) as u32;
-        Self { version: item.version, node, bytes }
+        Self { version: item.version, node, bytes, is_tombstone: item.value == Value::Tombstone }
     }
 }
 
@@ -37,6 +41,13 @@ impl LedgerEntry {
     /// Whether the key has an acknowledged version that is not a tombstone.
     pub(super) fn is_live(&self) -> bool {
         self.highest_acked_version > Version(0) && !self.is_tombstone
+    }
+
+    /// Whether the key's acknowledged delete is all that keeps a stored value from coming back.
+    pub(super) fn depends_on_tombstone(&self) -> bool {
+        self.is_tombstone
+            && self.required_tombstone == self.highest_acked_version
+            && self.replicas.iter().any(|copy| !copy.is_tombstone)
     }
 }
 

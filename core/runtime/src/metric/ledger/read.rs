@@ -15,6 +15,12 @@ impl ReplicaLedger {
         self.entries.iter().any(|entry| entry.highest_acked_version > Version(0))
     }
 
+    /// Like `has_acked_writes`, but ignores deletes, which leave nothing that could be lost.
+    #[must_use]
+    pub fn has_acked_values(&self) -> bool {
+        self.has_acked_values
+    }
+
     #[must_use]
     pub fn latest_ack(&self, key: &Key) -> Option<LatestAck> {
         let entry = self.entries.get(key)?;
@@ -35,7 +41,7 @@ impl ReplicaLedger {
         live.map(|entry| (&entry.key, entry.highest_acked_version))
     }
 
-    /// Live keys with no up-to-date replica left.
+    /// Live keys with no up-to-date replica left, and deleted keys that have only older values left.
     #[must_use]
     pub fn lost(&self) -> u64 {
         self.lost
@@ -81,29 +87,37 @@ impl ReplicaLedger {
         self.node_usage.get(&node).copied().unwrap_or_default()
     }
 
-    /// Live keys with fewer than `replicas` up-to-date replicas.
+    /// Live keys with fewer than `replicas` up-to-date replicas on running nodes.
     #[must_use]
     pub fn under_replicated(&self, replicas: usize) -> u64 {
         if let Some(logs) = &self.logs {
-            // In a log-replicated store, versions are log indexes. Find the highest index that at
-            // least `replicas` nodes have stored.
-            let mut last_indexes: Vec<u64> = logs.last_index.values().copied().collect();
-            last_indexes.sort_by(|a, b| b.cmp(a));
-            let replicated_index = replicas
-                .checked_sub(1)
-                .map_or(Some(u64::MAX), |index| last_indexes.get(index).copied());
-            return replicated_index
-                .map_or(self.live_keys, |replicated_index| logs.keys_after(replicated_index));
+            // Each log holds a prefix of the writes, so the `replicas` most complete logs decide.
+            let mut missing_counts: Vec<u64> =
+                logs.last_index.keys().map(|node| self.keys_missing_from_log(*node)).collect();
+            missing_counts.sort_unstable();
+            let deciding = missing_counts.get(replicas.saturating_sub(1));
+            return deciding.copied().unwrap_or(self.live_keys);
         }
         let is_under_replicated = |entry: &&LedgerEntry| {
-            let up_to_date = entry
-                .replicas
-                .iter()
-                .filter(|copy| copy.version >= entry.highest_acked_version)
-                .count();
-            Self::key_status(&self.node_usage, &self.hints, entry).is_live && up_to_date < replicas
+            let up_to_date = entry.replicas.iter().filter(|copy| {
+                copy.version >= entry.highest_acked_version && self.usage(copy.node).running
+            });
+            entry.is_live() && up_to_date.count() < replicas
         };
         self.entries.iter().filter(is_under_replicated).count() as u64
+    }
+
+    /// In a log-replicated store, the live keys of which `node` is no up-to-date, running replica.
+    #[must_use]
+    pub fn keys_missing_from_log(&self, node: NodeId) -> u64 {
+        match (&self.logs, self.durable_index(node)) {
+            (Some(logs), Some(index))
+                if self.usage(node).running && !logs.wiped.contains(&node) =>
+            {
+                logs.keys_after(index)
+            }
+            _ => self.live_keys,
+        }
     }
 
     /// Up to `limit` keys with the nodes that hold them, sampled evenly in order of key hash.

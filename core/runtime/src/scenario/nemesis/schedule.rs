@@ -72,8 +72,12 @@ impl FaultSchedule {
         // A partition or lost heartbeats can make any replica appear down and be skipped. The
         // number of copies of a recent write is then unknown, so no disk may be lost.
         let is_recent = |until: Time| until > Time::ZERO && until + catch_up > at;
+        // The same holds after an outage of a controller, without which no replica catches up.
+        let named_servers = &self.nodes[targets.numbered_nodes().len()..];
         if targets.acks_without_down_replicas
-            && (is_recent(self.partitioned_until) || is_recent(self.lossy_until))
+            && (is_recent(self.partitioned_until)
+                || is_recent(self.lossy_until)
+                || named_servers.iter().any(|server| is_recent(server.down_until)))
         {
             return false;
         }
@@ -178,8 +182,8 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
 /// Assumed time for a replica to receive the writes that it missed.
 const CATCH_UP_TIME: Duration = Duration::millis(5_000);
 
-/// Returns false if the fault cannot target the leader, overlaps an earlier leader fault, or is a
-/// network partition that overlaps another one.
+/// Returns false if the fault cannot target the leader, overlaps an earlier leader fault, is a
+/// network partition that overlaps another one, or is a crash while some disk lies about fsync.
 fn add_leader_fault(
     fault: &str,
     (at, end): (Time, Time),
@@ -189,6 +193,10 @@ fn add_leader_fault(
     if schedule.leader_fault_until > at
         || (matches!(fault, "partition" | "one-way") && schedule.partitioned_until > at)
     {
+        return false;
+    }
+    // The schedule cannot know which node will lead, so any lying disk may be the leader's.
+    if fault == "crash" && schedule.nodes.iter().any(|node| node.unsynced_until > at) {
         return false;
     }
     // `restart leader` and `resume leader` refer to the node that was stopped, not its successor.
@@ -288,7 +296,12 @@ fn add_fault(
             schedule.mark_disk_lost(targets, node_index, end);
         }
         // The disk acknowledges writes `lag` before they are durable.
-        "lie" if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) => {
+        // A pending `restart leader` could crash this node.
+        "lie"
+            if may_crash
+                && schedule.leader_fault_until <= at
+                && schedule.tolerates_disk_loss(targets, node_index, at) =>
+        {
             let lag = random_duration(rng, (Duration::millis(1), Duration::millis(200)));
             schedule.push(at, format!("disk {node} lie {}", format_time(Time(lag.0))));
             schedule.push(end, format!("disk {node} honest"));
