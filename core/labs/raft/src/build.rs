@@ -34,6 +34,7 @@ use shardlab_runtime::lab::{
     TraceView,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_sim::PowerState;
 use shardlab_storage::Item;
 
@@ -307,7 +308,17 @@ impl InspectionHooks for Spec {
     }
 }
 
-impl MetricHooks for Spec {}
+impl MetricHooks for Spec {
+    /// Counts against the current members, which may be more or fewer than the initial ones.
+    fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
+        let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+            Process::Replica(replica) => Some(replica.raft()),
+            _ => None,
+        });
+        let most_advanced = replicas.max_by_key(|raft| (raft.commit_index(), raft.term()))?;
+        most_advanced.members().all_nodes().map(|node| ledger.keys_missing_from_log(node)).max()
+    }
+}
 
 /// `join_as_voter` is `None` for an initial member and `Some(false)` for a joining learner.
 fn replica_config(

@@ -32,7 +32,7 @@ pub struct Spec {
     pub check_quorum: bool,
     /// Default for reads that specify no mode.
     pub read_mode: ReadMode,
-    /// Duration of the leader's read lease.
+    /// Duration of the leader's read lease, if the scenario states one; see `effective_lease`.
     pub lease: Option<Duration>,
     /// Log size that triggers compaction. `None` disables snapshots.
     pub max_log_bytes: Option<u64>,
@@ -96,17 +96,9 @@ impl Spec {
                 reader.next_token();
                 reader.accept("by");
                 self.read_mode = parse_read_mode(reader)?;
-                if self.read_mode == ReadMode::Lease {
-                    let has_duration = reader.peek().is_some_and(|token| token.raw != ",");
-                    self.lease = Some(match has_duration {
-                        true => reader.duration("a lease duration")?,
-                        // Leave a third of the minimum election timeout as a margin for clock
-                        // drift.
-                        false => {
-                            let (min_timeout, _) = self.election_timeout;
-                            Duration(min_timeout.0 * 2 / 3)
-                        }
-                    });
+                let has_duration = reader.peek().is_some_and(|token| token.raw != ",");
+                if self.read_mode == ReadMode::Lease && has_duration {
+                    self.lease = Some(reader.duration("a lease duration")?);
                 }
             }
             "lease" => {
@@ -191,6 +183,14 @@ impl Spec {
         }
     }
 
+    /// The stated lease or, for `reads lease`, a default that leaves a third of the minimum election
+    /// timeout as a margin for clock drift.
+    fn effective_lease(&self) -> Option<Duration> {
+        let (min_timeout, _) = self.election_timeout;
+        let default = Duration(min_timeout.0.saturating_mul(2) / 3);
+        self.lease.or((self.read_mode == ReadMode::Lease).then_some(default))
+    }
+
     #[must_use]
     pub fn is_lease_too_long(&self) -> bool {
         self.raft_config().validate() == Err(RaftConfigError::LeaseTooLong)
@@ -200,7 +200,7 @@ impl Spec {
     /// fastest, which allows stale reads. Drift rates are in parts per million.
     #[must_use]
     pub fn lease_drift_warning(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
-        let lease = self.lease?;
+        let lease = self.effective_lease()?;
         let (min_timeout, _) = self.election_timeout;
         let real_duration = |duration: Duration, drift_ppm: i32| {
             Duration(
@@ -228,7 +228,7 @@ impl Spec {
             heartbeat_interval: self.heartbeat_interval,
             pre_vote: self.pre_vote,
             check_quorum: self.check_quorum,
-            lease: self.lease,
+            lease: self.effective_lease(),
             max_inflight_appends: self.max_inflight_appends,
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
             max_append_bytes: self.max_append_bytes,

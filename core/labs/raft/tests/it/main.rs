@@ -2,7 +2,10 @@
 
 mod clients;
 mod diagnostics;
+mod evidence;
+mod faults;
 mod multi_group;
+mod options;
 mod recovery;
 mod sweep;
 mod views;

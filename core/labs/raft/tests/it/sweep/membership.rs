@@ -45,11 +45,13 @@ fn parse_membership(first_seen_micros: u64, text: &str) -> Option<(u64, Membersh
 fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
     let (mut commands, mut leave_times) = (Vec::new(), BTreeMap::new());
     // Expansion replaces each `nemesis` (random fault generator) with its timed statements.
-    for line in expand_source(LABS, text).unwrap_or_default().lines() {
-        let Some((at, rest)) = line.strip_prefix("at ").and_then(|it| it.split_once("ms ")) else {
+    let expanded = expand_source(LABS, text);
+    for line in expanded.as_deref().unwrap_or(text).lines() {
+        let Some((at, rest)) = line.strip_prefix("at ").and_then(|rest| rest.split_once(' '))
+        else {
             continue;
         };
-        let at = at.parse::<u64>().unwrap_or(0) * 1_000;
+        let (at, rest) = (parse_micros(at), rest.trim_start());
         if let Some(target) = rest.strip_prefix("members ") {
             commands.push((at, names(target)));
         } else if let Some(name) = rest.strip_prefix("leave ") {
@@ -57,6 +59,16 @@ fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
         }
     }
     (commands, leave_times)
+}
+
+/// Parses `1500ms` or `2s`.
+fn parse_micros(time: &str) -> u64 {
+    let (digits, unit_micros) = match time.strip_suffix("ms") {
+        Some(digits) => (digits, 1_000),
+        None => (time.trim_end_matches('s'), 1_000_000),
+    };
+    digits.parse::<u64>().expect("the time is a whole number of seconds or milliseconds")
+        * unit_micros
 }
 
 /// Every committed membership, by log index.
@@ -117,9 +129,6 @@ fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
 /// Describes the first removal that was never requested or that replays a completed command.
 pub(crate) fn find_unrequested_member_removal(session: &Session) -> Option<String> {
     let (commands, leave_times) = requested_changes(session.text());
-    if commands.is_empty() {
-        return None;
-    }
     check_changes(&commands, &leave_times, &committed_memberships(session))
 }
 
@@ -197,4 +206,17 @@ mod tests {
         assert!(check_changes(&commands, &n6_leaves_at(10), &history(&events)).is_some());
         assert!(check_changes(&commands, &BTreeMap::new(), &history(&events)).is_some());
     }
+}
+
+/// Negative control: the check sees the commands and the removals of a scenario without a nemesis.
+#[test]
+fn removal_is_reported_unless_it_was_requested() {
+    let scenario = "raft 5 nodes\nat 1s members n1 n2 n3 n4\nat 3s members n1 n2 n3\nend 5s\n";
+    let session = shardlab_testkit::run_headless(LABS, scenario);
+    assert_eq!(find_unrequested_member_removal(&session), None);
+    let (commands, leave_times) = requested_changes(scenario);
+    assert_eq!(commands.len(), 2);
+    let without_second =
+        check_changes(&commands[..1], &leave_times, &committed_memberships(&session));
+    assert!(without_second.is_some_and(|problem| problem.contains("n4")));
 }
