@@ -318,6 +318,7 @@ impl MetricHooks for Spec {
         if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
             metrics.checker.membership.on_crash(node, cluster.now());
         }
+        metrics.checker.on_fault(cluster, node, fault);
     }
 }
 

@@ -11,6 +11,7 @@
 
 mod disks;
 mod membership;
+mod monitor;
 mod operations;
 mod overlap;
 mod state;
@@ -24,13 +25,11 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+pub use monitor::DiskFaultMonitor;
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
-/// The runtime expects a *monitor* type, which observes events to check invariants. Here
-/// `QuorumMetrics` feeds the events to its own `QuorumChecker`, so the monitor is a placeholder.
-pub use shardlab_runtime::lab::NoMonitor;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, PendingOp};
 
@@ -67,20 +66,20 @@ impl Invariant<Process> for QuorumInvariant {
         }
     }
 
-    fn holds(self, input: CheckInput<'_, NoMonitor, QuorumMetrics>) -> bool {
+    fn holds(self, input: CheckInput<'_, DiskFaultMonitor, QuorumMetrics>) -> bool {
         input.metrics.checker.holds(self)
     }
 
     fn vacuous_reason(
         self,
-        input: CheckInput<'_, NoMonitor, QuorumMetrics>,
+        input: CheckInput<'_, DiskFaultMonitor, QuorumMetrics>,
     ) -> Option<&'static str> {
         input.metrics.checker.untested_reason(self)
     }
 
     fn describe(
         self,
-        inputs: &[CheckInput<'_, NoMonitor, QuorumMetrics>],
+        inputs: &[CheckInput<'_, DiskFaultMonitor, QuorumMetrics>],
         _: &NodeTable,
     ) -> String {
         let reported = inputs.iter().find(|input| !self.holds(**input)).or(inputs.first());
@@ -88,7 +87,7 @@ impl Invariant<Process> for QuorumInvariant {
     }
 
     /// The trace sequence number of the event that exposed the first violation, if any.
-    fn evidence(self, inputs: &[CheckInput<'_, NoMonitor, QuorumMetrics>]) -> Vec<u32> {
+    fn evidence(self, inputs: &[CheckInput<'_, DiskFaultMonitor, QuorumMetrics>]) -> Vec<u32> {
         let violations = inputs.iter().flat_map(|input| input.metrics.checker.violations());
         violations.filter(|it| it.invariant == self).map(|it| it.seq).take(1).collect()
     }
@@ -134,6 +133,8 @@ pub struct QuorumChecker {
     violations: Vec<Violation>,
     /// Includes the violations that `MAX_VIOLATIONS` kept out of `violations`.
     violation_count: u64,
+    /// The latest event observed, at which a violation that a fault reveals is reported.
+    last_seq: u32,
 }
 
 /// Beyond this limit only the first violation of each invariant is recorded.
@@ -191,6 +192,16 @@ impl QuorumChecker {
                 coverage.checked_reads,
                 "no read quorum had to intersect the quorum of an earlier acknowledged write",
             ),
+            // The invariant promises nothing about such a write, but it must not vouch for the run.
+            QuorumInvariant::Durability if coverage.excused_lost_writes > 0 => {
+                return Some("disk faults destroyed every acknowledged copy of a write");
+            }
+            QuorumInvariant::Converged if self.has_lost_all_records() => {
+                return Some("disk faults left no record to compare");
+            }
+            QuorumInvariant::MembershipConverged if self.membership.are_all_down() => {
+                return Some("no node is running at the end");
+            }
             QuorumInvariant::Durability => {
                 (coverage.lost_copies, "no copy of an acknowledged write was lost")
             }
@@ -207,6 +218,11 @@ impl QuorumChecker {
             ),
         };
         (count == 0).then_some(message)
+    }
+
+    fn has_lost_all_records(&self) -> bool {
+        self.coverage.excused_lost_writes > 0
+            && self.keys.iter().all(|state| state.records_by_node.is_empty())
     }
 
     /// The first violation, or a coverage summary if there is none.
@@ -272,6 +288,7 @@ impl QuorumChecker {
     }
 
     pub fn observe(&mut self, node: NodeId, at: Time, seq: u32, event: &QuorumEvent) {
+        self.last_seq = seq;
         match event {
             QuorumEvent::ReadInvoked { op, key, read_quorum } => {
                 let (write_version, counts_hints) = (None, false);
@@ -356,7 +373,13 @@ impl QuorumChecker {
             QuorumEvent::Booted(disk) => {
                 // Records that no client wrote were loaded by the scenario before the run.
                 self.register_preloaded(&disk.records, &disk.replicas_by_record);
-                self.on_boot(node, (&disk.records, &disk.hints), disk.wiped, at, seq);
+                self.reconcile_with_disk(
+                    node,
+                    (&disk.records, &disk.hints),
+                    disk.needs_rebuild,
+                    at,
+                    seq,
+                );
             }
             QuorumEvent::QuorumFailed { .. }
             | QuorumEvent::Siblings { .. }

@@ -37,6 +37,16 @@ pub struct Durable {
     /// The disk was wiped and its records are not yet rebuilt from peers. A real node would detect
     /// this by a missing initialization marker.
     pub wiped: bool,
+    /// The number of records that fail their checksum and have not been rebuilt.
+    pub corrupt_records: u32,
+}
+
+impl Durable {
+    /// Whether a node that boots from this disk can tell that records are missing.
+    #[must_use]
+    pub fn needs_rebuild(&self) -> bool {
+        self.wiped || self.corrupt_records > 0
+    }
 }
 
 impl Machine for Process {
@@ -75,7 +85,10 @@ impl Machine for Process {
             Write::RemoveKey(key) => {
                 durable.records.remove(&key);
             }
-            Write::RebuildComplete => durable.wiped = false,
+            Write::RebuildComplete { corrupt_records } => {
+                durable.wiped = false;
+                durable.corrupt_records = durable.corrupt_records.saturating_sub(corrupt_records);
+            }
         }
     }
 
@@ -98,7 +111,7 @@ impl Machine for Process {
             | Write::Hint(_)
             | Write::RemoveHint { .. }
             | Write::RemoveKey(_)
-            | Write::RebuildComplete => None,
+            | Write::RebuildComplete { .. } => None,
         }
     }
 
@@ -113,9 +126,10 @@ impl Machine for Process {
         if records.is_empty() {
             return false;
         }
-        // A corrupt record fails its checksum at the next start and is treated as absent.
+        // A corrupt record fails its checksum at the next start, which triggers a rebuild.
         let key = records[rng.below(records.len() as u64) as usize].key.clone();
         durable.records.remove(&key);
+        durable.corrupt_records += 1;
         true
     }
 

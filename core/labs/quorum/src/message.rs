@@ -107,7 +107,8 @@ pub struct BootState {
     pub hints: Rc<[(u64, Record)]>,
     /// The replicas of each entry in `records`.
     pub replicas_by_record: Rc<[Rc<[NodeId]>]>,
-    pub wiped: bool,
+    /// The node knows that records are missing, and rebuilds them before it serves reads.
+    pub needs_rebuild: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -572,8 +573,11 @@ pub enum Write {
         hint_id: u64,
     },
     RemoveKey(Box<Key>),
-    /// Marks a wiped disk as rebuilt.
-    RebuildComplete,
+    /// Marks a wiped or corrupted disk as rebuilt.
+    RebuildComplete {
+        /// The corrupt records found at startup. Any later ones need another rebuild.
+        corrupt_records: u32,
+    },
 }
 
 impl Write {
@@ -583,7 +587,9 @@ impl Write {
             Self::Record(record) => record.bytes(),
             Self::Records(records) => records_bytes(records),
             Self::Hint(hint) => HINT_OVERHEAD_BYTES + hint.payload.bytes(),
-            Self::RemoveHint { .. } | Self::RemoveKey(_) | Self::RebuildComplete => CONTROL_BYTES,
+            Self::RemoveHint { .. } | Self::RemoveKey(_) | Self::RebuildComplete { .. } => {
+                CONTROL_BYTES
+            }
         }
     }
 }

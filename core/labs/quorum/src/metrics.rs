@@ -84,7 +84,7 @@ impl MetricsCollector for QuorumMetrics {
         match event {
             QuorumEvent::Stored(record, reason) => {
                 if let Some(item) = record.newest_item() {
-                    common.ledger.record_replica(node, &item, at);
+                    common.ledger.record_versioned_replica(node, &item, at);
                 }
                 self.repaired_records += u64::from(*reason == ReplicationReason::Repair);
             }
@@ -109,7 +109,7 @@ impl MetricsCollector for QuorumMetrics {
             }
             QuorumEvent::TombstonePurged(record) => {
                 self.tombstones_purged += 1;
-                common.ledger.drop_key(node, &record.key, at);
+                common.ledger.purge_tombstone(node, &record.key, at);
             }
             QuorumEvent::RemovedWithoutTombstone(key) => common.ledger.drop_key(node, key, at),
             QuorumEvent::Siblings { count, .. } => {

@@ -1,7 +1,7 @@
 //! A storage node of the leaderless quorum store, which acts as both replica and coordinator.
 //!
 //! A `Record` is a key with its `Cells`: the sibling values and their causal context. A key's *ring
-//! position* is its hash. A *rebuild* refills a wiped disk from peers, page by page; each page
+//! position* is its hash. A *rebuild* refills a damaged disk from peers, page by page; each page
 //! covers the keys between its `after` and `until` bounds. An *incarnation* lasts from one boot of
 //! the node to its next crash.
 //!
@@ -87,6 +87,8 @@ pub struct Node {
     rebuild_token: u32,
     /// The rebuild is durable once this many writes have completed.
     rebuild_write_seq: Option<u32>,
+    /// The number of corrupt records found at startup, which the rebuild replaces.
+    corrupt_records: u32,
     /// By ring position, when this node last sent a live value for a key that it does not
     /// replicate, as a hint holder or coordinator. Such a value could resurrect the key if it
     /// arrived after the key's tombstone was purged.
@@ -124,6 +126,7 @@ impl Node {
             rebuild_cursors: RebuildCursors::new(),
             rebuild_token: 0,
             rebuild_write_seq: None,
+            corrupt_records: disk.corrupt_records,
             value_forwarded_at: BTreeMap::new(),
             gc_cursor: None,
         };
@@ -134,12 +137,11 @@ impl Node {
         let replicas = |record: &Record| config.layout.preference_list(&record.key).replicas.into();
         let replicas: Vec<Rc<[NodeId]>> = records.iter().map(replicas).collect();
         let (records, hints, replicas_by_record) = (records.into(), hints.into(), replicas.into());
-        let wiped = disk.wiped;
         ctx.trace(QuorumEvent::Booted(Box::new(BootState {
             records,
             hints,
             replicas_by_record,
-            wiped,
+            needs_rebuild: disk.needs_rebuild(),
         })));
         node.start_gossip(ctx);
         node.schedule_handoff(ctx);
@@ -319,7 +321,7 @@ impl Node {
                 records.iter().for_each(|record| self.mark_unsynced(record.key.position()));
             }
             Write::RemoveKey(key) => self.mark_unsynced(key.position()),
-            Write::Hint(_) | Write::RemoveHint { .. } | Write::RebuildComplete => {}
+            Write::Hint(_) | Write::RemoveHint { .. } | Write::RebuildComplete { .. } => {}
         }
         ctx.persist(write);
     }

@@ -24,7 +24,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_quorum::{Actor, ConsistencyLevel, Dot, VersionVector};
 use shardlab_runtime::client::{
     self, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router,
@@ -58,6 +58,7 @@ pub struct QuorumRouteState {
     context: VersionVector,
     /// A delete that must first read the key to obtain its causal context.
     needs_read: bool,
+    started_at: Time,
     attempts: u32,
     /// Preference-list index at which coordinator selection starts.
     first_replica_index: u32,
@@ -306,6 +307,7 @@ impl Router for QuorumRouter {
             cell,
             context,
             needs_read,
+            started_at: ctx.now,
             attempts: 0,
             first_replica_index,
             scan,
@@ -313,7 +315,8 @@ impl Router for QuorumRouter {
     }
 
     /// Tries coordinators in rotation: local replicas, remote replicas, then fallback nodes for
-    /// sloppy or `ANY` operations.
+    /// sloppy or `ANY` operations. The last retry before the deadline goes to all nodes that have
+    /// not been tried, so that an operation does not fail while one of them could complete it.
     fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
         let ([Op { key, .. }], route) = (&operation.ops, &operation.route_state);
         let QuorumRouterConfig { layout, sloppy, region, .. } = &self.config.router;
@@ -335,15 +338,20 @@ impl Router for QuorumRouter {
         if route.level == Some(ConsistencyLevel::Any) || *sloppy && !is_local_level {
             candidates.extend(preference.fallbacks);
         }
-        let coordinator = candidates[route.attempts as usize % candidates.len()];
-        if let Some(scan) = &route.scan {
-            return ctx.send(
-                coordinator,
-                Message::Scan { op, from: scan.from.clone(), count: scan.remaining_rows },
-            );
-        }
+        let attempt = route.attempts as usize;
+        let next_timeout = ctx.now.since(route.started_at) + self.config.timeout;
+        let is_last_retry =
+            attempt > 0 && next_timeout + self.config.timeout > self.config.deadline;
+        let coordinators = if is_last_retry && attempt < candidates.len() {
+            &candidates[attempt..]
+        } else {
+            core::slice::from_ref(&candidates[attempt % candidates.len()])
+        };
         let (key, level) = (key.clone(), route.level);
         let message = match &route.cell {
+            None if let Some(scan) = &route.scan => {
+                Message::Scan { op, from: scan.from.clone(), count: scan.remaining_rows }
+            }
             None => Message::Get { op, key, level },
             // Hints do not serve reads, so `ANY` becomes `ONE`.
             Some(_) if route.needs_read => {
@@ -357,7 +365,9 @@ impl Router for QuorumRouter {
                 Message::Put(Box::new(PutRequest { op, key, cell, dot, context, level }))
             }
         };
-        ctx.send(coordinator, message);
+        for coordinator in coordinators {
+            ctx.send(*coordinator, message.clone());
+        }
     }
 
     fn handle_message(

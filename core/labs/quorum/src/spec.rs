@@ -15,6 +15,7 @@ use shardlab_runtime::lab::MAX_NODES;
 
 const MAX_REPLICAS: u64 = 8;
 const DEFAULT_SUSPECT_ROUNDS: u32 = 10;
+const DEFAULT_HINT_TTL: Duration = Duration::seconds(8);
 const MIN_DURATION: Duration = Duration::millis(10);
 
 /// Minimum `gc_grace`, as a multiple of `quorum_timeout`. An operation in flight can still write an
@@ -40,8 +41,8 @@ pub struct Spec {
     pub anti_entropy_interval: Option<Duration>,
     /// Minimum tombstone lifetime.
     pub gc_grace: Duration,
-    /// Lifetime of hints. Ignored if `sloppy` is set; see `effective_hint_ttl`.
-    pub hint_ttl: Duration,
+    /// Lifetime of hints, if the scenario states one; see `effective_hint_ttl`.
+    pub hint_ttl: Option<Duration>,
     /// The most hints that one node stores.
     pub max_hints: u32,
     /// How long a coordinator waits for a replica before suspecting it is down (option `wait`).
@@ -64,7 +65,7 @@ impl Default for Spec {
             read_repair: true,
             anti_entropy_interval: Some(Duration::seconds(1)),
             gc_grace: Duration::seconds(10),
-            hint_ttl: Duration::seconds(8),
+            hint_ttl: None,
             max_hints: 10_000,
             quorum_timeout: Duration::millis(50),
             gossip_interval: None,
@@ -92,7 +93,9 @@ impl Spec {
     /// acknowledged write.
     #[must_use]
     pub fn effective_hint_ttl(&self) -> Duration {
-        if self.sloppy { Duration(u64::MAX) } else { self.hint_ttl }
+        // Hints must expire before tombstones (see `validate`), so the default leaves a 20 % margin.
+        let default = DEFAULT_HINT_TTL.min(self.gc_grace.scaled(80));
+        if self.sloppy { Duration(u64::MAX) } else { self.hint_ttl.unwrap_or(default) }
     }
 
     /// Parses one option or the node count.
@@ -144,13 +147,11 @@ impl Spec {
                 reader.next_token();
                 reader.accept("keep");
                 self.gc_grace = parse_duration(reader, "a tombstone lifetime")?;
-                // Hints must expire first (see `validate`); leave a 20 % margin.
-                self.hint_ttl = self.hint_ttl.min(Duration(self.gc_grace.0 * 4 / 5));
             }
             "hints" => {
                 reader.next_token();
                 reader.accept("keep");
-                self.hint_ttl = parse_duration(reader, "a hint lifetime")?;
+                self.hint_ttl = Some(parse_duration(reader, "a hint lifetime")?);
             }
             "wait" => {
                 reader.next_token();
@@ -244,7 +245,7 @@ impl Spec {
         if self.suspect_rounds.is_some() && self.gossip_interval.is_none() {
             return reader.fail(String::from("`suspect-rounds` requires `gossip 100ms`"));
         }
-        if self.hint_ttl >= self.gc_grace {
+        if self.hint_ttl.is_some_and(|ttl| ttl >= self.gc_grace) {
             return reader.fail(String::from(
                 "hints must expire before tombstones; otherwise a hint could resurrect a deleted \
                  value",
@@ -308,7 +309,7 @@ mod tests {
             (spec.anti_entropy_interval, spec.gc_grace),
             (Some(Duration::seconds(5)), Duration::seconds(4))
         );
-        assert!(spec.hint_ttl < spec.gc_grace);
+        assert!(Spec { sloppy: false, ..spec }.effective_hint_ttl() < spec.gc_grace);
         assert_eq!(spec.quorum_timeout, Duration::millis(20));
         let config =
             spec.node_config(Rc::new(Layout::new(&[], /* replicas */ 3)), &[Bug::DropHints]);

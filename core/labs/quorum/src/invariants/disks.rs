@@ -49,7 +49,7 @@ impl QuorumChecker {
     /// Applies a destructive `change` to every key, and records which copies of acknowledged and
     /// pending writes it destroyed.
     ///
-    /// `loss_detected` is true if the node knows that it lost data, as after a disk wipe. It then
+    /// `loss_detected` is true if the node knows that it lost data, as after a wipe or corruption. It then
     /// refuses reads until it has rebuilt, so quorums still intersect while one copy survives. An
     /// undetected loss is worse, because the node answers reads without the write. It therefore
     /// shrinks the write's `quorum`: the checker's record of the copies that reads can rely on.
@@ -132,9 +132,9 @@ impl QuorumChecker {
         }
     }
 
-    /// Reconciles the checker's state with the `records` and `hints` (each with its ID) that a node
-    /// found on its disk at startup. Anything missing counts as lost.
-    pub(super) fn on_boot(
+    /// Reconciles the checker's state with the `records` and `hints` (each with its ID) on a
+    /// node's disk, at startup or after a fault. Anything missing counts as lost.
+    pub(super) fn reconcile_with_disk(
         &mut self,
         node: NodeId,
         (records, hints): (&[Record], &[(u64, Record)]),

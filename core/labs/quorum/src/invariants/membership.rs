@@ -67,6 +67,10 @@ impl MembershipChecker {
         !self.views.is_empty() || !self.down.is_empty()
     }
 
+    pub(super) fn are_all_down(&self) -> bool {
+        self.views.is_empty() && !self.down.is_empty()
+    }
+
     pub(super) fn suspicions(&self) -> u64 {
         self.suspicions
     }

@@ -130,6 +130,7 @@ impl Node {
         if hint_ids.is_empty() {
             return;
         }
+        self.in_flight_hints.retain(|_, hint_id| !hint_ids.contains(hint_id));
         for hint_id in &hint_ids {
             self.hints.remove(*hint_id);
             self.persist(Write::RemoveHint { hint_id: *hint_id }, ctx);

@@ -1,10 +1,13 @@
-//! Rebuilds a wiped replica from its peers, page by page, before it serves reads.
+//! Rebuilds a wiped or corrupted replica from its peers, page by page, before it serves reads.
 //!
 //! A write may survive on just one of its W replicas. If a wiped replica answered at once, it could
 //! form a read quorum with replicas that never had the write. It therefore refuses reads of a key
 //! until all other replicas have sent their records, including expired tombstones. Pages count only
 //! for the incarnation that requested them. Cassandra has operators replace the node, which streams
 //! before serving; Dynamo and Riak answer immediately.
+//!
+//! A corrupt record is the same loss on a smaller scale. Its key cannot be trusted either, so the
+//! node keeps its other records but rebuilds in the same way.
 //!
 //! Every disk starts with an initialization marker that a wipe removes (`disk.wiped`). This
 //! distinguishes a wiped node from a new, empty one. The marker is preinstalled because writing it
@@ -27,13 +30,17 @@ const RECORDS_PER_PAGE: usize = 256;
 pub(super) type RebuildCursors = BTreeMap<NodeId, u64>;
 
 impl Node {
-    /// Does nothing unless the disk was wiped.
+    /// Does nothing unless the disk was wiped or corrupted.
     pub(super) fn start_rebuild(&mut self, disk: &Durable, ctx: &mut ProcessContext<'_>) {
-        if !disk.wiped {
+        if !disk.needs_rebuild() {
             return;
         }
         let peers = self.config.layout.nodes().filter(|node| *node != ctx.id);
         self.rebuild_cursors = peers.map(|node| (node, 0)).collect();
+        if self.rebuild_cursors.is_empty() {
+            // A node without peers has no pages to wait for.
+            self.rebuild_write_seq = Some(self.writes_issued);
+        }
         self.rebuild_token = self.next_token();
         self.request_rebuild_pages(ctx);
     }
@@ -60,7 +67,7 @@ impl Node {
             }
             Some(_) => {
                 self.rebuild_write_seq = None;
-                self.persist(Write::RebuildComplete, ctx);
+                self.persist(Write::RebuildComplete { corrupt_records: self.corrupt_records }, ctx);
             }
             None => {}
         }

@@ -9,7 +9,8 @@ use super::*;
 fn tombstones_are_purged_without_resurrection() {
     let grace = Duration::seconds(2);
     for lww in [false, true] {
-        let spec = Spec { lww, gc_grace: grace, hint_ttl: Duration::seconds(1), ..default_spec() };
+        let spec =
+            Spec { lww, gc_grace: grace, hint_ttl: Some(Duration::seconds(1)), ..default_spec() };
         let mut cluster = TestCluster::new(7, 3, spec, &[]);
         for number in 0..10 {
             cluster.put(0, &format!("k{number}"), "v");
@@ -101,7 +102,7 @@ fn unacked_delete_does_not_drop_hint_of_acked_write() {
         read_repair: false,
         ..default_spec()
     };
-    let spec = Spec { gc_grace: grace, hint_ttl: Duration::millis(500), ..spec };
+    let spec = Spec { gc_grace: grace, hint_ttl: Some(Duration::millis(500)), ..spec };
     let mut cluster = TestCluster::new(25, 4, spec, &[]);
     let replicas = cluster.replicas("x");
     cluster.crash(replicas[1]);

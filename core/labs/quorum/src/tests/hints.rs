@@ -141,7 +141,7 @@ fn hints_counted_toward_write_quorum_never_expire_or_resurrect_deleted_keys() {
         gc_grace: grace,
         ..default_spec()
     };
-    let spec = Spec { hint_ttl: Duration::seconds(1), ..spec };
+    let spec = Spec { hint_ttl: Some(Duration::seconds(1)), ..spec };
     let mut cluster = TestCluster::new(19, 6, spec, &[]);
     let replicas = cluster.replicas("x");
     for replica in &replicas {

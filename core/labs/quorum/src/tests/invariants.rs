@@ -143,7 +143,7 @@ impl CheckerFixture {
                 records,
                 hints,
                 replicas_by_record,
-                wiped: true,
+                needs_rebuild: true,
             })),
         );
     }
@@ -256,7 +256,12 @@ fn preloaded_records_are_checked() {
             NodeId(node),
             Time(at_micros),
             /* seq */ 1,
-            &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas_by_record, wiped })),
+            &QuorumEvent::Booted(Box::new(BootState {
+                records,
+                hints,
+                replicas_by_record,
+                needs_rebuild: wiped,
+            })),
         );
     };
     let mut checker = QuorumChecker::default();
@@ -450,7 +455,7 @@ fn local_quorums_intersect_within_region() {
             records,
             hints,
             replicas_by_record,
-            wiped: false,
+            needs_rebuild: false,
         })),
     );
     fixture.emit(

@@ -1,7 +1,10 @@
 //! Integration tests of `shardlab-lab-quorum`.
 
 mod dynamo;
+mod evidence;
+mod faults;
 mod gossip;
+mod options;
 mod pbs; // Probabilistically bounded staleness (Bailis et al., 2012).
 mod regressions;
 mod swarm;

@@ -58,6 +58,7 @@ at 1020ms restart c1
 at 1025ms partition c1 -> n1 n2 n3
 at 1030ms c1: put y two
 at 3s    heal
+at 4s    c2: put z three
 at 5s    c2: get y
 expect   failed = 1
 expect   linearizable

@@ -84,7 +84,7 @@ impl SwarmRun {
             hinted_handoff: rng.bernoulli(800_000),
             anti_entropy_interval: Some(Duration::millis(300)),
             gc_grace: Duration::seconds(2),
-            hint_ttl: Duration::millis(1_500),
+            hint_ttl: Some(Duration::millis(1_500)),
             max_hints: 40,
             // The read quorum R: a majority (`None`) with probability 4/6; 1 and 3 with 1/6 each.
             read: [None, Some(1), Some(3)][rng.below(6).saturating_sub(3) as usize],
