@@ -13,6 +13,7 @@ title    A stale read
 seed     7
 end      9s
 ring     3 nodes, 64 vnodes, 3 replicas
+bug      no-lease
 at 1s    c1: put \"x\" 1
 at 1.2s  c3: put \"y\" 1
 at 1.5s  c2: get \"x\"

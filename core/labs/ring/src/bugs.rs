@@ -11,6 +11,8 @@ pub enum Bug {
     DropEarly,
     /// The controller never persists its map, and so restarts with the initial one.
     VolatileMap,
+    /// An owner answers reads from its own copy, although it may have been taken out of service.
+    NoLease,
 }
 
 /// Each bug with its scenario keyword and description.
@@ -19,4 +21,5 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     (Bug::NoForward, "no-forward", "writes during a migration are not forwarded to the next owner"),
     (Bug::DropEarly, "drop-early", "an owner deletes a key as soon as it has sent it"),
     (Bug::VolatileMap, "volatile-map", "the controller keeps the shard map only in memory"),
+    (Bug::NoLease, "no-lease", "an owner answers reads without a lease or a check of its map"),
 ];

@@ -19,7 +19,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::{NodeId, Role};
+use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Owners;
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_runtime::client::{Op, OpKind};
@@ -37,19 +37,32 @@ use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::PowerState;
 use shardlab_storage::{Batch, Key};
 
+const CONTROLLER_NAME: &str = "controller";
+
 #[derive(Clone, Debug)]
 pub struct RingCluster {
     pub controller: NodeId,
     /// The initial cluster map.
     pub cluster_map: SharedClusterMap,
     pub bugs: Rc<Vec<Bug>>,
+    suspect_after: Duration,
+    client_deadline: Duration,
 }
 
 impl RingCluster {
     fn storage_config(&self, member: Member, cluster_map: SharedClusterMap) -> Config {
         let (controller, bugs) = (self.controller, self.bugs.clone());
         let Member { name, weight, failure_domain, .. } = member;
-        let config = StorageConfig { controller, name, weight, failure_domain, cluster_map, bugs };
+        let config = StorageConfig {
+            controller,
+            name,
+            weight,
+            failure_domain,
+            cluster_map,
+            bugs,
+            suspect_after: self.suspect_after,
+            client_deadline: self.client_deadline,
+        };
         Config::Storage(Rc::new(config))
     }
 }
@@ -81,6 +94,10 @@ impl Capabilities for Spec {
         common.strategy.keyword()
     }
 
+    fn named_servers(&self) -> Vec<String> {
+        alloc::vec![String::from(CONTROLLER_NAME)]
+    }
+
     fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
         common.replicas
     }
@@ -104,7 +121,7 @@ impl Setup for Spec {
         let common = builder.cluster().common.clone();
         let strategy = Rc::new(common.strategy);
         let bugs = builder.bugs().collect();
-        let controller = builder.register_node("controller", Role::Controller);
+        let controller = builder.register_node(CONTROLLER_NAME, Role::Controller);
         let mut members = Vec::new();
         for number in 1..=common.nodes {
             let short_name = format!("n{number}");
@@ -126,7 +143,14 @@ impl Setup for Spec {
             // The lowest timestamp that a write under this map may have.
             version_floor: 0,
         });
-        let state = RingCluster { controller, cluster_map, bugs: Rc::new(bugs) };
+        let (_, client_deadline) = common.timeout_and_deadline;
+        let state = RingCluster {
+            controller,
+            cluster_map,
+            bugs: Rc::new(bugs),
+            suspect_after: self.suspect_after,
+            client_deadline,
+        };
         let cluster_map = &state.cluster_map;
         let is_volatile = state.bugs.contains(&Bug::VolatileMap);
         let config =

@@ -13,7 +13,8 @@
 //!
 //! Invariant: a map is durable before any node learns of it.
 
-use super::machine::{Process, ProcessContext};
+use super::incarnation;
+use super::machine::{Durable, Process, ProcessContext};
 use super::map::{
     ClusterMap, Member, MigrationPhase, OwnershipMap, RingMemberStatus, SharedClusterMap,
     TopologyTask,
@@ -47,11 +48,19 @@ pub struct ControllerState {
     tasks: VecDeque<TopologyTask>,
     /// Nodes that were decommissioned and must not rejoin automatically.
     retired: BTreeSet<NodeId>,
+    /// The epoch that activated the latest task concerning each node, or the partition table for
+    /// `None`. A request that was sent under an earlier map may be a duplicate of that task.
+    last_change_epochs: BTreeMap<Option<NodeId>, u32>,
 }
 
 impl ControllerState {
     fn initial(cluster_map: &SharedClusterMap) -> Self {
-        Self { cluster_map: cluster_map.clone(), tasks: VecDeque::new(), retired: BTreeSet::new() }
+        Self {
+            cluster_map: cluster_map.clone(),
+            tasks: VecDeque::new(),
+            retired: BTreeSet::new(),
+            last_change_epochs: BTreeMap::new(),
+        }
     }
 
     /// Adds a task to the on-disk state of a controller that is down.
@@ -92,6 +101,14 @@ impl ControllerState {
 #[derive(Clone, Debug)]
 struct NodeLiveness {
     last_seen: Time,
+    /// When the node sent its latest acknowledgement, by its own clock. Heartbeats echo this time
+    /// as a promise not to suspect the node until `suspect_after` later.
+    lease_start: Time,
+    was_suspected_while_streaming: bool,
+    /// The number of times that the node proved alive after a suspicion had aborted a task. Each
+    /// doubles its timeout until the queue is empty, so that the task ends even if sending a single
+    /// item delays heartbeats for longer than `suspect_after` (Chandra and Toueg, 1996).
+    timeout_doublings: u32,
     /// Changes when the node restarts; 0 until the node has reported it.
     incarnation: u64,
     /// Changes when the node's disk is wiped.
@@ -117,14 +134,19 @@ pub struct Controller {
 /// Further tasks are dropped while the queue is full.
 const MAX_TASKS: usize = 256;
 
+const MAX_TIMEOUT_DOUBLINGS: u32 = 8;
+
 impl Controller {
     pub fn boot(
         config: &Rc<ControllerConfig>,
-        persistent: Option<&ControllerState>,
+        durable: &Durable,
         ctx: &mut ProcessContext<'_>,
     ) -> Self {
-        let persistent =
-            persistent.cloned().unwrap_or_else(|| ControllerState::initial(&config.cluster_map));
+        let persistent = durable
+            .controller_state
+            .as_deref()
+            .cloned()
+            .unwrap_or_else(|| ControllerState::initial(&config.cluster_map));
         let mut controller = Self {
             config: config.clone(),
             persistent,
@@ -133,6 +155,13 @@ impl Controller {
             blocked_tasks: Vec::new(),
             all_caught_up: false,
         };
+        if durable.was_wiped {
+            // Starting over from the initial map would reuse epochs and assign keys to nodes that
+            // no longer hold them. Without a controller, the nodes keep serving under their maps.
+            ctx.trace(RingEvent::ClusterMapLost);
+            ctx.halt();
+            return controller;
+        }
         for member in controller.persistent.cluster_map.ownership.members().to_vec() {
             controller.liveness_mut(member.node, ctx.now);
         }
@@ -154,6 +183,9 @@ impl Controller {
     fn liveness_mut(&mut self, node: NodeId, now: Time) -> &mut NodeLiveness {
         self.liveness.entry(node).or_insert_with(|| NodeLiveness {
             last_seen: now,
+            lease_start: Time::ZERO,
+            was_suspected_while_streaming: false,
+            timeout_doublings: 0,
             incarnation: 0,
             disk_id: 0,
             name: None,
@@ -194,6 +226,8 @@ impl Controller {
             // a map that a controller crash could roll back.
             ctx.fence();
         }
+        let (epoch_before, queue_len_before) =
+            (self.persistent.cluster_map.epoch, self.persistent.tasks.len());
         match input {
             Input::WriteFailed(_) => ctx.halt(),
             Input::Timer(_) => self.detect_failures(ctx),
@@ -217,10 +251,31 @@ impl Controller {
                 self.advance(ctx);
             }
         }
+        // Publishing a map saves the queue too. A task that has to wait must also survive a crash.
+        let has_published = self.persistent.cluster_map.epoch != epoch_before;
+        if !has_published && self.persistent.tasks.len() > queue_len_before {
+            self.save(ctx);
+        }
+    }
+
+    fn save(&self, ctx: &mut ProcessContext<'_>) {
+        if !self.config.is_volatile {
+            ctx.persist(Write::ControllerState(Rc::new(self.persistent.clone())));
+        }
+    }
+
+    /// Whether a later incarnation of `node` is known, so that a message from this one is outdated.
+    fn is_superseded(&self, node: NodeId, sender_incarnation: u64) -> bool {
+        let member = self.persistent.cluster_map.ownership.member(node);
+        let in_map = member.map_or(0, |member| member.incarnation);
+        let last_heard = self.liveness.get(&node).map_or(0, |liveness| liveness.incarnation);
+        incarnation::precedes(sender_incarnation, in_map.max(last_heard))
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
+            Message::Hello(hello) if self.is_superseded(from, hello.incarnation) => {}
+            Message::HeartbeatAck { incarnation, .. } if self.is_superseded(from, incarnation) => {}
             Message::Hello(hello) => {
                 let Hello { name, weight, failure_domain, incarnation, first_boot, disk_id } =
                     *hello;
@@ -230,16 +285,24 @@ impl Controller {
                 // Detect a restart before sending a map that lists the node as serving.
                 self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
                 let is_member = self.persistent.cluster_map.ownership.member(from).is_some();
-                if !is_member && !self.persistent.retired.contains(&from) {
+                if !is_member && !self.persistent.is_leaving_or_retired(from) {
                     self.enqueue(TopologyTask::Join { node: from, weight });
                 }
                 // A joining node needs the map too: if its disk has old keys, it sends them to
                 // their owners.
                 ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
             }
-            Message::RequestTask(task) => self.enqueue(task),
-            Message::HeartbeatAck { epoch, incarnation, first_boot, disk_id } => {
+            Message::RequestTask { task, epoch } => {
+                // The node repeats its request under the newer map if the change is still missing.
+                let last_change = self.persistent.last_change_epochs.get(&task.node());
+                if last_change.is_none_or(|last_change| epoch >= *last_change) {
+                    self.enqueue(*task);
+                }
+            }
+            Message::HeartbeatAck { epoch, incarnation, first_boot, disk_id, sent_at } => {
                 self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
+                let liveness = self.liveness_mut(from, ctx.now);
+                liveness.lease_start = liveness.lease_start.max(sent_at);
                 if epoch < self.persistent.cluster_map.epoch {
                     ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
                 }
@@ -305,7 +368,9 @@ impl Controller {
         nodes.sort();
         nodes.dedup();
         for node in nodes {
-            ctx.send(node, Message::Heartbeat { epoch: cluster_map.epoch });
+            let lease_start =
+                self.liveness.get(&node).map_or(Time::ZERO, |liveness| liveness.lease_start);
+            ctx.send(node, Message::Heartbeat { epoch: cluster_map.epoch, lease_start });
         }
     }
 
@@ -314,9 +379,11 @@ impl Controller {
         for member in cluster_map.ownership.members() {
             let last_seen = self.liveness_mut(member.node, ctx.now).last_seen;
             let since_heartbeat = ctx.now.since(last_seen);
-            if since_heartbeat > self.config.suspect_after
+            if self.is_unresponsive(member.node, ctx.now)
                 && member.status != RingMemberStatus::Suspected
             {
+                self.liveness_mut(member.node, ctx.now).was_suspected_while_streaming =
+                    cluster_map.phase == MigrationPhase::Streaming;
                 ctx.trace(RingEvent::Suspected(member.node));
                 let status = RingMemberStatus::Suspected;
                 self.update_member(Member { status, ..member.clone() }, ctx);
@@ -357,9 +424,11 @@ impl Controller {
     }
 
     fn is_unresponsive(&self, node: NodeId, now: Time) -> bool {
-        self.liveness
-            .get(&node)
-            .is_none_or(|liveness| now.since(liveness.last_seen) > self.config.suspect_after)
+        self.liveness.get(&node).is_none_or(|liveness| {
+            let timeout =
+                self.config.suspect_after.0.saturating_mul(1 << liveness.timeout_doublings);
+            now.since(liveness.last_seen) > Duration(timeout)
+        })
     }
 
     /// Marks `node` as alive. A member that was suspected, has restarted or has a new disk starts
@@ -377,6 +446,10 @@ impl Controller {
         // `is_incarnation` matches to any heartbeat with `first_boot` set. The previous heartbeat
         // has the real incarnation, so compare with that too.
         let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
+        if core::mem::take(&mut liveness.was_suspected_while_streaming) && !restarted {
+            liveness.timeout_doublings =
+                (liveness.timeout_doublings + 1).min(MAX_TIMEOUT_DOUBLINGS);
+        }
         (liveness.last_seen, liveness.incarnation, liveness.disk_id) =
             (ctx.now, incarnation, disk_id);
         let cluster_map = self.persistent.cluster_map.clone();
@@ -469,9 +542,7 @@ impl Controller {
         nodes.dedup();
         (self.persistent.cluster_map, self.all_caught_up) =
             (SharedClusterMap::new(cluster_map), false);
-        if !self.config.is_volatile {
-            ctx.persist(Write::ControllerState(Rc::new(self.persistent.clone())));
-        }
+        self.save(ctx);
         for node in nodes {
             ctx.send(node, Message::ClusterMap(self.persistent.cluster_map.clone()));
         }
@@ -500,6 +571,11 @@ impl Controller {
                     .clone()
                     .unwrap_or_else(|| cluster_map.ownership.clone());
                 self.pending_nodes = self.responsive_nodes(&cluster_map, ctx.now);
+                if let Some(task) = &cluster_map.task
+                    && *task != TopologyTask::CatchUp
+                {
+                    self.persistent.last_change_epochs.insert(task.node(), cluster_map.epoch + 1);
+                }
                 self.publish(
                     ClusterMap {
                         epoch: cluster_map.epoch + 1,
@@ -517,6 +593,11 @@ impl Controller {
                         self.persistent.retired.insert(*node);
                     }
                     ctx.trace(RingEvent::TaskCompleted(task.clone()));
+                }
+                if self.persistent.tasks.is_empty() {
+                    for liveness in self.liveness.values_mut() {
+                        liveness.timeout_doublings = 0;
+                    }
                 }
                 self.publish(
                     ClusterMap {
@@ -572,7 +653,7 @@ impl Controller {
         }
         // Returning members are either `ready` for repair or `waiting` for the `blockers`.
         // Blockers are the nodes without which a repair cannot proceed.
-        let recovery = readiness::plan_recovery(&cluster_map.ownership, &self.lost_nodes());
+        let recovery = readiness::plan_recovery(&cluster_map.ownership);
         self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
         if !recovery.waiting.is_empty() {
             self.report_blocked(TopologyTask::CatchUp, recovery.blockers, ctx);
@@ -591,15 +672,8 @@ impl Controller {
         };
         // Every serving node must send `Streamed`, even with nothing to stream. If one becomes
         // suspected instead, `update_member` aborts the task.
-        let serving_nodes = |map: &OwnershipMap| -> Vec<NodeId> {
-            map.members()
-                .iter()
-                .map(|member| member.node)
-                .filter(|node| map.serves(*node))
-                .collect()
-        };
         self.pending_nodes =
-            serving_nodes(&cluster_map.ownership).into_iter().chain(serving_nodes(&next)).collect();
+            cluster_map.ownership.serving_members().chain(next.serving_members()).collect();
         let streaming_map = ClusterMap {
             epoch: cluster_map.epoch + 1,
             ownership: cluster_map.ownership.clone(),
@@ -672,18 +746,18 @@ impl Controller {
                 map.member(*node).map(|member| map.without_member(member.node))?
             }
             TopologyTask::RemoveFailed(node) => {
-                let next = map.member(*node).map(|member| map.without_member(member.node))?;
-                let target = alloc::vec![*node];
+                let target = alloc::vec![map.member(*node)?.node];
+                let next = map.without_failed_members(&target);
                 if readiness::blocking_nodes(map, &next, &target).is_empty() {
                     return Some((next, target));
                 }
                 // Lost nodes that are the only owners of a key would block each other's
-                // replacement, so remove all of them in one task.
-                let lost = self.lost_nodes();
-                return Some((
-                    lost.iter().fold(map.clone(), |map, node| map.without_member(*node)),
-                    lost,
-                ));
+                // replacement, so one task removes all of them. It also removes the members that
+                // cannot catch up without them, which then join again.
+                let mut lost = self.lost_nodes();
+                lost.retain(|node| map.member(*node).is_some());
+                lost.extend(readiness::plan_recovery(map).waiting);
+                return Some((map.without_failed_members(&lost), lost));
             }
             TopologyTask::Edit(edit) => map.edited(edit)?,
             TopologyTask::CatchUp => return None,

@@ -54,9 +54,11 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             format!("batch {request_id}: {}", pluralize(batch.items.len(), "key"))
         }
         Message::BatchAck { request_id, .. } => format!("ack batch {request_id}"),
-        Message::RequestTask(task) => format!("request task: {}", task_text(task, nodes)),
+        Message::RequestTask { task, .. } => format!("request task: {}", task_text(task, nodes)),
         Message::HeartbeatAck { epoch, .. } => format!("{kind}, epoch {epoch}"),
-        Message::Heartbeat { epoch } => format!("{kind}, epoch {epoch}"),
+        Message::Heartbeat { epoch, .. } | Message::ConfirmEpoch { epoch, .. } => {
+            format!("{kind}, epoch {epoch}")
+        }
         Message::Streamed { epoch } | Message::MapAdopted { epoch } => {
             format!("{kind}, epoch {epoch}")
         }
@@ -67,9 +69,10 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::OfferReply { missing, .. } => {
             format!("{} of the offered keys missing", missing.len())
         }
-        Message::ReplicateAck { .. } | Message::Hello(_) | Message::GetClusterMap => {
-            String::from(kind)
-        }
+        Message::ReplicateAck { .. }
+        | Message::EpochConfirmed { .. }
+        | Message::Hello(_)
+        | Message::GetClusterMap => String::from(kind),
     }
 }
 
@@ -188,6 +191,11 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
         RingEvent::Recovered(node) => {
             (TimelineLane::Protocol, "recovered", format!("{} is responding again", name(*node)))
         }
+        RingEvent::ClusterMapLost => (
+            TimelineLane::Protocol,
+            "map-lost",
+            String::from("cannot start: its disk held the only authoritative cluster map"),
+        ),
     };
     EventDescription::new(lane, kind, text)
 }
@@ -224,6 +232,7 @@ pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<(&'static str, Node
         )
         | RingEvent::Stored(_)
         | RingEvent::BatchStored(_)
+        | RingEvent::ClusterMapLost
         | RingEvent::KeysDropped(_) => return None,
     })
 }
@@ -236,6 +245,7 @@ pub fn marker(event: &RingEvent) -> TimelineMarker {
         | RingEvent::TaskStarted(TopologyTask::Join { .. } | TopologyTask::Leave(_))
         | RingEvent::Suspected(_)
         | RingEvent::Recovered(_)
+        | RingEvent::ClusterMapLost
         | RingEvent::TaskBlocked { .. } => TimelineMarker::Plain,
         RingEvent::TaskStarted(
             TopologyTask::Weight { .. }

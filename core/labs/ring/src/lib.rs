@@ -11,8 +11,8 @@
 //! immediately and reject replication from older epochs, so no write is acknowledged under a map
 //! that its owners have replaced.
 //!
-//! Limitations: the controller is a single machine rather than a consensus group, and reads query
-//! one owner, so they may be stale during a partition.
+//! A read asks one owner, which answers under a lease from the controller or after checking its
+//! epoch with the other owners. The controller is a single machine rather than a consensus group.
 //!
 //! Invariant: each node is a state machine (`Process`) that sees only its own inputs, never another
 //! node's state, the simulator or the trace.
@@ -24,6 +24,7 @@ pub mod bugs;
 pub mod build;
 pub mod controller;
 pub mod display;
+mod incarnation;
 pub mod inspect;
 pub mod invariants;
 pub mod keywords;

@@ -7,6 +7,7 @@ use super::controller::{Controller, ControllerConfig, ControllerState};
 use super::message::{Batch, Message, Reply, Request, RingEvent, Timer, Write};
 use super::router::{ClientConfig, RingRouter};
 use super::storage::{Storage, StorageConfig};
+use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
@@ -19,7 +20,7 @@ pub(super) type ProcessContext<'a> = Context<'a, Process>;
 /// A node of the ring lab, in one of its three roles.
 #[derive(Clone, Debug)]
 pub enum Process {
-    Storage(Storage),
+    Storage(Box<Storage>),
     Controller(Controller),
     Client(Client<RingRouter>),
 }
@@ -50,6 +51,8 @@ pub const INITIAL_DISK_ID: u64 = 1;
 pub struct Durable {
     pub disk: Disk,
     pub controller_state: Option<Rc<ControllerState>>,
+    /// The disk was erased. A real controller would detect this by a missing initialization marker.
+    pub was_wiped: bool,
 }
 
 impl Disk {
@@ -85,10 +88,10 @@ impl Machine for Process {
 
     fn boot(config: &Config, durable: &Durable, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Storage(config) => Self::Storage(Storage::boot(config, &durable.disk, ctx)),
-            Config::Controller(config) => {
-                Self::Controller(Controller::boot(config, durable.controller_state.as_deref(), ctx))
+            Config::Storage(config) => {
+                Self::Storage(Box::new(Storage::boot(config, &durable.disk, ctx)))
             }
+            Config::Controller(config) => Self::Controller(Controller::boot(config, durable, ctx)),
             Config::Client(config) => Self::Client(Client::boot(config, ctx)),
         }
     }
@@ -123,6 +126,10 @@ impl Machine for Process {
             Self::Controller(controller) => controller.step(input, ctx),
             Self::Client(client) => client.step(input, ctx),
         }
+    }
+
+    fn wiped_disk(_: &Config) -> Durable {
+        Durable { was_wiped: true, ..Durable::default() }
     }
 
     /// The part of `write` that reaches the disk if the node crashes in the middle of it.

@@ -4,6 +4,8 @@
 //! *owners* are the members that should hold its replicas. To *stream* is to copy keys to new or
 //! returning owners. The *table* is the explicit partition assignment that some strategies keep.
 
+mod stranded;
+
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -13,6 +15,7 @@ use shardlab_base::hash::{Prehashed, StableHasher};
 use shardlab_placement::failure_domain::{FailureDomain, spread_replicas};
 use shardlab_placement::{HashedKey, NodeSpec, Owners, Placement, PlacementMap, Strategy};
 use shardlab_storage::Key;
+use stranded::ForcedRemoval;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
@@ -85,6 +88,8 @@ pub struct OwnershipMap {
     history_hash: u64,
     /// Whether any member has an explicit rack or region.
     rack_aware: bool,
+    /// The removals whose keys may still be stranded on the removed nodes.
+    forced_removals: Vec<ForcedRemoval>,
 }
 
 #[must_use]
@@ -111,6 +116,7 @@ impl OwnershipMap {
             placement,
             history_hash: 0,
             rack_aware,
+            forced_removals: Vec::new(),
         }
     }
 
@@ -159,6 +165,7 @@ impl OwnershipMap {
         map.history_hash = StableHasher::of(&(self.history_hash, "with", &member));
         Rc::make_mut(&mut map.placement).join(&placement_node(&member));
         map.rack_aware |= member.failure_domain != FailureDomain::default();
+        map.release_keys_of(member.node);
         map.members.retain(|other| other.node != member.node);
         let index = map.members.partition_point(|other| other.node < member.node);
         map.members.insert(index, member);
@@ -234,6 +241,10 @@ impl OwnershipMap {
     #[must_use]
     pub fn serves(&self, node: NodeId) -> bool {
         self.member(node).is_some_and(Member::serves)
+    }
+
+    pub fn serving_members(&self) -> impl Iterator<Item = NodeId> {
+        self.members.iter().filter(|member| member.serves()).map(|member| member.node)
     }
 
     /// The effective replication factor, which is below `replicas` if too few nodes can own keys.

@@ -17,7 +17,7 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
-use shardlab_base::{MessageClass, NodeId};
+use shardlab_base::{MessageClass, NodeId, Time};
 use shardlab_placement::failure_domain::FailureDomain;
 use shardlab_runtime::client::ScanRows;
 use shardlab_runtime::client::workload::Workload;
@@ -33,13 +33,23 @@ pub struct Hello {
     /// Relative capacity, in hundredths.
     pub weight: u32,
     pub failure_domain: FailureDomain,
-    /// Random ID chosen at startup.
+    /// Identifies this boot of the node.
     pub incarnation: u64,
     /// True only on the first boot of a node in the initial cluster map. The controller detects a
     /// restart by a changed `incarnation`, but that map was made before the node chose one.
     pub first_boot: bool,
     /// Changes when the disk is wiped.
     pub disk_id: u64,
+}
+
+/// Identifies a client's write across retries and duplicates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct WriteId {
+    pub client: NodeId,
+    /// When the client started the write, by its monotonic clock.
+    pub started_at: Time,
+    /// The client's operation ID.
+    pub op: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -51,7 +61,9 @@ pub enum Message {
     },
     /// Client to owner, which assigns the version.
     Put {
-        op: u32,
+        id: WriteId,
+        /// The epoch of the client's map.
+        epoch: u32,
         item: Rc<Item>,
     },
     Response {
@@ -68,6 +80,7 @@ pub enum Message {
     Replicate {
         request_id: u32,
         epoch: u32,
+        id: WriteId,
         item: Rc<Item>,
     },
     /// The item is durable.
@@ -84,14 +97,22 @@ pub enum Message {
     BatchAck {
         request_id: u32,
         epoch: u32,
+        /// When the batch arrived, by the receiver's clock. The sender paces its stream by this.
+        received_at: Time,
     },
     /// Storage node to controller. Boxed to keep `Message` small.
     Hello(Box<Hello>),
     /// Storage node to controller: asks for a topology change, such as the node's own departure.
-    RequestTask(TopologyTask),
+    RequestTask {
+        task: Box<TopologyTask>,
+        /// The epoch of the map in which the sender found the change missing.
+        epoch: u32,
+    },
     /// Controller to storage node.
     Heartbeat {
         epoch: u32,
+        /// The `sent_at` of the node's latest acknowledgement, from which its read lease runs.
+        lease_start: Time,
     },
     /// Repeats the identity from `Hello`, so that the controller detects restarts and wipes.
     HeartbeatAck {
@@ -99,6 +120,16 @@ pub enum Message {
         incarnation: u64,
         first_boot: bool,
         disk_id: u64,
+        /// By the sender's monotonic clock.
+        sent_at: Time,
+    },
+    /// An owner without a lease asks another whether `epoch` is still the newest that it has seen.
+    ConfirmEpoch {
+        request_id: u32,
+        epoch: u32,
+    },
+    EpochConfirmed {
+        request_id: u32,
     },
     ClusterMap(SharedClusterMap),
     /// Client to controller.
@@ -139,17 +170,17 @@ pub enum Message {
 
 tagged!(Message {
     0 Get { op, key },
-    1 Put { op, item },
+    1 Put { id, epoch, item },
     2 Response { op, found },
     3 Rejected { op, cluster_map },
-    4 Replicate { request_id, epoch, item },
+    4 Replicate { request_id, epoch, id, item },
     5 ReplicateAck { request_id },
     6 Batch { request_id, epoch, batch },
-    7 BatchAck { request_id, epoch },
+    7 BatchAck { request_id, epoch, received_at },
     8 Hello(payload),
-    9 RequestTask(payload),
-    10 Heartbeat { epoch },
-    11 HeartbeatAck { epoch, incarnation, first_boot, disk_id },
+    9 RequestTask { task, epoch },
+    10 Heartbeat { epoch, lease_start },
+    11 HeartbeatAck { epoch, incarnation, first_boot, disk_id, sent_at },
     12 ClusterMap(payload),
     13 GetClusterMap,
     14 Streamed { epoch },
@@ -158,6 +189,8 @@ tagged!(Message {
     23 OfferReply { request_id, missing },
     24 Scan { op, epoch, from, count },
     25 ScanReply { op, epoch, rows },
+    26 ConfirmEpoch { request_id, epoch },
+    27 EpochConfirmed { request_id },
 });
 
 const HEADER_BYTES: u64 = 40;
@@ -187,11 +220,13 @@ impl Message {
                 Self::ReplicateAck { .. }
                 | Self::BatchAck { .. }
                 | Self::Hello(_)
-                | Self::RequestTask(_)
+                | Self::RequestTask { .. }
                 | Self::Heartbeat { .. }
                 | Self::HeartbeatAck { .. }
                 | Self::GetClusterMap
                 | Self::Streamed { .. }
+                | Self::ConfirmEpoch { .. }
+                | Self::EpochConfirmed { .. }
                 | Self::MapAdopted { .. } => 8,
             }
     }
@@ -210,7 +245,7 @@ impl Message {
             | Self::ReplicateAck { .. }
             | Self::BatchAck { .. }
             | Self::Hello(_)
-            | Self::RequestTask(_)
+            | Self::RequestTask { .. }
             | Self::Heartbeat { .. }
             | Self::HeartbeatAck { .. }
             | Self::ClusterMap(_)
@@ -218,6 +253,8 @@ impl Message {
             | Self::Streamed { .. }
             | Self::MapAdopted { .. }
             | Self::Offer { .. }
+            | Self::ConfirmEpoch { .. }
+            | Self::EpochConfirmed { .. }
             | Self::OfferReply { .. } => 0,
         }
     }
@@ -236,9 +273,11 @@ impl Message {
             Self::Batch { .. } => BATCH_KIND,
             Self::BatchAck { .. } => "batch-ack",
             Self::Hello(_) => "hello",
-            Self::RequestTask(_) => "request-task",
+            Self::RequestTask { .. } => "request-task",
             Self::Heartbeat { .. } => "heartbeat",
             Self::HeartbeatAck { .. } => "heartbeat-ack",
+            Self::ConfirmEpoch { .. } => "confirm-epoch",
+            Self::EpochConfirmed { .. } => "epoch-confirmed",
             Self::ClusterMap(_) => "cluster-map",
             Self::GetClusterMap => "get-cluster-map",
             Self::Streamed { .. } => "streamed",
@@ -258,16 +297,18 @@ impl Message {
             | Self::ReplicateAck { .. }
             | Self::BatchAck { .. }
             | Self::OfferReply { .. }
+            | Self::EpochConfirmed { .. }
             | Self::ScanReply { .. } => MessageClass::Response,
             Self::Replicate { .. } | Self::Batch { .. } => MessageClass::Data,
             Self::Heartbeat { .. } => MessageClass::Heartbeat,
             Self::HeartbeatAck { .. } => MessageClass::Ack,
             Self::Hello(_)
-            | Self::RequestTask(_)
+            | Self::RequestTask { .. }
             | Self::ClusterMap(_)
             | Self::GetClusterMap
             | Self::Streamed { .. }
             | Self::MapAdopted { .. }
+            | Self::ConfirmEpoch { .. }
             | Self::Offer { .. } => MessageClass::Control,
         }
     }
@@ -353,6 +394,8 @@ pub enum RingEvent {
     Suspected(NodeId),
     /// A suspected node is responding again.
     Recovered(NodeId),
+    /// The controller refuses to start, because its disk was wiped.
+    ClusterMapLost,
 }
 
 tagged!(RingEvent {
@@ -365,6 +408,7 @@ tagged!(RingEvent {
     11 TaskCompleted(payload),
     12 Suspected(payload),
     13 Recovered(payload),
+    14 ClusterMapLost,
 });
 
 #[derive(Clone, Debug)]

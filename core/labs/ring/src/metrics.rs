@@ -36,7 +36,7 @@ impl MetricsCollector for RingMetrics {
     ) {
         match event {
             RingEvent::Stored(item) => {
-                common.ledger.record_replica(node, item, at);
+                common.ledger.record_versioned_replica(node, item, at);
             }
             RingEvent::BatchStored(batch) => {
                 // A repair only brings returning members up to date; its keys are not "moved".
@@ -85,6 +85,7 @@ impl MetricsCollector for RingMetrics {
             RingEvent::StreamStarted { .. }
             | RingEvent::TaskBlocked { .. }
             | RingEvent::Suspected(_)
+            | RingEvent::ClusterMapLost
             | RingEvent::Recovered(_) => {}
         }
     }

@@ -10,10 +10,10 @@ impl ReadAttribution<RingEvent> for Process {
     fn message_role(message: &Message) -> MessageRole {
         match message {
             Message::Get { op, .. } | Message::Scan { op, .. } => {
-                MessageRole::Request { op: *op, is_read: true, propagates: false }
+                MessageRole::Request { op: *op, is_read: true, propagates: true }
             }
-            Message::Put { op, .. } => {
-                MessageRole::Request { op: *op, is_read: false, propagates: false }
+            Message::Put { id, .. } => {
+                MessageRole::Request { op: id.op, is_read: false, propagates: false }
             }
             Message::Response { op, .. }
             | Message::ScanReply { op, .. }
@@ -23,7 +23,9 @@ impl ReadAttribution<RingEvent> for Process {
             | Message::Batch { .. }
             | Message::BatchAck { .. }
             | Message::Hello(_)
-            | Message::RequestTask(_)
+            | Message::RequestTask { .. }
+            | Message::ConfirmEpoch { .. }
+            | Message::EpochConfirmed { .. }
             | Message::Heartbeat { .. }
             | Message::HeartbeatAck { .. }
             | Message::ClusterMap(_)

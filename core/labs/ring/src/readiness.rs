@@ -11,8 +11,8 @@
 //! A member that is not serving has all writes acknowledged before its `synced_until` time. Zero
 //! means that it may lack any of them, for example after losing its disk.
 //!
-//! `lost` lists failed members that are being replaced. Their data is given up, so nothing waits
-//! for them.
+//! `lost` lists the failed members that a change removes. The change does not wait for them, because
+//! the map keeps track of the keys that only they may hold (see `map::stranded`).
 
 use super::map::{Member, OwnershipMap, RingMemberStatus};
 use alloc::vec::Vec;
@@ -29,7 +29,7 @@ pub(super) struct RecoveryPlan {
 }
 
 #[must_use]
-pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan {
+pub(super) fn plan_recovery(map: &OwnershipMap) -> RecoveryPlan {
     let replicas = map.owners_per_key();
     let not_serving =
         || map.members().iter().filter(|member| member.status != RingMemberStatus::Serving);
@@ -42,7 +42,6 @@ pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan
             not_serving().filter(|other| other.synced_until <= down.synced_until).count();
         down.status == RingMemberStatus::Suspected
             && down.synced_until > 0
-            && !lost.contains(&down.node)
             && replicas > 1
             && stopped_no_later_count >= replicas
     };
@@ -176,18 +175,16 @@ mod tests {
         // n1 was suspected first, so it lacks the writes that n2 accepted alone.
         let stale_returned = map(2, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
         let expected = RecoveryPlan { ready: vec![], waiting: nodes(&[1]), blockers: nodes(&[2]) };
-        assert_eq!(plan_recovery(&stale_returned, /* lost */ &[]), expected);
+        assert_eq!(plan_recovery(&stale_returned), expected);
         let freshest_returned = map(2, &[(Suspected, 5), (CatchingUp, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&freshest_returned, /* lost */ &[]).ready, nodes(&[2]));
+        assert_eq!(plan_recovery(&freshest_returned).ready, nodes(&[2]));
         let both_returned = map(2, &[(CatchingUp, 5), (CatchingUp, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&both_returned, /* lost */ &[]).ready, nodes(&[1, 2]));
-        // A node declared lost blocks nothing.
-        assert_eq!(plan_recovery(&stale_returned, &nodes(&[2])).ready, nodes(&[1]));
+        assert_eq!(plan_recovery(&both_returned).ready, nodes(&[1, 2]));
         // With one replica, n2 has none of n1's keys.
         let one_replica = map(1, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
-        assert_eq!(plan_recovery(&one_replica, /* lost */ &[]).ready, nodes(&[1]));
+        assert_eq!(plan_recovery(&one_replica).ready, nodes(&[1]));
         // With three, every key still has a serving owner to catch up from.
         let three_replicas = map(3, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
-        assert_eq!(plan_recovery(&three_replicas, /* lost */ &[]).ready, nodes(&[1]));
+        assert_eq!(plan_recovery(&three_replicas).ready, nodes(&[1]));
     }
 }

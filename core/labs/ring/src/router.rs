@@ -8,12 +8,14 @@
 
 use super::machine::{Process, ProcessContext};
 use super::map::{ClusterMap, SharedClusterMap};
-use super::message::{Message, OpKind, Outcome, Request, RingEvent, Timer, UNASSIGNED_VERSION};
+use super::message::{
+    Message, OpKind, Outcome, Request, RingEvent, Timer, UNASSIGNED_VERSION, WriteId,
+};
 use super::scan::scan_targets;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{
     self, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor,
 };
@@ -39,6 +41,7 @@ pub struct RingRouter {
 pub struct RingRouteState {
     /// The item to write; `None` for a read.
     item: Option<Rc<Item>>,
+    started_at: Time,
     /// Rejected or timed-out attempts so far; selects the next owner in the rotation.
     failed_attempts: u32,
     /// Target of the last attempt; `None` before the first attempt and after a rejection.
@@ -117,8 +120,9 @@ impl Router for RingRouter {
     /// Operations beyond `MAX_IN_FLIGHT` are rejected rather than queued.
     const MAX_QUEUED: usize = 0;
 
-    fn boot(config: &Rc<ClientConfig>, _: &mut ProcessContext<'_>) -> (Self, u32) {
-        let last_op_id = 0;
+    /// Operation IDs start at random, so that replies to an earlier incarnation do not match.
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+        let last_op_id = ctx.rng.next_u64() as u32;
         let cluster_map = config.router.cluster_map.clone();
         (Self { config: config.clone(), cluster_map }, last_op_id)
     }
@@ -150,7 +154,7 @@ impl Router for RingRouter {
         _op_id: u32,
         [op]: &[Op; 1],
         _mode: Option<()>,
-        _: &mut ProcessContext<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) -> RingRouteState {
         let item = |value: &Value| {
             Rc::new(Item { key: op.key.clone(), version: UNASSIGNED_VERSION, value: value.clone() })
@@ -158,6 +162,7 @@ impl Router for RingRouter {
         let item = op.value.as_ref().map(item);
         RingRouteState {
             item,
+            started_at: ctx.now,
             failed_attempts: 0,
             last_target: None,
             last_epoch: 0,
@@ -185,14 +190,17 @@ impl Router for RingRouter {
         }
         let serving = self.cluster_map.ownership.serving_owners(key);
         let owners = serving.as_slice();
-        if owners.is_empty() {
+        if owners.is_empty() || self.cluster_map.ownership.is_stranded(key) {
             ctx.send(self.config.router.controller, Message::GetClusterMap);
             return;
         }
         let to = owners[route.failed_attempts as usize % owners.len()];
         let message = match &route.item {
             None => Message::Get { op, key: key.clone() },
-            Some(item) => Message::Put { op, item: item.clone() },
+            Some(item) => {
+                let id = WriteId { client: ctx.id, started_at: route.started_at, op };
+                Message::Put { id, epoch: self.cluster_map.epoch, item: item.clone() }
+            }
         };
         ctx.send(to, message);
         (route.last_target, route.last_epoch) = (Some(to), self.cluster_map.epoch);

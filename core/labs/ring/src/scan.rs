@@ -17,11 +17,13 @@ use shardlab_storage::{CowMap, Item, Key};
 /// serving members. Empty if so many members are not serving that they could be all the owners of
 /// some key, since the result would be incomplete.
 pub(super) fn scan_targets(map: &OwnershipMap, from: &Key) -> Vec<NodeId> {
+    if map.may_have_stranded_keys() {
+        return Vec::new();
+    }
     if range_table(map, from).is_some() {
         return map.serving_owners(from).as_slice().iter().take(1).copied().collect();
     }
-    let serving = map.members().iter().filter(|member| member.serves());
-    let serving: Vec<NodeId> = serving.map(|member| member.node).collect();
+    let serving: Vec<NodeId> = map.serving_members().collect();
     if map.members().len() - serving.len() < map.owners_per_key() { serving } else { Vec::new() }
 }
 

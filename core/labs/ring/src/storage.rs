@@ -11,26 +11,32 @@
 
 mod cleanup;
 mod migration;
+mod reads;
+mod recent_writes;
 mod stream;
 mod unsynced;
+mod window;
 
 use super::machine::{Disk, INITIAL_DISK_ID, Process, ProcessContext};
 use super::map::{
     ClusterMap, Member, MigrationPhase, RingMemberStatus, SharedClusterMap, TableEdit, TopologyTask,
 };
-use super::message::{Batch, Hello, Message, Reply, Request, RingEvent, Timer, Write};
+use super::message::{Batch, Hello, Message, Reply, Request, RingEvent, Timer, Write, WriteId};
 use crate::bugs::Bug;
+use crate::incarnation;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use cleanup::CleanupState;
+use reads::{ClientRead, PendingRead, Query};
+use recent_writes::RecentWrites;
 use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::failure_domain::FailureDomain;
 use shardlab_placement::{PlacementMap, Strategy};
 use shardlab_storage::{CowMap, Item, Key, Version};
-use stream::{InFlightBatch, Stream};
+use stream::Stream;
 use unsynced::UnsyncedWrites;
 
 #[derive(Clone, Debug)]
@@ -44,14 +50,28 @@ pub struct StorageConfig {
     /// The initial cluster map.
     pub cluster_map: SharedClusterMap,
     pub bugs: Rc<Vec<Bug>>,
+    /// The silence after which the controller suspects a node.
+    pub suspect_after: Duration,
+    /// The time after which a client gives up on an operation.
+    pub client_deadline: Duration,
+}
+
+impl StorageConfig {
+    /// The lease is a tenth shorter than the controller's promise, as a margin for clock drift.
+    fn lease_duration(&self) -> Duration {
+        self.suspect_after.scaled(90)
+    }
+
+    /// The queueing delay that bulk transfers may cause without endangering heartbeats.
+    fn target_queueing_delay(&self) -> Duration {
+        Duration(self.suspect_after.0 / 8)
+    }
 }
 
 /// A write that this node coordinates.
 #[derive(Clone, Debug)]
 struct PendingWrite {
-    client: NodeId,
-    /// The client's operation ID.
-    op: u32,
+    id: WriteId,
     item: Rc<Item>,
     awaiting_acks: Vec<NodeId>,
     replied: bool,
@@ -75,7 +95,7 @@ pub struct Storage {
     items: CowMap<Item>,
     bytes: u64,
     cluster_map: SharedClusterMap,
-    /// Random ID chosen at startup.
+    /// Identifies this boot of the node.
     incarnation: u64,
     /// Whether the disk shows this to be an initial member's first boot.
     first_boot: bool,
@@ -84,6 +104,17 @@ pub struct Storage {
     /// False after a restart until a map arrives, since the configured one may be stale.
     has_map: bool,
     last_heartbeat: Time,
+    /// Until this time, the controller will not suspect the node; see `reads`.
+    lease_expires_at: Time,
+    /// The highest epoch in any peer's message, which may exceed that of `cluster_map`.
+    highest_peer_epoch: u32,
+    /// Reads that wait for confirmations of the epoch, by request ID.
+    pending_reads: BTreeMap<u32, PendingRead>,
+    recent_writes: RecentWrites,
+    /// The latest epoch at which this node entered service or another member left it. A write that
+    /// was sent under an older map may have completed since, without an entry in `recent_writes`
+    /// that is still valid. It is rejected, and a client that still waits for it sends it again.
+    min_put_epoch: u32,
     /// Topology changes that this node resends to the controller until the map reflects them.
     requested_tasks: Vec<TopologyTask>,
     pending_writes: BTreeMap<u32, PendingWrite>,
@@ -116,9 +147,8 @@ impl Storage {
         let first_boot = disk.id == INITIAL_DISK_ID && !disk.has_booted;
         // An unformatted disk has ID 0, and a founding member's disk has `INITIAL_DISK_ID`.
         let intact = disk.id != 0 && !disk.corrupted;
-        let mut random_id = || ctx.rng.next_u64().max(INITIAL_DISK_ID + 1);
-        let incarnation = random_id();
-        let disk_id = if intact { disk.id } else { random_id() };
+        let incarnation = incarnation::generate(ctx.now, ctx.rng);
+        let disk_id = if intact { disk.id } else { ctx.rng.next_u64().max(INITIAL_DISK_ID + 1) };
         let mut storage = Self {
             config: config.clone(),
             bytes: disk.items.iter().map(Item::bytes).sum(),
@@ -129,6 +159,12 @@ impl Storage {
             disk_id,
             has_map: first_boot,
             last_heartbeat: ctx.now,
+            // The controller starts no earlier than time zero, and counts silence from its start.
+            lease_expires_at: Time::ZERO + config.lease_duration(),
+            highest_peer_epoch: 0,
+            pending_reads: BTreeMap::new(),
+            recent_writes: RecentWrites::new(config.client_deadline),
+            min_put_epoch: 0,
             requested_tasks: Vec::new(),
             pending_writes: BTreeMap::new(),
             last_request_id: ctx.rng.next_u64() as u32,
@@ -209,41 +245,21 @@ impl Storage {
     ) {
         match message {
             Message::Get { op, key } => {
-                if self.awaits_map(me) {
-                    return;
-                }
-                if self.cluster_map.ownership.owners(&key).contains(me)
-                    && self.is_serving_incarnation(me)
-                {
-                    let found = self.items.get(&key);
-                    let found = found.map(|item| Rc::new(item.clone()));
-                    // Do not reveal a value that a crash could still lose.
-                    if self.unsynced.contains(key.position()) {
-                        ctx.fence();
-                    }
-                    ctx.send(from, Message::Response { op, found });
-                } else {
-                    ctx.send(from, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
-                }
-            }
-            Message::Scan { .. } if self.awaits_map(me) => {}
-            Message::Scan { op, epoch, .. }
-                if epoch != self.cluster_map.epoch || !self.is_serving_incarnation(me) =>
-            {
-                ctx.send(from, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
+                let query = Query::Get(key);
+                self.on_read(ClientRead { client: from, op, query, received_at: ctx.now }, ctx);
             }
             Message::Scan { op, epoch, from: start, count } => {
-                let rows = super::scan::scan_local(
-                    &self.cluster_map.ownership,
-                    me,
-                    &mut self.items,
-                    (&start, count),
-                );
-                ctx.fence();
-                ctx.send(from, Message::ScanReply { op, epoch, rows });
+                let query = Query::Scan { epoch, from: start, count };
+                self.on_read(ClientRead { client: from, op, query, received_at: ctx.now }, ctx);
             }
-            Message::Put { op, item } => self.coordinate_write(me, from, op, &item, ctx),
-            Message::Replicate { request_id, epoch, item } => {
+            Message::ConfirmEpoch { request_id, epoch } => {
+                self.on_confirm_epoch(from, request_id, epoch, ctx);
+            }
+            Message::EpochConfirmed { request_id } => {
+                self.on_epoch_confirmed(from, request_id, ctx);
+            }
+            Message::Put { id, epoch, item } => self.coordinate_write(me, id, epoch, &item, ctx),
+            Message::Replicate { request_id, epoch, id, item } => {
                 if epoch < self.cluster_map.epoch {
                     ctx.send(
                         from,
@@ -252,9 +268,12 @@ impl Storage {
                     return;
                 }
                 self.observe_epoch(epoch);
-                if !self.has_map {
+                // A map from before this node's restart may be older than one that it had adopted.
+                let is_listed = self.cluster_map.ownership.member(me).is_some();
+                if !self.has_map || is_listed && !self.is_incarnation_in_map(me) {
                     return;
                 }
+                self.recent_writes.record(id, item.version);
                 if self.put_if_newer(&item) {
                     self.persist(Write::Item(item.clone()), ctx);
                     ctx.trace(RingEvent::Stored(item.clone()));
@@ -288,15 +307,14 @@ impl Storage {
                 } else {
                     ctx.fence();
                 }
-                ctx.send(from, Message::BatchAck { request_id, epoch });
+                ctx.send(from, Message::BatchAck { request_id, epoch, received_at: ctx.now });
             }
-            Message::BatchAck { request_id, epoch } => {
+            Message::BatchAck { request_id, epoch, received_at } => {
+                let target_delay = self.config.target_queueing_delay();
                 if let Some(stream) =
                     self.streams.get_mut(&from).filter(|_| epoch <= self.cluster_map.epoch)
-                    && let Some(InFlightBatch { batch, .. }) = stream.in_flight.remove(&request_id)
+                    && stream.acknowledge(from, request_id, received_at, target_delay)
                 {
-                    stream.acked_keys += batch.items.len() as u64;
-                    stream.acked_bytes += batch.bytes();
                     self.fill_window(me, from, ctx);
                     self.report_phase_done(me, ctx);
                 } else {
@@ -311,7 +329,8 @@ impl Storage {
             Message::OfferReply { request_id, missing } => {
                 self.on_offer_reply(from, request_id, &missing, ctx);
             }
-            Message::Heartbeat { epoch } => {
+            Message::Heartbeat { epoch, lease_start } => {
+                self.renew_lease(epoch, lease_start);
                 self.last_heartbeat = ctx.now;
                 let (incarnation, first_boot, disk_id) =
                     (self.incarnation, self.first_boot, self.disk_id);
@@ -319,7 +338,13 @@ impl Storage {
                 let acked_epoch = self.cluster_map.epoch.min(epoch);
                 ctx.send(
                     from,
-                    Message::HeartbeatAck { epoch: acked_epoch, incarnation, first_boot, disk_id },
+                    Message::HeartbeatAck {
+                        epoch: acked_epoch,
+                        incarnation,
+                        first_boot,
+                        disk_id,
+                        sent_at: ctx.now,
+                    },
                 );
                 self.resend_phase_report(me, epoch, ctx);
             }
@@ -353,6 +378,7 @@ impl Storage {
 
     /// Cancels cleanup if a peer has a newer epoch, because ownership may have changed.
     fn observe_epoch(&mut self, epoch: u32) {
+        self.highest_peer_epoch = self.highest_peer_epoch.max(epoch);
         if epoch > self.cluster_map.epoch {
             self.cleanup.clear();
         }
@@ -365,6 +391,13 @@ impl Storage {
         let existing = existing.map_or(Version(0), |existing| existing.version);
         let version = Version::next(wall.0.max(self.cluster_map.version_floor), me.0, existing);
         Rc::new(Item { version, ..item.clone() })
+    }
+
+    /// Whether a repeated write keeps its version. A version below the floor is replaced, because a
+    /// catch-up would skip it, unless that would lift the write above one that has overwritten it.
+    fn may_keep_version(&self, key: &Key, version: Version) -> bool {
+        version >= Version::min_at(self.cluster_map.version_floor)
+            || self.items.get(key).is_some_and(|stored| stored.version > version)
     }
 
     /// Updates memory only; returns whether the item was newer.
@@ -383,22 +416,32 @@ impl Storage {
     fn coordinate_write(
         &mut self,
         me: NodeId,
-        client: NodeId,
-        op: u32,
+        id: WriteId,
+        client_epoch: u32,
         item: &Item,
         ctx: &mut ProcessContext<'_>,
     ) {
-        if self.awaits_map(me) {
+        let WriteId { client, op, .. } = id;
+        if self.awaits_map(me) || self.recent_writes.is_expired(id) {
             return;
         }
         if !self.is_serving_incarnation(me)
+            || client_epoch < self.min_put_epoch
+            || self.cluster_map.ownership.is_stranded(&item.key)
             || !self.cluster_map.ownership.serving_owners(&item.key).contains(me)
         {
             ctx.send(client, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
             return;
         }
         let is_new_key = self.items.get(&item.key).is_none();
-        let item = self.assign_version(me, item, ctx.wall);
+        let item = match self.recent_writes.version_of(id) {
+            Some(_) if self.pending_writes.values().any(|write| write.id == id) => return,
+            Some(version) if self.may_keep_version(&item.key, version) => {
+                Rc::new(Item { version, ..item.clone() })
+            }
+            Some(_) | None => self.assign_version(me, item, ctx.wall),
+        };
+        self.recent_writes.record(id, item.version);
         self.put_if_newer(&item);
         self.last_request_id = self.last_request_id.wrapping_add(1);
         let request_id = self.last_request_id;
@@ -414,17 +457,11 @@ impl Storage {
         let has_peers = awaiting_acks.len() > 1;
         for &node in awaiting_acks.iter().filter(|node| **node != me) {
             let epoch = self.cluster_map.epoch;
-            ctx.send(node, Message::Replicate { request_id, epoch, item: item.clone() });
+            ctx.send(node, Message::Replicate { request_id, epoch, id, item: item.clone() });
         }
         let sent_at = ctx.now;
-        let write = PendingWrite {
-            client,
-            op,
-            item: item.clone(),
-            awaiting_acks,
-            replied: early_ack,
-            sent_at,
-        };
+        let write =
+            PendingWrite { id, item: item.clone(), awaiting_acks, replied: early_ack, sent_at };
         self.pending_writes.insert(request_id, write);
         ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         self.persist(Write::Item(item.clone()), ctx);
@@ -476,7 +513,7 @@ impl Storage {
             let task = TopologyTask::Edit(TableEdit::Split(Rc::from(*median)));
             self.range_sizes.insert(partition.start.clone(), count);
             self.requested_tasks.push(task.clone());
-            ctx.send(self.config.controller, Message::RequestTask(task));
+            self.request_task(task, ctx);
         }
     }
 
@@ -485,7 +522,10 @@ impl Storage {
             && let Some(write) = self.pending_writes.remove(&request_id)
             && !write.replied
         {
-            ctx.send(write.client, Message::Response { op: write.op, found: Some(write.item) });
+            ctx.send(
+                write.id.client,
+                Message::Response { op: write.id.op, found: Some(write.item) },
+            );
         }
     }
 
@@ -499,6 +539,11 @@ impl Storage {
         self.has_map |= cluster_map.epoch >= self.cluster_map.epoch;
         if cluster_map.epoch <= self.cluster_map.epoch {
             return;
+        }
+        if !self.is_serving_incarnation(me)
+            || cluster_map.version_floor != self.cluster_map.version_floor
+        {
+            self.min_put_epoch = cluster_map.epoch;
         }
         self.cluster_map = cluster_map;
         self.prune_requested_tasks(me);
@@ -530,11 +575,15 @@ impl Storage {
             }
         }
         self.report_phase_done(me, ctx);
+        self.restart_pending_reads(ctx);
     }
 
     fn on_hello_timer(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         ctx.set_timer(Timer::Hello, HELLO_INTERVAL);
+        self.expire_pending_reads(ctx.now);
+        // A node that was removed as failed still receives heartbeats, but must ask to join again.
         if ctx.now.since(self.last_heartbeat) > HELLO_INTERVAL + HELLO_INTERVAL
+            || self.cluster_map.task == Some(TopologyTask::RemoveFailed(me))
             || self.awaits_map(me)
         {
             self.send_hello(ctx);
@@ -569,8 +618,13 @@ impl Storage {
 
     fn send_requested_tasks(&self, ctx: &mut ProcessContext<'_>) {
         for task in &self.requested_tasks {
-            ctx.send(self.config.controller, Message::RequestTask(task.clone()));
+            self.request_task(task.clone(), ctx);
         }
+    }
+
+    fn request_task(&self, task: TopologyTask, ctx: &mut ProcessContext<'_>) {
+        let (task, epoch) = (Box::new(task), self.cluster_map.epoch);
+        ctx.send(self.config.controller, Message::RequestTask { task, epoch });
     }
 
     fn retransmit(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
@@ -580,7 +634,10 @@ impl Storage {
                 write.sent_at = ctx.now;
                 for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
                     let item = write.item.clone();
-                    ctx.send(node, Message::Replicate { request_id: *request_id, epoch, item });
+                    ctx.send(
+                        node,
+                        Message::Replicate { request_id: *request_id, epoch, id: write.id, item },
+                    );
                 }
             }
         }

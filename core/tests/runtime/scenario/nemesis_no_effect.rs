@@ -25,7 +25,7 @@ fn warns_about_ineffective_faults() {
             "wipe partition transfer members",
             &["wipe", "partition", "transfer", "members"],
         ),
-        ("ring 1 nodes", "one-way replay pause", &["one-way", "replay"]),
+        ("raft 1 nodes", "one-way replay pause", &["one-way", "replay"]),
         ("ring 3 nodes", "leave crash", &["leave"]),
         ("quorum 3 nodes", "leave crash", &["leave"]),
         ("raft 3 nodes", "lie slow", &["lie"]),
@@ -65,7 +65,7 @@ fn ineffective_faults_expand_to_nothing() {
         ("ring 3 nodes", "leave"),
         ("quorum 3 nodes", "leave"),
         ("raft 1 nodes", "partition"),
-        ("ring 1 nodes", "replay"),
+        ("raft 1 nodes", "replay"),
     ] {
         for seed in 1..20 {
             let text = format!("seed {seed}\n{cluster}\nnemesis {fault}, every 200ms\nend 30s\n");

@@ -16,7 +16,7 @@ const COUNTEREXAMPLE_ONLY: bool = true;
 const ALL_OPERATIONS: bool = false;
 
 const STALE_READ: &str =
-    "seed 7\nring 3 nodes, 3 replicas\nat 1s c1: put \"x\" 1\nat 1.5s c2: get \"x\"
+    "seed 7\nring 3 nodes, 3 replicas\nbug no-lease\nat 1s c1: put \"x\" 1\nat 1.5s c2: get \"x\"
 at 2s partition n1 c2 | others\nat 4.5s c1: put \"x\" 2\nat 5.5s c2: get \"x\"\nend 9s\n";
 
 fn run_to_end(text: &str) -> Session {

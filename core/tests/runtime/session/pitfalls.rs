@@ -17,25 +17,24 @@ pub(super) fn verdicts(text: &str) -> Vec<Verdict> {
 }
 
 #[test]
-fn client_invariants_are_untested_if_no_node_is_reached() {
-    // Each case has a cluster, its faults, and whether `durable` gets exercised. In a partition,
-    // `a | b` blocks both directions, and `a -> b` only the messages from `a` to `b`.
-    for (cluster, faults, tested) in [
-        ("raft 3 nodes", "at 500ms crash n1 n2 n3", false),
-        ("ring 3 nodes", "at 500ms crash n1 n2 n3", false),
-        ("quorum 3 nodes, 3 replicas", "at 500ms partition c1 c2 | n1 n2 n3", false),
-        ("ring 3 nodes", "at 500ms partition c1 c2 | others", false),
-        // The write reached a node and was correctly left unacknowledged.
-        ("raft 3 nodes", "at 500ms crash n2 n3", true),
-        ("quorum 3 nodes, 3 replicas", "at 500ms partition n1 n2 n3 -> c1 c2", true),
+fn client_invariants_are_untested_if_nothing_is_acknowledged() {
+    // In a partition, `a | b` blocks both directions, and `a -> b` only the messages from `a` to `b`.
+    for (cluster, faults) in [
+        ("raft 3 nodes", "at 500ms crash n1 n2 n3"),
+        ("ring 3 nodes", "at 500ms crash n1 n2 n3"),
+        ("quorum 3 nodes, 3 replicas", "at 500ms partition c1 c2 | n1 n2 n3"),
+        ("ring 3 nodes", "at 500ms partition c1 c2 | others"),
+        // The write reaches a node, but without an acknowledgement there is nothing to lose.
+        ("raft 3 nodes", "at 500ms crash n2 n3"),
+        ("quorum 3 nodes, 3 replicas", "at 500ms partition n1 n2 n3 -> c1 c2"),
     ] {
         let text = format!(
             "{cluster}\nend 4s\n{faults}\nat 1s c1: put x 1\nat 1s c2: get x\n\
              expect durable\nexpect not durable\nexpect linearizable\nexpect not linearizable\n"
         );
         let actual = verdicts(&text);
-        assert_eq!(actual[0].is_untested(), !tested, "{text}: {:?}", actual[0]);
-        assert_eq!(actual[0].holds, Some(tested), "{text}: {:?}", actual[0]);
+        assert!(actual[0].is_untested(), "{text}: {:?}", actual[0]);
+        assert_eq!(actual[0].holds, Some(false), "{text}: {:?}", actual[0]);
         assert_eq!(actual[1].holds, Some(false), "{text}: {:?}", actual[1]);
         // No operation completed, so any linearization is valid.
         assert!(actual[2].is_untested() && actual[3].is_untested(), "{text}: {actual:?}");
@@ -61,7 +60,8 @@ fn linearizability_needs_one_completed_operation() {
     assert!(actual[0].is_untested(), "{actual:?}");
     // An untested cluster must not mask a violation in another.
     let actual = verdicts(
-        "ring a: 3 nodes\nring b: 3 nodes, 3 replicas\nend 9s\nat 500ms crash a.n1 a.n2 a.n3\n\
+        "ring a: 3 nodes\nring b: 3 nodes, 3 replicas\nbug no-lease\nend 9s\n\
+         at 500ms crash a.n1 a.n2 a.n3\n\
          at 1s a.c1: put x 1\nat 1s b.c1: put x 1\nat 1500ms b.c2: get x\n\
          at 2s partition b.n1 b.c2 | others\nat 4500ms b.c1: put x 2\nat 5500ms b.c2: get x\n\
          expect not linearizable(b)\nexpect linearizable(a)\nexpect linearizable\n",

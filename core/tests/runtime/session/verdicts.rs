@@ -175,7 +175,7 @@ fn unexercised_invariant_is_untested() {
         (IDLE, "fresh", false),
         (IDLE, "linearizable", false),
         (IDLE, "linearizable(a)", false),
-        (LOADED, "available", true),
+        (LOADED, "available", false),
         (LOADED, "durable", true),
         (LOADED, "replicated", true),
         (LOADED, "fresh", false),

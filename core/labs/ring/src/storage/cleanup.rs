@@ -11,7 +11,7 @@
 //! The cluster map, whose version is its *epoch*, lists each key's *owners* (its replicas) and
 //! which nodes are *serving*, that is, available for client requests.
 
-use super::migration::BATCH_BYTES;
+use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
 use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
@@ -25,7 +25,8 @@ use shardlab_storage::{Key, Version};
 
 const MAX_OFFER_KEYS: usize = 256;
 
-const MAX_IN_FLIGHT_OFFERS: usize = 4;
+/// Approximate size of a key and its version in an offer.
+const OFFERED_KEY_BYTES: u64 = 20;
 
 /// Caps the exponential backoff.
 const MAX_OFFER_TIMEOUT: Duration = Duration::seconds(8);
@@ -40,6 +41,8 @@ struct Offer {
     unconfirmed_owners: Vec<NodeId>,
     sent_at: Time,
     timeout: Duration,
+    /// A repeated offer gives no delay sample, because it is unknown which copy a reply answers.
+    was_repeated: bool,
 }
 
 /// Cleanup progress, valid for the current epoch only.
@@ -50,6 +53,7 @@ pub(super) struct CleanupState {
     in_flight: BTreeMap<u32, Offer>,
     /// Some keys were skipped because one of their owners is not serving.
     incomplete: bool,
+    window: SendWindow,
 }
 
 impl CleanupState {
@@ -106,14 +110,19 @@ impl Storage {
 
     fn send_offers(&mut self, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
-        while self.cleanup.in_flight.len() < MAX_IN_FLIGHT_OFFERS {
-            let Some((owners, keys)) = self.cleanup.queue.pop_front() else {
+        while self.cleanup.in_flight.len() < MAX_IN_FLIGHT_MESSAGES {
+            let Some((owners, mut keys)) = self.cleanup.queue.pop_front() else {
                 let complete = self.cleanup.has_no_offers_in_flight() && !self.cleanup.incomplete;
                 if complete && self.is_serving_incarnation(ctx.id) {
                     self.reconcile_from = None;
                 }
                 return;
             };
+            let bytes_per_key = OFFERED_KEY_BYTES * owners.len() as u64;
+            let max_keys = (self.cleanup.window.message_bytes() / bytes_per_key).max(1) as usize;
+            if keys.len() > max_keys {
+                self.cleanup.queue.push_front((owners.clone(), keys.split_off(max_keys)));
+            }
             self.last_request_id = self.last_request_id.wrapping_add(1);
             let (request_id, keys) = (self.last_request_id, Rc::new(keys));
             for &owner in &owners {
@@ -124,6 +133,7 @@ impl Storage {
                 unconfirmed_owners: owners,
                 sent_at: ctx.now,
                 timeout: BATCH_TIMEOUT,
+                was_repeated: false,
             };
             self.cleanup.in_flight.insert(request_id, offer);
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
@@ -135,6 +145,7 @@ impl Storage {
         for (request_id, offer) in self.cleanup.in_flight.iter_mut() {
             if ctx.now.since(offer.sent_at) >= offer.timeout {
                 offer.sent_at = ctx.now;
+                offer.was_repeated = true;
                 offer.timeout = (offer.timeout + offer.timeout).min(MAX_OFFER_TIMEOUT);
                 for &owner in &offer.unconfirmed_owners {
                     let (request_id, keys) = (*request_id, offer.keys.clone());
@@ -197,6 +208,12 @@ impl Storage {
         if !offer.unconfirmed_owners.contains(&from) {
             return;
         }
+        if !offer.was_repeated {
+            let delay_micros = ctx.now.since(offer.sent_at).0 as i64;
+            let bytes = OFFERED_KEY_BYTES * offer.keys.len() as u64;
+            let sample = DelaySample { peer: from, delay_micros, bytes };
+            self.cleanup.window.adjust(sample, self.config.target_queueing_delay());
+        }
         if missing.is_empty() {
             offer.unconfirmed_owners.retain(|owner| *owner != from);
             if offer.unconfirmed_owners.is_empty() {
@@ -208,7 +225,7 @@ impl Storage {
         for index in missing {
             let Some((key, _)) = offer.keys.get(*index as usize) else { continue };
             let Some(item) = self.items.get(key) else { continue };
-            if bytes < BATCH_BYTES {
+            if bytes < self.cleanup.window.message_bytes() {
                 bytes += item.bytes();
                 items.push(item.clone());
             }
@@ -230,9 +247,11 @@ impl Storage {
         ctx: &mut ProcessContext<'_>,
     ) {
         let epoch = self.cluster_map.epoch;
-        if let Some(offer) = self.cleanup.in_flight.get(&request_id)
+        if let Some(offer) = self.cleanup.in_flight.get_mut(&request_id)
             && offer.unconfirmed_owners.contains(&from)
         {
+            // The exchange is making progress, so a retransmission would only duplicate it.
+            (offer.sent_at, offer.was_repeated) = (ctx.now, true);
             ctx.send(from, Message::Offer { request_id, epoch, keys: offer.keys.clone() });
         }
     }

@@ -26,12 +26,7 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::Owners;
 use shardlab_storage::{Item, Key, Version};
 
-/// Soft limit: the last item may exceed it.
-pub(super) const BATCH_BYTES: u64 = 64_000;
 const MAX_BATCH_ITEMS: usize = 128;
-
-/// Per stream.
-const MAX_IN_FLIGHT_BATCHES: usize = 4;
 
 /// Catch-up also resends the writes from this long before `synced_until`, in case the member's disk
 /// lost writes that it had reported as durable.
@@ -64,7 +59,7 @@ impl Storage {
                 || !self.cluster_map.ownership.serving_owners(&write.item.key).contains(me)
             {
                 let cluster_map = self.cluster_map.clone();
-                ctx.send(write.client, Message::Rejected { op: write.op, cluster_map });
+                ctx.send(write.id.client, Message::Rejected { op: write.id.op, cluster_map });
                 continue;
             }
             let mut request_id = request_id;
@@ -75,6 +70,7 @@ impl Storage {
                 // that acknowledgements of the old version do not count.
                 write.item = self.assign_version(me, &write.item, ctx.wall);
                 self.put_if_newer(&write.item);
+                self.recent_writes.record(write.id, write.item.version);
                 reversioned.push((*write.item).clone());
                 self.last_request_id = self.last_request_id.wrapping_add(1);
                 (request_id, awaits_local_write) = (self.last_request_id, true);
@@ -84,7 +80,7 @@ impl Storage {
             write.awaiting_acks.retain(|node| *node != me || awaits_local_write);
             for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
                 let (epoch, item) = (self.cluster_map.epoch, write.item.clone());
-                ctx.send(node, Message::Replicate { request_id, epoch, item });
+                ctx.send(node, Message::Replicate { request_id, epoch, id: write.id, item });
             }
             self.pending_writes.insert(request_id, write);
             self.reply_if_replicated(request_id, ctx);
@@ -148,16 +144,16 @@ impl Storage {
         }
     }
 
-    /// Sends batches to `to` until `MAX_IN_FLIGHT_BATCHES` are unacknowledged or no items remain.
+    /// Sends batches to `to` until its window is full or no items remain.
     pub(super) fn fill_window(&mut self, me: NodeId, to: NodeId, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
         let drop_early = self.config.bugs.contains(&Bug::DropEarly);
         let Some(stream) = self.streams.get_mut(&to) else { return };
         let mut dropped = Vec::new();
-        while stream.in_flight.len() < MAX_IN_FLIGHT_BATCHES && stream.unsent_items() > 0 {
+        while stream.has_room_for_batch() && stream.unsent_items() > 0 {
             let mut items = Vec::new();
             let mut bytes = 0;
-            while bytes < BATCH_BYTES && items.len() < MAX_BATCH_ITEMS {
+            while bytes < stream.window.message_bytes() && items.len() < MAX_BATCH_ITEMS {
                 let Some(item) = stream.next_item() else { break };
                 bytes += item.bytes();
                 items.push(item);

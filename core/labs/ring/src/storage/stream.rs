@@ -1,10 +1,12 @@
 //! Sender state of a batched key transfer.
 
+use super::BATCH_TIMEOUT;
+use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
 use crate::message::Batch;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::Item;
 
 /// A snapshot of items for one target. Later writes reach the target through ordinary replication.
@@ -17,6 +19,7 @@ pub(super) struct Stream {
     pub(super) acked_keys: u64,
     pub(super) acked_bytes: u64,
     pub(super) started_at: Time,
+    pub(super) window: SendWindow,
 }
 
 #[derive(Clone, Debug)]
@@ -35,6 +38,7 @@ impl Stream {
             acked_keys: 0,
             acked_bytes: 0,
             started_at,
+            window: SendWindow::default(),
         }
     }
 
@@ -45,6 +49,32 @@ impl Stream {
     /// Whether every item is durable on the target.
     pub(super) fn is_complete(&self) -> bool {
         self.unsent_items() == 0 && self.in_flight.is_empty()
+    }
+
+    pub(super) fn has_room_for_batch(&self) -> bool {
+        let in_flight_bytes: u64 = self.in_flight.values().map(|sent| sent.batch.bytes()).sum();
+        self.in_flight.len() < MAX_IN_FLIGHT_MESSAGES && in_flight_bytes < self.window.bytes()
+    }
+
+    /// Records that `peer` has stored a batch. Returns false if the batch was not in flight.
+    pub(super) fn acknowledge(
+        &mut self,
+        peer: NodeId,
+        request_id: u32,
+        received_at: Time,
+        target_delay: Duration,
+    ) -> bool {
+        let Some(sent) = self.in_flight.remove(&request_id) else { return false };
+        let bytes = sent.batch.bytes();
+        self.acked_keys += sent.batch.items.len() as u64;
+        self.acked_bytes += bytes;
+        // After a retransmission, it is unknown which copy arrived (Karn's algorithm). The delay is
+        // measured one way, because a round trip would include the receiver's disk.
+        if sent.timeout == BATCH_TIMEOUT {
+            let delay_micros = received_at.0 as i64 - sent.sent_at.0 as i64;
+            self.window.adjust(DelaySample { peer, delay_micros, bytes }, target_delay);
+        }
+        true
     }
 
     pub(super) fn next_item(&mut self) -> Option<Item> {

@@ -1,5 +1,9 @@
 //! Integration tests of `shardlab-lab-ring`.
 
+mod controller;
+mod duplicates;
+mod evidence;
+mod options;
 mod swarm;
 
 use shardlab_runtime::lab::Registry;

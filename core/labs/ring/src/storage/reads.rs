@@ -1,0 +1,204 @@
+//! Serves reads from one owner without returning stale values.
+//!
+//! An owner cannot simply answer from its own copy. The controller may have suspected it without
+//! being able to tell it so, and the other owners then acknowledge writes that it never sees. The
+//! owner therefore needs one of two proofs that its map is still good enough:
+//!
+//! - A *lease* (Gray and Cheriton, 1989). Each heartbeat echoes the time at which the node sent its
+//!   latest acknowledgement. The controller suspects nobody until `suspect_after` has passed since
+//!   it received that message, so the node may answer alone for slightly less than that time.
+//! - A confirmation from every *witness*, which is another owner of the key, that it has seen no
+//!   newer epoch. A write that bypasses this node, or the migration that precedes it, involves at
+//!   least one of them. This costs a round trip, but keeps reads available without the controller.
+//!
+//! For example, n1 and n2 own a key, and only the link between the controller and n1 is cut. The
+//! controller suspects n1, and n2 starts to acknowledge writes alone. By then n1's lease has
+//! expired, so it asks n2 before it answers. It receives the newer map, and redirects the client.
+
+use super::Storage;
+use crate::bugs::Bug;
+use crate::machine::ProcessContext;
+use crate::map::{MigrationPhase, OwnershipMap};
+use crate::message::Message;
+use crate::scan::scan_local;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, Time};
+use shardlab_storage::Key;
+
+/// The data that a client asks for.
+#[derive(Clone, Debug)]
+pub(super) enum Query {
+    Get(Key),
+    /// Up to `count` keys, divided among the nodes according to the map of `epoch`.
+    Scan {
+        epoch: u32,
+        from: Box<Key>,
+        count: u16,
+    },
+}
+
+/// A read that this node has received and not yet answered.
+#[derive(Clone, Debug)]
+pub(super) struct ClientRead {
+    pub(super) client: NodeId,
+    /// The client's operation ID.
+    pub(super) op: u32,
+    pub(super) query: Query,
+    pub(super) received_at: Time,
+}
+
+/// A read that waits for its witnesses to confirm the epoch.
+#[derive(Clone, Debug)]
+pub(super) struct PendingRead {
+    read: ClientRead,
+    unconfirmed_witnesses: Vec<NodeId>,
+}
+
+impl Storage {
+    /// Answers the read, rejects it, or asks its witnesses first.
+    pub(super) fn on_read(&mut self, read: ClientRead, ctx: &mut ProcessContext<'_>) {
+        if self.awaits_map(ctx.id) {
+            return;
+        }
+        if !self.is_responsible_for(&read.query, ctx.id) {
+            let cluster_map = self.cluster_map.clone();
+            return ctx.send(read.client, Message::Rejected { op: read.op, cluster_map });
+        }
+        let witnesses = self.required_witnesses(&read.query, ctx.id, ctx.now);
+        if witnesses.is_empty() {
+            return self.answer(&read, ctx);
+        }
+        self.last_request_id = self.last_request_id.wrapping_add(1);
+        let (request_id, epoch) = (self.last_request_id, self.cluster_map.epoch);
+        for &witness in &witnesses {
+            ctx.send(witness, Message::ConfirmEpoch { request_id, epoch });
+        }
+        self.pending_reads
+            .insert(request_id, PendingRead { read, unconfirmed_witnesses: witnesses });
+    }
+
+    fn is_responsible_for(&self, query: &Query, me: NodeId) -> bool {
+        let map = &self.cluster_map.ownership;
+        self.is_serving_incarnation(me)
+            && match query {
+                Query::Get(key) => map.owners(key).contains(me) && !map.is_stranded(key),
+                Query::Scan { epoch, .. } => {
+                    *epoch == self.cluster_map.epoch && !map.may_have_stranded_keys()
+                }
+            }
+    }
+
+    /// The nodes that must confirm the epoch before `query` is answered; none under a lease.
+    fn required_witnesses(&self, query: &Query, me: NodeId, now: Time) -> Vec<NodeId> {
+        let has_lease = now < self.lease_expires_at && !self.may_have_handed_over(query, me);
+        if has_lease || self.config.bugs.contains(&Bug::NoLease) {
+            return Vec::new();
+        }
+        let serving_owners = |map: &OwnershipMap| -> Vec<NodeId> {
+            match query {
+                Query::Get(key) => map.serving_owners(key).as_slice().to_vec(),
+                Query::Scan { .. } => map.serving_members().collect(),
+            }
+        };
+        let mut witnesses = serving_owners(&self.cluster_map.ownership);
+        if self.has_finished_streaming() {
+            witnesses.extend(self.cluster_map.next_ownership.iter().flat_map(serving_owners));
+        }
+        witnesses.retain(|node| *node != me);
+        witnesses.sort();
+        witnesses.dedup();
+        witnesses
+    }
+
+    /// Whether this node has told the controller that it may activate the next map.
+    fn has_finished_streaming(&self) -> bool {
+        self.cluster_map.phase == MigrationPhase::Streaming
+            && self.reported_epoch == self.cluster_map.epoch
+    }
+
+    /// Whether the queried keys may already belong to their next owners. A lease does not rule that
+    /// out, because the controller activates the next map without waiting for leases to expire.
+    fn may_have_handed_over(&self, query: &Query, me: NodeId) -> bool {
+        let Some(next) = &self.cluster_map.next_ownership else { return false };
+        self.has_finished_streaming()
+            && match query {
+                Query::Get(key) => !next.owners(key).contains(me),
+                Query::Scan { .. } => true,
+            }
+    }
+
+    fn answer(&mut self, read: &ClientRead, ctx: &mut ProcessContext<'_>) {
+        let op = read.op;
+        match &read.query {
+            Query::Get(key) => {
+                let found = self.items.get(key).map(|item| Rc::new(item.clone()));
+                // Do not reveal a value that a crash could still lose.
+                if self.unsynced.contains(key.position()) {
+                    ctx.fence();
+                }
+                ctx.send(read.client, Message::Response { op, found });
+            }
+            Query::Scan { epoch, from, count } => {
+                let map = &self.cluster_map.ownership;
+                let rows = scan_local(map, ctx.id, &mut self.items, (from, *count));
+                ctx.fence();
+                ctx.send(read.client, Message::ScanReply { op, epoch: *epoch, rows });
+            }
+        }
+    }
+
+    /// Extends the lease, unless the controller has a newer map, in which it may suspect this node.
+    pub(super) fn renew_lease(&mut self, controller_epoch: u32, lease_start: Time) {
+        if controller_epoch <= self.cluster_map.epoch {
+            let expires_at = lease_start + self.config.lease_duration();
+            self.lease_expires_at = self.lease_expires_at.max(expires_at);
+        }
+    }
+
+    /// Acts as a witness. A restarted node has forgotten the epochs that it saw, so it stays silent
+    /// until it has a map that was published after the restart.
+    pub(super) fn on_confirm_epoch(
+        &self,
+        from: NodeId,
+        request_id: u32,
+        epoch: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if epoch < self.cluster_map.epoch {
+            let cluster_map = self.cluster_map.clone();
+            ctx.send(from, Message::Rejected { op: request_id, cluster_map });
+        } else if self.highest_peer_epoch <= epoch && self.is_incarnation_in_map(ctx.id) {
+            ctx.send(from, Message::EpochConfirmed { request_id });
+        }
+    }
+
+    pub(super) fn on_epoch_confirmed(
+        &mut self,
+        witness: NodeId,
+        request_id: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(pending) = self.pending_reads.get_mut(&request_id) else { return };
+        pending.unconfirmed_witnesses.retain(|node| *node != witness);
+        if pending.unconfirmed_witnesses.is_empty()
+            && let Some(pending) = self.pending_reads.remove(&request_id)
+        {
+            self.answer(&pending.read, ctx);
+        }
+    }
+
+    /// Starts the pending reads again under a new map.
+    pub(super) fn restart_pending_reads(&mut self, ctx: &mut ProcessContext<'_>) {
+        for pending in core::mem::take(&mut self.pending_reads).into_values() {
+            self.on_read(pending.read, ctx);
+        }
+    }
+
+    /// Forgets the reads whose clients have stopped waiting.
+    pub(super) fn expire_pending_reads(&mut self, now: Time) {
+        let deadline = self.config.client_deadline;
+        self.pending_reads.retain(|_, pending| now.since(pending.read.received_at) <= deadline);
+    }
+}
