@@ -55,7 +55,7 @@ fn restarted_clients_never_reuse_an_attempt_number() {
     // On so fast a network, attempt numbers could outrun the clock from which they restart. The
     // shard would then take every later request for a duplicate, and ignore it.
     let scenario = "network latency 5us\ndisk write 1us, sync 1us\n\
-        transfers 1 shard, 4 accounts = 1000, 1 client, across 1\n\
-        at 20ms crash c\nat 21ms restart c\nend 40ms\nexpect transferred > 1100";
+        transfers 2 shards, 4 accounts = 1000, 1 client, across 1\n\
+        at 10ms crash c\nat 11ms restart c\nend 60ms\nexpect transferred > 1500";
     assert_holds(&run_headless(LABS, scenario));
 }

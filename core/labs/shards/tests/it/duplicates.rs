@@ -46,7 +46,7 @@ const CONTROL_MESSAGES: [&str; 9] = [
 #[test]
 fn late_duplicates_leave_later_migrations_intact() {
     // Duplicates arrive during each of the later moves, and after g3 has left.
-    let arrival_times = [1_260_000, 1_660_000, 2_060_000, 3_100_000];
+    let arrival_times = [1_275_000, 1_675_000, 2_075_000, 3_100_000];
     let mut kinds = BTreeSet::new();
     for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
         let scenario = JOURNEYS.replace("STRATEGY", strategy);

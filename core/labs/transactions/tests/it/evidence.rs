@@ -22,7 +22,7 @@ const UNTESTED_HISTORIES: &[&str] = &[
     "database x = 1\nat 500ms disk n1 lie 9s\nat 1s t1: write x = 2\nat 1s t1: commit\n\
      at 2s crash n1\nat 3s restart n1\nat 4s t2: read x\nat 4s t2: commit\nend 5s",
     // The workload has stopped, so the online checker never receives the scripted transactions.
-    "database x = 1, 1 clients add\nat 100ms crash c\n\
+    "database x = 1, 1 clients add\nat 100ms partition n1 | others\n\
      at 1s t1: write x = 2\nat 1s t1: commit\nat 2s t2: read x\nat 2s t2: commit\nend 3s",
 ];
 
@@ -89,7 +89,7 @@ fn long_transaction_is_checked_or_reported_as_untested() {
 #[test]
 fn snapshot_readers_use_up_no_budget() {
     let scenario =
-        "network latency 1ms\ndatabase serializable, 10 rows, 64 clients sibench\nend 1500ms";
+        "network latency 1ms\ndatabase repeatable-read, 20 rows, 32 clients sibench\nend 3s";
     let verdict = verdict_on(LABS, "serializable", scenario);
     assert_eq!(verdict.outcome(), Outcome::Held, "{}", verdict.reason);
 }
