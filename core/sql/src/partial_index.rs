@@ -7,7 +7,6 @@ use super::limits;
 use super::optimizer::compile_scalar;
 use super::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
 use super::value::Value;
-use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -66,23 +65,13 @@ impl IndexPredicate {
 /// that its operands are not NULL.
 fn implies(premise: &PhysicalExpr, conclusion: &PhysicalExpr) -> bool {
     match (premise, conclusion) {
-        _ if is_identical(premise, conclusion) => true,
+        _ if premise == conclusion => true,
         (_, Expr::And(terms)) => terms.iter().all(|it| implies(premise, it)),
         (Expr::And(terms), _) => terms.iter().any(|it| implies(it, conclusion)),
         (_, Expr::Or(terms)) => terms.iter().any(|it| implies(premise, it)),
         (Expr::Compare(_, operands), Expr::IsNull { operand, negated: true }) => {
-            is_identical(&operands.0, operand) || is_identical(&operands.1, operand)
+            operands.0 == **operand || operands.1 == **operand
         }
         _ => false,
     }
-}
-
-/// Stricter than `==`: 2 equals 2.0, but `n / 2` differs from `n / 2.0`.
-fn is_identical(left: &PhysicalExpr, right: &PhysicalExpr) -> bool {
-    fn literals(expr: &PhysicalExpr) -> String {
-        let mut text = expr.literal().map_or_else(String::new, |it| it.to_text(Dialect::Sqlite));
-        expr.for_each_child(&mut |child| text += &literals(child));
-        text + ","
-    }
-    left == right && literals(left) == literals(right)
 }

@@ -1,14 +1,15 @@
 //! Binds aggregate calls.
 
+use super::domain::array_of_domain;
 use super::expression::{CallCollector, ScalarContext, argument_count_error};
+use super::json::reject_json_comparison;
 use super::{Binder, CteScope, Scope};
 use crate::error::Span;
 use crate::functions::unsupported;
 use crate::parse::ast::FunctionCall;
-use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, LogicalPlan, PlanExpr};
+use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, PlanExpr};
 use crate::value::{ElementType, Type, Value};
-use crate::{Dialect, SqlError, SqlResult, SqlState};
-use alloc::string::String;
+use crate::{SqlError, SqlResult, SqlState};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
@@ -32,12 +33,13 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::FeatureNotSupported, span, message)
                 .hint("compute the aggregate in the outer query and refer to it by an alias"));
         }
-        let is_same =
-            |it: &AggregateCall| *it == bound && literals(it.exprs()) == literals(bound.exprs());
-        if let Some((_, id)) = calls.aggregates.iter().find(|(existing, _)| is_same(existing)) {
+        if let Some((_, id)) = calls.aggregates.iter().find(|(existing, _)| *existing == bound) {
             return Ok(Expr::Column(*id));
         }
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
+        if let (Aggregate::ArrayAgg(_), Some(item)) = (bound.function, &bound.argument) {
+            self.set_domain(id, self.domain_of(item).and_then(array_of_domain));
+        }
         calls.aggregates.push((bound, id));
         Ok(Expr::Column(id))
     }
@@ -101,6 +103,7 @@ impl Binder<'_> {
             args.insert(0, order_by[0].0.clone());
         }
         if call.distinct && !self.dialect.is_sqlite() {
+            args.iter().try_for_each(|arg| reject_json_comparison(self.infer_type(arg)))?;
             sort_by_arguments(&mut order_by, &args, span)?;
         }
         if !function.is_buffered() {
@@ -164,6 +167,10 @@ impl Binder<'_> {
                 convert([input; 2])?;
                 (function, Some(input))
             }
+            Aggregate::StringAgg if types.contains(&Some(Type::Char(None))) => {
+                convert([Type::Text; 2])?;
+                (function, Some(Type::Text))
+            }
             Aggregate::JsonAgg { result, .. } => {
                 self.convert_to_json(args, span)?;
                 let is_multiline = input.is_array() || input == Type::Record;
@@ -198,9 +205,11 @@ fn accepts(function: Aggregate, input: Type) -> bool {
         Aggregate::Variance { .. } | Aggregate::Regression(_) => input.is_number(),
         Aggregate::BitAnd | Aggregate::BitOr | Aggregate::BitXor => input.is_integer(),
         Aggregate::BoolAnd | Aggregate::BoolOr => input == Type::Boolean,
-        Aggregate::Min | Aggregate::Max => {
-            !matches!(input, Type::Record | Type::Json | Type::Jsonb)
-        }
+        Aggregate::Min | Aggregate::Max => !matches!(
+            input,
+            Type::Record | Type::Json | Type::Jsonb | Type::Boolean | Type::Bytes | Type::Uuid
+        ),
+        Aggregate::StringAgg => input.is_string() || input == Type::Bytes,
         _ => true,
     }
 }
@@ -218,27 +227,4 @@ fn sort_by_arguments(
     }
     order_by.extend(args.iter().map(|it| (it.clone(), false, false)));
     Ok(())
-}
-
-/// The exact form of each literal. Equal calls are interchangeable only if these match too: 1.0
-/// equals 1.00, but the results differ in scale.
-pub(super) fn literals<'e>(exprs: impl IntoIterator<Item = &'e PlanExpr>) -> Vec<String> {
-    fn visit_plan(plan: &LogicalPlan, out: &mut Vec<String>) {
-        plan.for_each_expr(&mut |it| visit_expr(it, out));
-        plan.for_each_input(&mut |it| visit_plan(it, out));
-    }
-    fn visit_expr(expr: &PlanExpr, out: &mut Vec<String>) {
-        if let Some(value) = expr.literal() {
-            let element_type = value.as_array().map(|it| it.element_type);
-            let kind = core::mem::discriminant(value);
-            out.push(format!("{kind:?} {element_type:?} {}", value.to_text(Dialect::Postgres)));
-        }
-        if let Some(query) = expr.subquery() {
-            visit_plan(query, out);
-        }
-        expr.for_each_child(&mut |it| visit_expr(it, out));
-    }
-    let mut out = Vec::new();
-    exprs.into_iter().for_each(|it| visit_expr(it, &mut out));
-    out
 }

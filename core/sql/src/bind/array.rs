@@ -116,6 +116,7 @@ impl Binder<'_> {
             return Ok(expr);
         }
         self.coerce_literal(&mut expr, target, span)?;
+        let expr = self.padded_for(expr, target);
         Ok(fold_constants(cast_expr(expr, self.catalog.declared_type(target)), self.dialect))
     }
 

@@ -54,6 +54,7 @@ impl Binder<'_> {
             if !actual.unwrap_or(Type::Text).has_same_representation(expected) {
                 self.coerce_literal(arg, expected, span)?;
                 let operand = core::mem::replace(arg, Expr::Literal(Value::Null));
+                let operand = self.padded_for(operand, expected);
                 *arg = fold_constants(Expr::Cast(operand.into(), expected), self.dialect);
             } else if builtin.param(pos) == functions::TEXT {
                 strip_text_cast(arg);
@@ -92,9 +93,11 @@ impl Binder<'_> {
             .instantiate(is_polymorphic.then(|| builtin.element_type(&self.argument_types(args))))
     }
 
-    /// Whether `operand` has a type, such as an array, whose operators are in the registry.
+    /// Whether `operand` has a type, such as an array, whose operators are resolved one by one.
     fn has_builtin_operators(&self, operand: &PlanExpr) -> bool {
-        self.infer_type(operand).is_some_and(|it| it == Type::Jsonb || it.element().is_some())
+        let is_overloaded =
+            |found: Type| matches!(found, Type::Jsonb | Type::Bytes | Type::Array(_));
+        !self.dialect.is_sqlite() && self.infer_type(operand).is_some_and(is_overloaded)
     }
 
     /// Binds a chain such as `a || b || c`, in which any step may be an overload from the registry.
@@ -105,7 +108,7 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let mut pending = Vec::new();
-        for (op, right) in steps {
+        for (op, mut right) in steps {
             let is_overloaded = pending.is_empty() && self.has_builtin_operators(&left)
                 || self.has_builtin_operators(&right);
             if !is_overloaded {
@@ -116,7 +119,12 @@ impl Binder<'_> {
             let types = [self.infer_type(&left), self.infer_type(&right)];
             left = match functions::resolve(op.symbol(), &types) {
                 Some(_) => self.bind_builtin(op.symbol(), vec![left, right], span)?,
-                None => self.bind_native_chain(left, vec![(op, right)], span)?,
+                None => {
+                    if op == BinaryOp::Concat {
+                        self.coerce_concatenation([&mut left, &mut right], span)?;
+                    }
+                    self.bind_native_chain(left, vec![(op, right)], span)?
+                }
             };
             // The parser counted the whole chain as one level.
             if height(&left) > limits::MAX_EXPR_DEPTH {

@@ -1,5 +1,6 @@
 //! Binds casts, assignments and the functions whose result depends on a type.
 
+use super::domain::is_domain;
 use super::expression::CallCollector;
 use super::scope::ScopeRelation;
 use super::{Binder, CteScope, Scope};
@@ -9,7 +10,7 @@ use crate::executor::PhysicalExpr;
 use crate::functions::unsupported;
 use crate::optimizer::{bare_literal, compile_scalar};
 use crate::parse::TypeName;
-use crate::parse::ast::{self, ExprKind, FunctionCall};
+use crate::parse::ast::{self, FunctionCall};
 use crate::plan::{ColumnInfo, Expr, Function, PlanExpr};
 use crate::types::padding::BLANK_PAD;
 use crate::types::{DeclaredType, Refinement, UserTypeKind};
@@ -34,8 +35,7 @@ pub(super) fn strip_text_cast(expr: &mut PlanExpr) {
 }
 
 fn casts_to_domain(expr: &PlanExpr) -> bool {
-    let mut found =
-        matches!(expr, Expr::Convert(_, target) if target.refinement.domains().next().is_some());
+    let mut found = matches!(expr, Expr::Convert(_, target) if is_domain(target));
     expr.for_each_child(&mut |child| found |= casts_to_domain(child));
     found
 }
@@ -61,25 +61,32 @@ impl Binder<'_> {
             }
             _ => {}
         }
-        Ok(cast_expr(operand, target))
+        Ok(cast_expr(self.padded_for(operand, target.data_type), target))
     }
 
-    /// Restores the trailing spaces if `expr` is a CHAR(n).
+    /// Restores the trailing spaces if `expr` is a CHAR.
     pub(super) fn padded(&self, expr: PlanExpr) -> PlanExpr {
-        let Some(Type::Char(Some(length))) = self.infer_type(&expr) else { return expr };
+        let Some(Type::Char(length)) = self.infer_type(&expr) else { return expr };
+        Self::pad_to(expr, length.unwrap_or(0))
+    }
+
+    /// Prepares `expr` for a cast to `target`. A cast from CHAR(n) to BPCHAR forgets the length, so
+    /// the values need their trailing spaces first.
+    pub(super) fn padded_for(&self, expr: PlanExpr, target: Type) -> PlanExpr {
+        let scalar = |data_type: Type| data_type.element().unwrap_or(data_type);
+        if scalar(target) == Type::Char(None)
+            && let Some(Type::Char(Some(length))) = self.infer_type(&expr).map(scalar)
+        {
+            return Self::pad_to(expr, length);
+        }
+        expr
+    }
+
+    fn pad_to(expr: PlanExpr, length: u32) -> PlanExpr {
         Expr::Call(
             Function::Builtin(&BLANK_PAD),
             [expr, Expr::Literal(Value::Integer(length.into()))].into(),
         )
-    }
-
-    /// The sum of REAL values is accumulated in double precision, and rounded at the end.
-    pub(super) fn rounded_sum(&self, sum: PlanExpr) -> PlanExpr {
-        if self.infer_type(&sum) == Some(Type::Float4) {
-            Expr::Cast(sum.into(), Type::Float4)
-        } else {
-            sum
-        }
     }
 
     /// Casts a constant. Unlike `value::cast`, this converts enum labels.
@@ -95,6 +102,10 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<()> {
         let source = self.infer_type(expr).unwrap_or(column.data_type);
+        if matches!((source, column.data_type), (Type::Char(Some(_)), Type::Char(None))) {
+            let refusal = unsupported("storing CHAR(n) in a BPCHAR column without a length");
+            return Err(refusal.with_span(span).hint("cast the expression, as in x::bpchar"));
+        }
         if self.dialect.is_sqlite() || source.can_cast_to(column.data_type, CastContext::Assignment)
         {
             return Ok(());
@@ -159,9 +170,8 @@ impl Binder<'_> {
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
         if call.name.text == "pg_typeof" {
-            let name = self
-                .declared_type_of_source(&call.arguments[0], scope, ctes, calls)?
-                .map(|it| it.name());
+            let operand = self.bind_expr(&call.arguments[0], scope, ctes, calls)?;
+            let name = self.declared_type_of(&operand).map(|declared| declared.name());
             return Ok(Expr::Literal(Value::text(name.as_deref().unwrap_or("unknown"))));
         }
         let args = call.arguments.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
@@ -174,49 +184,6 @@ impl Binder<'_> {
                 .map(Expr::Literal)
                 .map_err(|it| it.with_span(span)),
         }
-    }
-
-    /// Avoids folding, which would lose the type of a constant string or domain.
-    fn declared_type_of_source(
-        &mut self,
-        expr: &ast::Expr,
-        scope: &Scope<'_>,
-        ctes: Option<&CteScope<'_>>,
-        calls: &mut CallCollector,
-    ) -> SqlResult<Option<DeclaredType>> {
-        let bound = self.bind_unfolded(expr, scope, ctes, calls)?;
-        // Alternatives keep a domain only if all of them have it.
-        if let (
-            ExprKind::Call(call),
-            Expr::Call(Function::Coalesce | Function::Least | Function::Greatest, args),
-        ) = (&expr.kind, &bound)
-        {
-            let mut types =
-                call.arguments.iter().zip(args).map(|(source, arg)| match &source.kind {
-                    ExprKind::Cast(_, target) => self.catalog.resolve_type(target).ok(),
-                    _ => self.declared_type_of(arg),
-                });
-            let first = types.next().flatten();
-            if first.is_some() && types.all(|it| it == first) {
-                return Ok(first);
-            }
-        }
-        Ok(self.declared_type_of(&bound))
-    }
-
-    fn declared_type_of(&self, expr: &PlanExpr) -> Option<DeclaredType> {
-        let declared = match expr {
-            Expr::Literal(Value::Null | Value::Text(_)) => return None,
-            Expr::Convert(_, target) => Some(DeclaredType::clone(target)),
-            Expr::Column(id) => self.columns.get(*id as usize).and_then(|info| {
-                let (table, position, _) = info.source.as_ref()?;
-                table.columns.get(*position).map(Column::declared_type)
-            }),
-            _ => None,
-        };
-        declared.or_else(|| {
-            Some(self.catalog.declared_type(self.infer_type(expr).unwrap_or(Type::Text)))
-        })
     }
 
     /// Evaluates `enum_first`, `enum_last` or `enum_range`.

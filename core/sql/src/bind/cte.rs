@@ -72,6 +72,7 @@ impl Binder<'_> {
 
     fn bind_view(&mut self, name: &Ident) -> SqlResult<Option<BoundQuery>> {
         let Some(view) = self.catalog.views.get(&name.text) else { return Ok(None) };
+        self.catalog.check_visible(name)?;
         let mut bound = self.bind_nested(name.span, |binder| {
             // The error's own span refers to the view's definition.
             binder

@@ -2,7 +2,8 @@
 //!
 //! SMALLINT and INTEGER are computed in 64 bits, so `range_checked` adds their overflow check.
 
-use super::cast::strip_text_cast;
+use super::domain::is_domain;
+use super::json::reject_json_comparison;
 use super::set_function::SetCall;
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::SqlState;
@@ -115,13 +116,13 @@ impl Binder<'_> {
 
     /// A literal alone would take its type from the context, or from its magnitude.
     fn fold_keeping_type(&self, expr: PlanExpr) -> PlanExpr {
-        if !is_foldable(&expr) {
+        if !is_foldable(&expr) || matches!(&expr, Expr::Convert(_, target) if is_domain(target)) {
             return expr;
         }
         let data_type = self.infer_type(&expr).unwrap_or(Type::Text);
         match fold_constants(expr, self.dialect) {
-            text @ Expr::Literal(Value::Text(_)) if !self.dialect.is_sqlite() => {
-                Expr::Cast(text.into(), data_type)
+            untyped @ Expr::Literal(Value::Text(_) | Value::Null) if !self.dialect.is_sqlite() => {
+                Expr::Cast(untyped.into(), data_type)
             }
             Expr::Literal(value @ Value::Integer(number))
                 if data_type.is_integer()
@@ -183,7 +184,11 @@ impl Binder<'_> {
                 Ok(Expr::Not(condition))
             }
             ExprKind::Negate(operand) => {
-                let negated = Expr::Negate(self.bind_boxed(operand, scope, ctes, calls)?);
+                let bound = self.bind_boxed(operand, scope, ctes, calls)?;
+                let has_sign =
+                    |data_type: Type| data_type.is_number() || data_type == Type::Interval;
+                self.check_operand("operator -", &bound, has_sign, span)?;
+                let negated = Expr::Negate(bound);
                 // A negated literal is folded to a constant whose type follows from its value, so
                 // it cannot be out of range and gets no check.
                 let is_literal = matches!(operand.kind, ExprKind::Literal(_));
@@ -194,7 +199,9 @@ impl Binder<'_> {
                 })
             }
             ExprKind::BitNot(operand) => {
-                self.bind_boxed(operand, scope, ctes, calls).map(Expr::BitNot)
+                let bound = self.bind_boxed(operand, scope, ctes, calls)?;
+                self.check_operand("operator ~", &bound, Type::is_integer, span)?;
+                Ok(Expr::BitNot(bound))
             }
             ExprKind::IsNull { operand, negated } => {
                 let operand = self.bind_expr(operand, scope, ctes, calls)?;
@@ -204,6 +211,7 @@ impl Binder<'_> {
                 let mut operand = self.bind_boxed(operand, scope, ctes, calls)?;
                 if !self.dialect.is_sqlite() {
                     self.coerce_literal(&mut operand, Type::Boolean, span)?;
+                    self.require_boolean(&operand, span)?;
                 }
                 Ok(Expr::IsTruth { operand, truth: *truth, negated: *negated })
             }
@@ -214,12 +222,10 @@ impl Binder<'_> {
                 Ok(Expr::IsDistinct { operands: (lhs, rhs).into(), negated: *negated })
             }
             ExprKind::Between { operands, negated } => {
-                let mut value = self.bind_expr(&operands.0, scope, ctes, calls)?;
-                let mut low = self.bind_expr(&operands.1, scope, ctes, calls)?;
-                let mut high = self.bind_expr(&operands.2, scope, ctes, calls)?;
-                self.coerce_comparison(&mut value, &mut low, span)?;
-                self.coerce_comparison(&mut value, &mut high, span)?;
-                Ok(Expr::Between { operands: (value, low, high).into(), negated: *negated })
+                let value = self.bind_expr(&operands.0, scope, ctes, calls)?;
+                let low = self.bind_expr(&operands.1, scope, ctes, calls)?;
+                let high = self.bind_expr(&operands.2, scope, ctes, calls)?;
+                self.bind_between([value, low, high], *negated, span)
             }
             ExprKind::Composite(expr) => self.bind_composite(expr, span, scope, ctes, calls),
             ExprKind::Row(items) if !self.dialect.is_sqlite() => {
@@ -244,20 +250,9 @@ impl Binder<'_> {
             }
             ExprKind::InList { operand, list, negated } => {
                 let mut value = self.bind_boxed(operand, scope, ctes, calls)?;
-                let mut members = Vec::with_capacity(list.len());
-                for member in list {
-                    let mut member = self.bind_expr(member, scope, ctes, calls)?;
-                    // PostgreSQL converts a list of constants to the type that they share with the operand.
-                    match (self.infer_type(&value).filter(|_| list.len() > 1), member.literal()) {
-                        (Some(Type::Float4), Some(Value::Numeric(_))) => {
-                            self.coerce(&mut member, Type::Float4, span)?;
-                        }
-                        (Some(Type::Char(_)), _) => strip_text_cast(&mut member),
-                        _ => {}
-                    }
-                    self.coerce_comparison(&mut value, &mut member, span)?;
-                    members.push(member);
-                }
+                let members = list.iter().map(|member| self.bind_expr(member, scope, ctes, calls));
+                let mut members = members.collect::<SqlResult<Vec<_>>>()?;
+                self.coerce_in_list(&mut value, &mut members, span)?;
                 Ok(Expr::In { operand: value, list: members, negated: *negated })
             }
             ExprKind::InSubquery { operand, query, negated } => {
@@ -294,10 +289,6 @@ impl Binder<'_> {
                 let operand = self.bind_cast_operand(operand, data_type, scope, ctes, calls)?;
                 self.bind_cast(operand, data_type, span)
             }
-            ExprKind::Call(call) if call.name.text == "sum" => {
-                self.bind_call(call, span, scope, ctes, calls).map(|it| self.rounded_sum(it))
-            }
-
             ExprKind::Call(call) if self.is_sequence_function(&call.name.text) => {
                 self.bind_sequence_call(call, scope, ctes, calls)
             }
@@ -419,13 +410,21 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
                 .hint("cast one operand to text, as in x::text"));
         }
-        let data_type = self.numeric_chain_type(&left, &chain).filter(|it| it.is_number());
-        let data_type = data_type.unwrap_or(Type::BigInt);
+        // An untyped literal takes the type of its operator's other operand. Later operands have no
+        // say, so `'7' / 2 * 1.0` still divides integers.
+        let number_type = |expr: &PlanExpr| self.infer_type(expr).filter(|found| found.is_number());
+        let (first_op, second) = &chain[0];
+        let mut left_type = number_type(&left).or(number_type(second)).unwrap_or(Type::Integer);
+        self.require_numeric(*first_op, &mut left, left_type, span)?;
         for (op, operand) in &mut chain {
-            self.require_numeric(*op, operand, data_type, span)?;
-        }
-        if let Some((op, _)) = chain.first() {
-            self.require_numeric(*op, &mut left, data_type, span)?;
+            self.require_numeric(*op, operand, left_type, span)?;
+            left_type = match number_type(operand) {
+                Some(right) if right != left_type && (right.is_float() || left_type.is_float()) => {
+                    Type::Real
+                }
+                Some(right) => left_type.common_type(right),
+                None => left_type,
+            };
         }
         Ok(self.range_checked_chain(left, chain))
     }
@@ -442,7 +441,9 @@ impl Binder<'_> {
         if self.dialect.is_sqlite() || matches!(op, BinaryOp::Concat | BinaryOp::Compare(_)) {
             return Ok(());
         }
-        self.coerce_literal(expr, data_type, span)?;
+        if self.infer_type(expr).is_none() {
+            self.coerce(expr, data_type, span)?;
+        }
         match self.infer_type(expr) {
             Some(data_type)
                 if !data_type.is_number() || data_type.is_float() && op == BinaryOp::Modulo =>
@@ -486,7 +487,9 @@ impl Binder<'_> {
             else_result.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
         if let Some(span) = arms.first().map(|(_, result)| result.span) {
             let results = pairs.iter_mut().map(|(_, result)| result);
-            let mut results: Vec<_> = results.chain(else_result.as_deref_mut()).collect();
+            // As in PostgreSQL, ELSE comes first, which decides between the string types.
+            let mut results: Vec<_> =
+                else_result.as_deref_mut().into_iter().chain(results).collect();
             self.unify_types(&mut results, span)?;
         }
         Ok(Expr::Case { operand, arms: pairs, otherwise: else_result })
@@ -535,17 +538,19 @@ impl Binder<'_> {
             }
             match (function, &mut args[..]) {
                 (Function::NullIf, [lhs, rhs]) if !self.dialect.is_sqlite() => {
-                    // `coerce_comparison` may remove a cast around a literal. Restore it on the
-                    // first argument, which determines the type of NULLIF.
-                    let original = matches!(lhs, Expr::Cast(it, _) if it.literal().is_some())
-                        .then(|| lhs.clone());
-                    self.coerce_comparison(lhs, rhs, span)?;
-                    if let Some(original) = original {
-                        *lhs = original;
+                    self.coerce_nullif(lhs, rhs, span)?;
+                }
+                (Function::Abs, [operand]) => {
+                    self.check_operand("function abs", operand, Type::is_number, span)?;
+                    if self.infer_type(operand).is_none() && !self.dialect.is_sqlite() {
+                        *operand = self.convert(operand.clone(), Type::Real, span)?;
                     }
                 }
                 (Function::Coalesce | Function::Least | Function::Greatest, args) => {
                     self.unify_types(&mut args.iter_mut().collect::<Vec<_>>(), span)?;
+                    if function != Function::Coalesce {
+                        reject_json_comparison(self.common_type(args.iter()))?;
+                    }
                 }
                 _ => {}
             }

@@ -261,7 +261,7 @@ impl Binder<'_> {
                     let Some(table) = self.catalog.table(&name.text) else {
                         return Err(self.unknown_table_error(name));
                     };
-
+                    self.catalog.check_visible(name)?;
                     let is_same_table = |it: &ColumnInfo| {
                         it.source.as_ref().is_some_and(|(other, ..)| other.name == table.name)
                     };

@@ -24,19 +24,50 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Gr
     }
 
     fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
-        let (_, output_column) = self.0.iter().find(|(key, _)| key == expr)?;
-        Some(Expr::Column(*output_column))
+        let whole = self.0.iter().find(|(key, _)| key == expr);
+        whole.map(|(_, output)| Expr::Column(*output)).or_else(|| self.replace_prefix(expr))
+    }
+}
+
+impl GroupKeyRewriter<'_> {
+    /// A chain is stored flat, so the key `a + b` is not a subtree of `a + b + c`, but a prefix.
+    fn replace_prefix(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
+        let Expr::Chain { first, rest } = expr else { return None };
+        let matches = self.0.iter().filter_map(|(key, output)| {
+            let unchecked = if let Expr::Coerce(chain, _) = key { chain } else { key };
+            let Expr::Chain { first: key_first, rest: key_rest } = unchecked else { return None };
+            let is_prefix =
+                key_first == first && key_rest.len() < rest.len() && rest.starts_with(key_rest);
+            is_prefix.then_some((key_rest.len(), *output))
+        });
+        let (length, output) = matches.max()?;
+        let steps =
+            rest[length..].iter().map(|(op, operand)| Some((*op, operand.rewrite(self).ok()?)));
+        Some(Expr::Chain {
+            first: Expr::Column(output).into(),
+            rest: steps.collect::<Option<_>>()?,
+        })
+    }
+}
+
+/// Whether `expr` is a literal, possibly within a cast that gives it a type.
+pub(super) fn is_constant(expr: &PlanExpr) -> bool {
+    match expr {
+        Expr::Cast(operand, _) | Expr::Convert(operand, _) => is_constant(operand),
+        _ => expr.literal().is_some(),
     }
 }
 
 impl Binder<'_> {
-    /// Plans the aggregation and rewrites `outputs` in terms of its columns.
+    /// Plans the aggregation and rewrites `outputs` in terms of its columns. The first
+    /// `target_count` outputs are the select list and its ORDER BY expressions.
     pub(super) fn bind_group_by(
         &mut self,
         input: LogicalPlan,
         listed_keys: &[PlanExpr],
         aggregates: Vec<(AggregateCall, ColumnId)>,
         outputs: &mut [(PlanExpr, Span)],
+        target_count: usize,
     ) -> SqlResult<LogicalPlan> {
         let mut keys = Vec::new();
         for key in listed_keys {
@@ -52,7 +83,15 @@ impl Binder<'_> {
             } else {
                 let id = self.add_computed_column("key", key);
                 columns.push(id);
-                computed_keys.push((key.clone(), id));
+                // A constant key stands only for the item that it names. A grouping set that omits
+                // the key must not turn an equal literal inside another expression into NULL.
+                if !is_constant(key) {
+                    computed_keys.push((key.clone(), id));
+                } else if let Some((target, _)) =
+                    outputs[..target_count].iter_mut().find(|(target, _)| target == key)
+                {
+                    *target = Expr::Column(id);
+                }
             }
         }
         if !computed_keys.is_empty() {

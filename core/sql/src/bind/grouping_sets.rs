@@ -1,6 +1,7 @@
 //! Plans grouping sets as a UNION ALL of one aggregation per set.
 
 use super::expression::{CallCollector, ScalarContext};
+use super::group::is_constant;
 use super::select::resolve_output_ref;
 use super::{Binder, CteScope, Scope};
 use crate::error::Span;
@@ -145,7 +146,7 @@ pub(super) fn reject_repeated_keys(
 ) -> SqlResult<()> {
     let is_repeated = |key| {
         outputs.iter().filter(|(it, _)| it == key).count() > 1
-            && keys.iter().filter(|it| *it == key).count() > 1
+            && (is_constant(key) || keys.iter().filter(|it| *it == key).count() > 1)
     };
     if select.grouping_sets.is_empty() || !keys.iter().any(is_repeated) {
         return Ok(());

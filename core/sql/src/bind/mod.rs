@@ -5,9 +5,11 @@ mod array;
 mod builtin;
 mod cast;
 mod clock;
+mod column_name;
 mod cte;
 mod definition;
 mod dml;
+mod domain;
 mod expression;
 mod from_clause;
 mod group;
@@ -17,6 +19,7 @@ mod key_list;
 mod limit;
 mod locking;
 mod numeric;
+mod operator;
 mod parameter;
 mod quantified;
 mod query;
@@ -53,7 +56,9 @@ use crate::clock::readings;
 use crate::memory::{MemoryBudget, value_bytes};
 use crate::shard::TableColumn;
 use crate::system_names::catalog_refusal;
+use crate::types::DeclaredType;
 use crate::{Settings, SqlState};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -77,6 +82,10 @@ pub struct Binder<'c> {
     pub columns: Vec<ColumnInfo>,
     /// The table columns that expressions refer to by name, as opposed to through `*`.
     pub(crate) named_columns: Vec<TableColumn>,
+    /// The computed columns whose type is a domain.
+    column_domains: BTreeMap<ColumnId, DeclaredType>,
+    /// The name of the first column of each subquery in an expression.
+    subquery_names: Vec<(Span, String)>,
     placeholders: Vec<parameter::Placeholder>,
     /// The columns that an outer join may pad with NULLs.
     null_extended_columns: ColumnSet,
@@ -132,6 +141,8 @@ impl<'c> Binder<'c> {
             calls_sequences: false,
             columns: Vec::new(),
             named_columns: Vec::new(),
+            column_domains: BTreeMap::new(),
+            subquery_names: Vec::new(),
             placeholders: Vec::new(),
             null_extended_columns: ColumnSet::default(),
             table_ref_count: 0,
@@ -243,7 +254,9 @@ impl<'c> Binder<'c> {
 
     fn add_computed_column(&mut self, name: &str, expr: &PlanExpr) -> ColumnId {
         let data_type = self.infer_type(expr);
-        self.add_column(ColumnInfo { name: name.into(), data_type, source: None })
+        let id = self.add_column(ColumnInfo { name: name.into(), data_type, source: None });
+        self.set_domain(id, self.domain_of(expr));
+        id
     }
 
     fn unknown_table_error(&self, name: &Ident) -> SqlError {

@@ -24,6 +24,12 @@ pub(super) fn wider_type(left: Option<Type>, right: Option<Type>) -> Option<Type
     }
 }
 
+/// The type of alternatives that include an untyped literal. Such a literal is not padded to the
+/// length of a CHAR(n) beside it, so the length no longer describes all the values.
+pub(super) fn type_beside_untyped(data_type: Type) -> Type {
+    if matches!(data_type, Type::Char(_)) { Type::Char(None) } else { data_type }
+}
+
 impl Binder<'_> {
     pub(super) fn common_type<'e>(
         &self,
@@ -95,6 +101,9 @@ impl Binder<'_> {
     /// representation.
     pub(super) fn coerce(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
         self.coerce_placeholder(expr, data_type);
+        if self.infer_type(expr) == Some(data_type) {
+            return Ok(());
+        }
         let data_type = data_type.without_precision();
         let is_noop = match self.infer_type(expr) {
             Some(actual) => {
@@ -107,10 +116,13 @@ impl Binder<'_> {
         }
         if let Expr::Literal(value) = expr {
             *value = self.cast_value(value, data_type).map_err(|it| it.with_span(span))?;
-            return Ok(());
+            // Only a cast can make an integer literal narrower than INTEGER.
+            if data_type != Type::SmallInt {
+                return Ok(());
+            }
         }
         let inner = core::mem::replace(expr, Expr::Literal(Value::Null));
-        *expr = Expr::Cast(inner.into(), data_type);
+        *expr = Expr::Cast(self.padded_for(inner, data_type).into(), data_type);
         Ok(())
     }
 
@@ -140,20 +152,21 @@ impl Binder<'_> {
         }
         let common = self.common_type(exprs.iter().map(|it| &**it));
         exprs.iter().try_for_each(|it| self.check_alternative(it, common, span))?;
-        match common {
-            Some(data_type) if data_type != Type::Text => {
-                exprs.iter_mut().try_for_each(|it| self.coerce(it, data_type, span))
-            }
-            Some(_)
-                if self.common_type(
-                    exprs.iter().map(|it| &**it).filter(|it| bare_literal(it).is_none()),
-                ) == Some(Type::Text) =>
-            {
-                exprs.iter_mut().for_each(|it| strip_text_cast(it));
-                Ok(())
-            }
-            _ => Ok(()),
+        let Some(mut common) = common else { return Ok(()) };
+        if exprs.iter().any(|expr| matches!(**expr, Expr::Literal(Value::Text(_)))) {
+            common = type_beside_untyped(common);
         }
+        for expr in exprs.iter_mut() {
+            if common != Type::Text || self.infer_type(expr).is_some() {
+                self.coerce(expr, common, span)?;
+            }
+        }
+        let variables =
+            exprs.iter().map(|expr| &**expr).filter(|expr| bare_literal(expr).is_none());
+        if common == Type::Text && self.common_type(variables) == Some(Type::Text) {
+            exprs.iter_mut().for_each(|expr| strip_text_cast(expr));
+        }
+        Ok(())
     }
 
     /// Adds a projection that casts the output of `plan` to `types`, if needed.

@@ -1,7 +1,7 @@
 //! Binds set operations, VALUES, ORDER BY and LIMIT.
 
 use super::expression::{CallCollector, ScalarContext};
-use super::numeric::wider_type;
+use super::numeric::{type_beside_untyped, wider_type};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
 use super::set_function::expand_set_calls;
@@ -10,7 +10,7 @@ use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::parse::ast::{self, OrderByExpr, Query, QueryTerm, SetKind, SetOperator};
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, SortKey};
-use crate::value::Type;
+use crate::value::{Type, Value};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -153,14 +153,19 @@ impl Binder<'_> {
             }
             values.push(bound);
         }
+        for (expr, position) in values.iter().flat_map(|row| row.iter().zip(0..width)) {
+            if matches!(expr, Expr::Literal(Value::Text(_))) && !self.is_insert_source {
+                types[position] = types[position].map(type_beside_untyped);
+            }
+        }
         for row in &mut values {
             for (expr, data_type) in row.iter_mut().zip(&types) {
                 self.check_alternative(expr, data_type.filter(|_| !self.is_insert_source), span)?;
-                // Numbers are widened to the column's common type. String literals have no type
+                // Typed values take the column's common type. String literals have no type
                 // yet (`None`) and adopt it too, except in an INSERT, where they must stay untyped
                 // to take the type of the target column later.
                 let should_coerce = match self.infer_type(expr) {
-                    Some(actual) => actual.is_number(),
+                    Some(actual) => actual.is_number() || !self.is_insert_source,
                     None => !self.is_insert_source && *data_type != Some(Type::Text),
                 };
                 if let Some(data_type) =
@@ -176,7 +181,10 @@ impl Binder<'_> {
             data_type,
             source: None,
         });
-        let columns = info.map(|info| self.add_column(info)).collect();
+        let columns: Vec<_> = info.map(|info| self.add_column(info)).collect();
+        for (position, id) in columns.iter().enumerate() {
+            self.set_domain(*id, self.common_domain(values.iter().map(|row| &row[position])));
+        }
         let operation = match calls.set_calls.filter(|it| !it.is_empty()) {
             Some(set_calls) => {
                 let no_from = self.bind_from(&[], outer_scope, ctes)?.0;
@@ -204,6 +212,10 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         let types = self.set_operation_types(&left, &right, span)?;
+        let pairs = left.plan.columns.iter().zip(&right.plan.columns);
+        let domains: Vec<_> = pairs
+            .map(|(left, right)| self.common_domain([&Expr::Column(*left), &Expr::Column(*right)]))
+            .collect();
         left.plan = self.coerce_columns(left.plan, &types, span)?;
         let right = self.coerce_columns(right.plan, &types, span)?;
         // Flatten a run of the same operator into one node.
@@ -211,8 +223,9 @@ impl Binder<'_> {
             && *left_operator == operator
         {
             inputs.push(right);
-            for (id, data_type) in left.plan.columns.iter().zip(types) {
+            for ((id, data_type), domain) in left.plan.columns.iter().zip(types).zip(domains) {
                 self.columns[*id as usize].data_type = data_type;
+                self.set_domain(*id, domain);
             }
             return Ok(left);
         }
@@ -230,6 +243,7 @@ impl Binder<'_> {
                 source: None,
             }));
         }
+        columns.iter().zip(domains).for_each(|(id, domain)| self.set_domain(*id, domain));
         let operation = LogicalOp::Set(operator, vec![left.plan, right]);
         Ok(BoundQuery { plan: LogicalPlan { operation, columns }, output_names: left.output_names })
     }
@@ -249,6 +263,7 @@ impl Binder<'_> {
                     format!("set operation types {lhs} and {rhs} cannot be matched in column {i}");
                 Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
             }
+            (Some(known), None) | (None, Some(known)) => Ok(Some(type_beside_untyped(known))),
             (lhs, rhs) => Ok(wider_type(lhs, rhs)),
         });
         common.collect()

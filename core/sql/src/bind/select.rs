@@ -11,7 +11,7 @@ use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
-use crate::parse::ast::{self, CompositeExpr, ExprKind, Ident, OrderByExpr, Select, SelectItem};
+use crate::parse::ast::{self, ExprKind, Ident, OrderByExpr, Select, SelectItem};
 use crate::plan::{ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey};
 use crate::value::Value;
 use alloc::format;
@@ -129,7 +129,13 @@ impl Binder<'_> {
             let window_exprs = windows.iter().flat_map(|(call, _)| call.exprs());
             let window_exprs = window_exprs.chain(set_calls.iter().map(|it| &it.expr));
             outputs.extend(window_exprs.map(|it| (it.clone(), select.span)));
-            plan = self.bind_group_by(plan, &group_keys, calls.aggregates, &mut outputs)?;
+            plan = self.bind_group_by(
+                plan,
+                &group_keys,
+                calls.aggregates,
+                &mut outputs,
+                having_start,
+            )?;
             if !select.grouping_sets.is_empty() || !calls.groupings.is_empty() {
                 // Every set gets a copy of the input.
                 self.table_ref_count +=
@@ -223,6 +229,7 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<usize> {
+        self.reject_constant_key(expr)?;
         if let Some(position) = resolve_output_ref(expr, names, names.len())? {
             let is_rival = |(name, (output, _)): (&String, &(PlanExpr, Span))| {
                 *name == names[position] && *output != outputs[position].0
@@ -242,6 +249,21 @@ impl Binder<'_> {
             outputs.push((bound, expr.span));
             outputs.len() - 1
         }))
+    }
+
+    /// A key such as `ORDER BY 'name'` would do nothing, and is usually a misquoted column. NULL is
+    /// allowed, because MySQL applications write `ORDER BY NULL` to ask for no order.
+    fn reject_constant_key(&self, key: &ast::Expr) -> SqlResult<()> {
+        let is_constant = matches!(
+            key.kind,
+            ExprKind::Literal(Value::Text(_) | Value::Numeric(_) | Value::Boolean(_))
+        );
+        if !is_constant || self.dialect.is_sqlite() {
+            return Ok(());
+        }
+        let message = "non-integer constant in ORDER BY, GROUP BY or DISTINCT ON";
+        Err(SqlError::at(SqlState::SyntaxError, key.span, message)
+            .hint("a column name takes double quotes or none"))
     }
 
     pub(super) fn sort_key(&self, order: &OrderByExpr, column: ColumnId) -> SortKey {
@@ -324,7 +346,7 @@ impl Binder<'_> {
                     let bound = self.bind_expr(expr, scope, ctes, calls)?;
                     names.push(
                         name.as_ref()
-                            .map_or_else(|| default_column_name(expr), |it| it.text.clone()),
+                            .map_or_else(|| self.default_column_name(expr), |it| it.text.clone()),
                     );
                     outputs.push((bound, expr.span));
                 }
@@ -351,6 +373,7 @@ impl Binder<'_> {
     ) -> SqlResult<Vec<PlanExpr>> {
         let mut keys: Vec<PlanExpr> = Vec::with_capacity(group.len());
         for expr in group {
+            self.reject_constant_key(expr)?;
             // In GROUP BY, an input column takes precedence over an output of the same name.
             let is_column = match &expr.kind {
                 ExprKind::Column { table: None, name } => {
@@ -425,36 +448,6 @@ pub(super) fn resolve_output_ref(
             Ok(names.iter().take(select_list_len).position(|it| *it == name.text))
         }
         _ => Ok(None),
-    }
-}
-
-pub(super) fn default_column_name(expr: &ast::Expr) -> String {
-    match &expr.kind {
-        ExprKind::Column { name, .. } => name.text.clone(),
-        ExprKind::Call(call) if !crate::functions::is_operator(&call.name.text) => {
-            call.name.text.clone()
-        }
-        ExprKind::Cast(inner, target) => {
-            let mut inner = inner;
-            while let ExprKind::Cast(operand, _) = &inner.kind {
-                inner = operand;
-            }
-            let name = default_column_name(inner);
-            if matches!(&*name, "?column?" | "case") { target.column_name().into() } else { name }
-        }
-        ExprKind::Row(_) => "row".into(),
-        ExprKind::Composite(composite) => match &**composite {
-            CompositeExpr::Array(_) | CompositeExpr::ArraySubquery(_) => "array".into(),
-            CompositeExpr::Subscript(array, _) => default_column_name(array),
-            CompositeExpr::Field(_, Some(name)) | CompositeExpr::WholeRow(name) => {
-                name.text.clone()
-            }
-            _ => "?column?".into(),
-        },
-        ExprKind::Clock(function) => function.name.into(),
-        ExprKind::Case { .. } => "case".into(),
-        ExprKind::Exists(_) => "exists".into(),
-        _ => "?column?".into(),
     }
 }
 

@@ -3,13 +3,11 @@
 //! A call in the select list is replaced by a column, which a lateral join then supplies. Calls at
 //! the same nesting level share a function scan, and so run in lockstep.
 
-use super::aggregate::literals;
 use super::array::literal_value;
 use super::expression::{CallCollector, ScalarContext};
 use super::from_clause::{BoundFrom, aliased_names, lateral_join};
 use super::record::SCALAR_ROW;
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
-use super::select::default_column_name;
 use super::{Binder, CteScope, Scope};
 use crate::error::Span;
 use crate::executor::{Executor, PhysicalPlan, ResourceMeter};
@@ -141,8 +139,7 @@ impl Binder<'_> {
         let Some(set_calls) = &mut calls.set_calls else {
             return Err(unsupported("a set-returning function in this context").with_span(span));
         };
-        let is_same = |it: &&SetCall| it.expr == expr && literals([&it.expr]) == literals([&expr]);
-        if let Some(existing) = set_calls.iter().find(is_same) {
+        if let Some(existing) = set_calls.iter().find(|call| call.expr == expr) {
             return Ok(self.set_call_output(&existing.columns));
         }
         let mut columns = Vec::new();
@@ -182,7 +179,7 @@ impl Binder<'_> {
             ColumnInfo { name: "ordinality".into(), data_type: Some(Type::BigInt), source: None };
         let plan = function_scan(bound, with_ordinality.then(|| self.add_column(ordinality)));
         self.resolve_unknown_types(&plan);
-        let function = calls.first().map(default_column_name).unwrap_or_default();
+        let function = calls.first().map(|call| self.default_column_name(call)).unwrap_or_default();
         let name = source.alias.as_ref().map_or(&function, |it| &it.text);
         // The alias also names a function's only column, unless the function declares a name.
         let declared = plan.columns.iter().map(|id| &self.columns[*id as usize].name);
@@ -214,7 +211,7 @@ impl Binder<'_> {
         let bound = match set_calls.pop_if(|it| expr == self.set_call_output(&it.columns)) {
             Some(outermost) => outermost,
             None => SetCall {
-                columns: vec![self.add_computed_column(&default_column_name(call), &expr)],
+                columns: vec![self.add_computed_column(&self.default_column_name(call), &expr)],
                 expr,
             },
         };

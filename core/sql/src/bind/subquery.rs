@@ -1,7 +1,7 @@
 //! Binds subqueries that yield a row of several values.
 
 use super::expression::CallCollector;
-use super::{Binder, CteScope, Scope};
+use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::error::Span;
 use crate::functions::{Builtin, Param};
 use crate::optimizer::push_down_filters;
@@ -94,7 +94,8 @@ impl Binder<'_> {
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<LogicalPlan> {
-        let plan = self.bind_query(query, scope, ctes)?.plan;
+        let BoundQuery { plan, output_names } = self.bind_query(query, scope, ctes)?;
+        self.subquery_names.extend(output_names.into_iter().next().map(|name| (span, name)));
         if plan.columns.len() != width {
             let expected =
                 if width == 1 { "only one column".into() } else { format!("{width} columns") };

@@ -7,7 +7,7 @@ use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use crate::plan::{Expr, PlanExpr};
-use crate::value::{Type, Value};
+use crate::value::Type;
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -33,20 +33,20 @@ impl Binder<'_> {
         let mut result_type = self.infer_type(&first);
         for (i, (op, operand)) in rest.iter_mut().enumerate() {
             let op = *op;
-            // A string literal is an interval if added to a timestamp, and a real number if used as
+            // An untyped literal is an interval if added to a timestamp, and a real number if used as
             // a factor. Otherwise it takes the other operand's type.
             let literal_type = |data_type: Type| match (op, data_type) {
                 (BinaryOp::Add, Type::Time | Type::Timestamp | Type::TimestampTz) => Type::Interval,
                 (BinaryOp::Multiply | BinaryOp::Divide, _) => Type::Real,
                 _ => data_type,
             };
-            if let (Some(data_type), Expr::Literal(Value::Text(_))) = (result_type, &*operand) {
-                self.coerce_literal(operand, literal_type(data_type), span)?;
+            if let (Some(data_type), None) = (result_type, self.infer_type(operand)) {
+                *operand = self.convert(operand.clone(), literal_type(data_type), span)?;
             }
             let operand_type = self.infer_type(operand);
             // `first` is the left operand of the first operator only.
-            if let (Some(data_type), Expr::Literal(Value::Text(_)), 0) = (operand_type, &first, i) {
-                self.coerce_literal(&mut first, literal_type(data_type), span)?;
+            if let (Some(data_type), None, 0) = (operand_type, result_type, i) {
+                first = self.convert(first, literal_type(data_type), span)?;
                 result_type = self.infer_type(&first);
             }
             let (Some(left), Some(right)) = (result_type, operand_type) else {

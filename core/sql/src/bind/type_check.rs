@@ -28,6 +28,7 @@ impl Binder<'_> {
                 Value::Integer(number) => Some(Type::of_integer_literal(*number)),
                 Value::Numeric(_) => Some(Type::Decimal(None)),
                 Value::Real(_) => Some(Type::Real),
+                Value::Padded(_) => Some(Type::Char(None)),
                 Value::Bytes(_) => Some(Type::Bytes),
                 Value::Date(_) => Some(Type::Date),
                 Value::Timestamp(_) => Some(Type::Timestamp),
@@ -74,7 +75,8 @@ impl Binder<'_> {
             Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
             Expr::Convert(_, target) => Some(target.data_type),
             Expr::Case { arms, otherwise: else_result, .. } => {
-                let results = arms.iter().map(|(_, result)| result).chain(else_result.as_deref());
+                let results =
+                    else_result.as_deref().into_iter().chain(arms.iter().map(|(_, result)| result));
                 self.common_type(results).or(default_type)
             }
             Expr::Call(function, args) => match function {
@@ -100,7 +102,7 @@ impl Binder<'_> {
                 // say in the type.
                 Function::Uniform => self.common_type(args.iter().skip(1)),
                 Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
-                Function::NullIf => args.first().and_then(|it| self.infer_type(it)),
+                Function::NullIf => self.infer_type(args.first()?).or(default_type),
                 _ => self.common_type(args.iter()).or(default_type),
             },
             Expr::ScalarSubquery(plan) => {
@@ -161,9 +163,11 @@ impl Binder<'_> {
             // `First` passes through a selected column that is neither grouped nor aggregated.
             Aggregate::First => argument.and_then(|it| self.infer_type(it)),
             // The length of a CHAR determines its padding.
-            _ => argument
-                .and_then(|it| self.infer_type(it))
-                .map(|it| if matches!(it, Type::Char(_)) { it } else { it.without_precision() }),
+            _ => argument.and_then(|it| self.infer_type(it)).map(|input| match input {
+                Type::Char(_) => input,
+                Type::Varchar(_) => Type::Text,
+                _ => input.without_precision(),
+            }),
         }
     }
 
@@ -193,17 +197,16 @@ impl Binder<'_> {
             self.apply_affinity(rhs, right, left);
             return Ok(());
         }
-        // Strip casts from integer and NULL literals. Integer width does not affect comparison, and
-        // shard pruning needs bare literals.
+        let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
+        // Integer width does not affect a comparison, so `k = 1::bigint` matches `k = 1`.
         for side in [&mut *lhs, &mut *rhs].into_iter().filter(|_| !self.has_placeholders()) {
             if let Expr::Cast(inner, data_type) = side
-                && let (Expr::Literal(value @ Value::Integer(_)), true)
-                | (Expr::Literal(value @ Value::Null), _) = (&**inner, data_type.is_integer())
+                && let Expr::Literal(value @ Value::Integer(_)) = &**inner
+                && data_type.is_integer()
             {
                 *side = Expr::Literal(value.clone());
             }
         }
-        let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
         super::json::reject_json_comparison(left.or(right)).map_err(|it| it.with_span(span))?;
         // The left operand keeps its cast, because IN, BETWEEN and CASE compare it again.
         if let Expr::Cast(inner, data_type) = rhs
@@ -243,7 +246,12 @@ impl Binder<'_> {
             let operand = core::mem::replace(expr, Expr::Literal(Value::Null));
             *expr = cast_expr(operand, self.catalog.declared_type(data_type.without_precision()));
         }
-        self.coerce_literal(expr, data_type, span)
+        self.coerce_literal(expr, data_type, span)?;
+        // A comparison ignores the padding, and plain text is faster to compare.
+        if let Expr::Literal(Value::Padded(text)) = expr {
+            *expr = Expr::Literal(Value::unpadded(text));
+        }
+        Ok(())
     }
 
     /// Converts a string literal to `data_type`; leaves other expressions unchanged.

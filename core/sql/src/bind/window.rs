@@ -78,8 +78,14 @@ impl Binder<'_> {
         }
         if let ("ntile", [count]) | ("lag" | "lead" | "nth_value", [_, count, ..]) =
             (&**name, &mut args[..])
+            && !self.dialect.is_sqlite()
         {
-            self.coerce_placeholder(count, Type::Integer);
+            self.coerce_literal(count, Type::Integer, span)?;
+            let is_narrow = |data_type| matches!(data_type, Type::SmallInt | Type::Integer);
+            if let Some(found) = self.infer_type(count).filter(|found| !is_narrow(*found)) {
+                let message = format!("function {name} expects an integer, found {}", found.name());
+                return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+            }
         }
         let mut filter = None;
         if let Some(condition) = &call.filter {
@@ -122,10 +128,15 @@ impl Binder<'_> {
                 None,
             ) => args.first().and_then(|it| self.infer_type(it)),
             (WindowFunction::PercentRank | WindowFunction::CumeDist, None) => Some(Type::Real),
+            (WindowFunction::Ntile, None) => Some(Type::Integer),
             // The remaining functions number or rank rows.
             _ => Some(Type::BigInt),
         };
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
+        if aggregate.is_none() && function != WindowFunction::Ntile {
+            // The value is the first argument, and its default is the third.
+            self.set_domain(id, self.common_domain(args.iter().step_by(2)));
+        }
         let mut windows = windows;
         windows.push((
             WindowCall { function, aggregate, args, filter, partition_by, order_by, frame },

@@ -22,7 +22,9 @@ use crate::error::{SqlError, SqlResult};
 use crate::memory::{MemoryBudget, ROW_BYTES, VALUE_BYTES, values_bytes};
 use crate::operator::BinaryOp;
 use crate::plan::Aggregate;
-use crate::value::{Decimal, Interval, Type, Value, binary_op, cast, coerce_to_number};
+use crate::value::{
+    Decimal, Interval, Type, Value, binary_op, cast, check_float_overflow, coerce_to_number,
+};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString;
@@ -255,6 +257,7 @@ impl Executor<'_> {
                     state.merge(
                         call.function,
                         row.values.get(pos..pos + width).unwrap_or_default(),
+                        self.dialect,
                     )?;
                     pos += width;
                 }
@@ -409,7 +412,7 @@ impl Accumulator {
                 *count += 1;
                 match number {
                     Value::Integer(number) => *int_sum += i128::from(number),
-                    Value::Real(number) => *float_sum = Some(float_sum.unwrap_or(0.0) + number),
+                    Value::Real(number) => add_float(float_sum, number, dialect)?,
                     _ => {}
                 }
             }
@@ -452,6 +455,7 @@ impl Accumulator {
                 }
                 row.push(match (float_sum, i64::try_from(*int_sum)) {
                     _ if *count == 0 => Value::Null,
+                    (Some(float_sum), Ok(0)) => Value::Real(*float_sum),
                     (Some(float_sum), _) => Value::Real(float_sum + *int_sum as f64),
                     (None, Ok(int_sum)) => Value::Integer(int_sum),
                     // Sums beyond 64 bits are sent as text.
@@ -482,7 +486,7 @@ impl Accumulator {
         }
     }
 
-    fn merge(&mut self, function: Aggregate, partial: &[Value]) -> SqlResult<()> {
+    fn merge(&mut self, function: Aggregate, partial: &[Value], dialect: Dialect) -> SqlResult<()> {
         // A two-column state is (count, value). In a one-column state, `first` is also `last`.
         let (Some(first), Some(last)) = (partial.first(), partial.last()) else {
             return Err(truncated_state_error());
@@ -522,7 +526,7 @@ impl Accumulator {
                 }
                 match last {
                     Value::Integer(number) => *int_sum += i128::from(*number),
-                    Value::Real(number) => *float_sum = Some(float_sum.unwrap_or(0.0) + number),
+                    Value::Real(number) => add_float(float_sum, *number, dialect)?,
                     Value::Text(number) => *int_sum += number.parse::<i128>().unwrap_or(0),
                     _ => {}
                 }
@@ -559,6 +563,8 @@ impl Accumulator {
                     }
                     Aggregate::BigIntSum => Value::Numeric(Decimal::new(*int_sum, 0)?),
                     Aggregate::Avg => Value::Real(total / *count as f64),
+                    // Adding the integer 0 would turn a sum of -0 into 0.
+                    _ if let (Some(sum), 0) = (float_sum, int_sum) => Value::Real(*sum),
                     _ if float_sum.is_some() => Value::Real(total),
                     _ => match i64::try_from(*int_sum) {
                         Ok(int_sum) => Value::Integer(int_sum),
@@ -582,6 +588,17 @@ impl Accumulator {
             Self::Buffered(inputs) => buffered_aggregate::result(call, inputs, dialect)?,
         })
     }
+}
+
+/// SQLite's sum starts at 0 and may reach infinity. PostgreSQL's starts at its first input, which
+/// may be -0, and fails on overflow.
+pub(super) fn add_float(sum: &mut Option<f64>, number: f64, dialect: Dialect) -> SqlResult<()> {
+    *sum = Some(match *sum {
+        _ if dialect.is_sqlite() => sum.unwrap_or(0.0) + number,
+        Some(sum) => check_float_overflow(sum + number, &[sum, number])?,
+        None => number,
+    });
+    Ok(())
 }
 
 fn truncated_state_error() -> SqlError {

@@ -62,7 +62,7 @@ pub(super) fn result(
     }
     let values: Vec<Value> = inputs.iter().map(|[value, _]| value.clone()).collect();
     match call.function {
-        Aggregate::Regression(statistic) => Ok(regression::compute(statistic, &inputs)),
+        Aggregate::Regression(statistic) => regression::compute(statistic, &inputs),
         _ if inputs.is_empty() => Ok(Value::Null),
         Aggregate::ArrayAgg(item_type) => array_agg(item_type, values),
         Aggregate::JsonAgg { result, is_multiline } => {

@@ -4,7 +4,7 @@ use super::Executor;
 use crate::functions::args::{Args, mismatch};
 use crate::plan::{CompositeOp, ElementTest, Function};
 use crate::value::record::require_bounded_size;
-use crate::value::{Array, Record, Type, Value, like};
+use crate::value::{Array, Record, Type, Value, checked_like};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -111,7 +111,8 @@ fn test_element(test: ElementTest, operands: &[Value; 2]) -> SqlResult<Value> {
         ElementTest::Like(options) => {
             let (text, pattern) = (operands.text(0)?, operands.text(1)?);
             Value::Boolean(
-                like(text, pattern, Some('\\'), options.case_insensitive) != options.negated,
+                checked_like(text, pattern, Some('\\'), options.case_insensitive)?
+                    != options.negated,
             )
         }
     })

@@ -15,8 +15,8 @@ use crate::memory::{MemoryBudget, value_bytes};
 use crate::operator::{BinaryOp, Comparison};
 use crate::plan::{Expr, Function};
 use crate::value::{
-    Type, Value, apply_numeric_affinity, binary_op, cast, check_integer_range, coerce_to_number,
-    like, negate,
+    Type, Value, apply_numeric_affinity, binary_op, cast, check_integer_range, checked_like,
+    coerce_to_number, like, negate,
 };
 use alloc::format;
 
@@ -55,6 +55,15 @@ pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> Sql
 
 fn compare(op: Comparison, left: &Value, right: &Value) -> Option<bool> {
     (!left.is_null() && !right.is_null()).then(|| op.holds(left.cmp(right)))
+}
+
+/// The character of an ESCAPE clause. An empty string turns escaping off.
+fn escape_character(text: &str) -> SqlResult<Option<char>> {
+    if text.chars().nth(1).is_some() {
+        let message = "escape string must be empty or one character";
+        return Err(SqlError::new(SqlState::InvalidEscapeSequence, message));
+    }
+    Ok(text.chars().next())
 }
 
 fn negate_if(truth: Option<bool>, negated: bool) -> Option<bool> {
@@ -173,10 +182,16 @@ impl Executor<'_> {
                 let escape = match escape {
                     Some(escape) => match self.evaluate_ref(escape, row, &mut scratch3)? {
                         Value::Null => return Ok(None),
-                        escape => escape.to_text(self.dialect).chars().next(),
+                        escape => escape_character(&escape.to_text(self.dialect))?,
                     },
                     None if self.dialect.is_sqlite() => None,
                     None => Some('\\'),
+                };
+                let like = |text: &str, pattern: &str| match self.dialect {
+                    Dialect::Sqlite => Ok(like(text, pattern, escape, options.case_insensitive)),
+                    Dialect::Postgres => {
+                        checked_like(text, pattern, escape, options.case_insensitive)
+                    }
                 };
                 let is_match = match (text, pattern) {
                     (Value::Null, _) | (_, Value::Null) => None,
@@ -189,12 +204,12 @@ impl Executor<'_> {
                                 text.len() as u64 / LIKE_BYTES_PER_ROW,
                             )?;
                         }
-                        Some(like(text, pattern, escape, options.case_insensitive))
+                        Some(like(text, pattern)?)
                     }
                     (text, pattern) => {
                         let (text, pattern) =
                             (text.to_text(self.dialect), pattern.to_text(self.dialect));
-                        Some(like(&text, &pattern, escape, options.case_insensitive))
+                        Some(like(&text, &pattern)?)
                     }
                 };
                 negate_if(is_match, options.negated)

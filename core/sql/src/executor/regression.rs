@@ -1,7 +1,8 @@
 //! Covariance, correlation and linear regression (Youngs and Cramer, 1971).
 
-use crate::Value;
 use crate::plan::Statistic;
+use crate::value::check_float_overflow;
+use crate::{SqlResult, Value};
 
 /// The count, the sums, and the sums of the products of deviations from the means.
 #[derive(Default)]
@@ -15,7 +16,8 @@ struct Sums {
 }
 
 impl Sums {
-    fn add(&mut self, x: f64, y: f64) {
+    fn add(&mut self, x: f64, y: f64) -> SqlResult<()> {
+        let inputs = [x, y, self.x, self.y];
         self.count += 1.0;
         self.x += x;
         self.y += y;
@@ -25,21 +27,24 @@ impl Sums {
         self.xx += dx * dx * scale;
         self.yy += dy * dy * scale;
         self.xy += dx * dy * scale;
+        [self.xx, self.yy, self.xy]
+            .into_iter()
+            .try_for_each(|sum| check_float_overflow(sum, &inputs).map(drop))
     }
 }
 
 /// Each pair is (y, x). Pairs with a NULL are ignored.
-pub(super) fn compute(statistic: Statistic, pairs: &[&[Value; 2]]) -> Value {
+pub(super) fn compute(statistic: Statistic, pairs: &[&[Value; 2]]) -> SqlResult<Value> {
     let mut sums = Sums::default();
     for pair in pairs {
         if let [Value::Real(y), Value::Real(x)] = pair {
-            sums.add(*x, *y);
+            sums.add(*x, *y)?;
         }
     }
     let Sums { count, x, y, xx, yy, xy } = sums;
-    Value::Real(match statistic {
-        Statistic::Count => return Value::Integer(count as i64),
-        _ if count == 0.0 => return Value::Null,
+    Ok(Value::Real(match statistic {
+        Statistic::Count => return Ok(Value::Integer(count as i64)),
+        _ if count == 0.0 => return Ok(Value::Null),
         Statistic::AvgX => x / count,
         Statistic::AvgY => y / count,
         Statistic::Sxx => xx,
@@ -47,12 +52,12 @@ pub(super) fn compute(statistic: Statistic, pairs: &[&[Value; 2]]) -> Value {
         Statistic::Sxy => xy,
         Statistic::CovarPop => xy / count,
         Statistic::CovarSamp if count > 1.0 => xy / (count - 1.0),
-        _ if xx == 0.0 => return Value::Null,
+        _ if xx == 0.0 => return Ok(Value::Null),
         Statistic::Slope => xy / xx,
         Statistic::Intercept => (y - x * xy / xx) / count,
         Statistic::R2 if yy == 0.0 => 1.0,
         Statistic::R2 => xy * xy / (xx * yy),
         Statistic::Corr if yy != 0.0 => xy / libm::sqrt(xx * yy),
-        Statistic::Corr | Statistic::CovarSamp => return Value::Null,
-    })
+        Statistic::Corr | Statistic::CovarSamp => return Ok(Value::Null),
+    }))
 }

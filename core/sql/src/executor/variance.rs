@@ -6,7 +6,7 @@
 use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
-use crate::value::{Decimal, RoundingMode, Value};
+use crate::value::{Decimal, RoundingMode, Value, check_float_overflow};
 
 /// Extra decimal digits carried while computing a square root.
 const GUARD_DIGITS: i64 = 12;
@@ -34,24 +34,23 @@ impl Moments {
             Value::Integer(number) => return self.add(Value::Numeric(Decimal::from(*number))),
             Value::Numeric(number) => Value::Numeric(multiply(number, number)?),
             Value::Float4(number) => return self.add(Value::Real((*number).into())),
-            Value::Real(number) => {
-                self.add_float(*number);
-                return Ok(());
-            }
+            Value::Real(number) => return self.add_float(*number),
             // `merge` rejects other types.
             _ => Value::Null,
         };
         self.merge(&[Value::Integer(1), value, square])
     }
 
-    fn add_float(&mut self, number: f64) {
+    fn add_float(&mut self, number: f64) -> SqlResult<()> {
         let (sum, squared_deviations) = self.float_moments.get_or_insert_default();
+        let inputs = [*sum, *squared_deviations, number];
         self.count += 1;
         *sum += number;
         let count = self.count as f64;
         // For the first input, the deviation is zero, or NaN if the input is not finite.
         let deviation = number * count - *sum;
         *squared_deviations += deviation * deviation / (count * (count - 1.0)).max(1.0);
+        check_float_overflow(*squared_deviations, &inputs).map(drop)
     }
 
     /// The input for `merge`: the count, followed by `float_moments` or `decimal_sums`.
@@ -74,13 +73,15 @@ impl Moments {
             }
             [Value::Integer(count), Value::Real(sum), Value::Real(partial_squared_deviations)] => {
                 let (total, squared_deviations) = self.float_moments.get_or_insert_default();
+                let inputs = [*total, *squared_deviations, *sum, *partial_squared_deviations];
                 let (ours, theirs) = (self.count as f64, *count as f64);
                 *squared_deviations += partial_squared_deviations;
                 if self.count > 0 {
                     let delta = *total / ours - sum / theirs;
                     *squared_deviations += ours * theirs * delta * delta / (ours + theirs);
                 }
-                *total += sum;
+                *total = check_float_overflow(*total + sum, &inputs)?;
+                check_float_overflow(*squared_deviations, &inputs)?;
                 self.count += count;
             }
             _ => {

@@ -204,7 +204,11 @@ impl Executor<'_> {
                 }
                 (Accumulator::Sum { count, float_sum, .. }, Some(PrimitiveType::Real)) => {
                     *count += 1;
-                    *float_sum = Some(float_sum.unwrap_or(0.0) + f64::from_bits(raw as u64));
+                    super::aggregate::add_float(
+                        float_sum,
+                        f64::from_bits(raw as u64),
+                        self.dialect,
+                    )?;
                 }
                 (state, _) => state.add(call.function, vector.value(row), self.dialect)?,
             }

@@ -3,7 +3,7 @@
 use super::args::Args;
 use super::{BIGINT, BOOL, Builtin, INT, TEXT, check_length, count, invalid_parameter, text};
 use crate::plan::Function;
-use crate::value::{Type, Value, check_integer_range, like};
+use crate::value::{Type, Value, check_integer_range, checked_like};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -78,7 +78,9 @@ fn right(args: &[Value]) -> SqlResult<Value> {
 }
 
 fn like_operator<const NEGATED: bool, const IGNORE_CASE: bool>(args: &[Value]) -> SqlResult<Value> {
-    Ok(Value::Boolean(like(args.text(0)?, args.text(1)?, Some('\\'), IGNORE_CASE) != NEGATED))
+    Ok(Value::Boolean(
+        checked_like(args.text(0)?, args.text(1)?, Some('\\'), IGNORE_CASE)? != NEGATED,
+    ))
 }
 
 fn chr(args: &[Value]) -> SqlResult<Value> {

@@ -13,7 +13,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// An expression, generic over column references `C` and subqueries `Q`.
-#[derive(Clone, Debug, PartialEq)]
+///
+/// Expressions are equal only if one can replace the other, so `2` differs from `2.0`.
+#[derive(Clone, Debug)]
 pub enum Expr<C, Q> {
     Literal(Value),
     Column(C),

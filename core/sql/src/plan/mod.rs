@@ -8,6 +8,7 @@ mod composite;
 mod display;
 mod expr;
 mod function;
+mod identity;
 
 pub use column_set::ColumnSet;
 pub use composite::{CompositeOp, ElementTest};
@@ -152,7 +153,7 @@ pub struct WindowCall {
     pub frame: WindowFrame,
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct WindowFrame {
     pub unit: FrameUnit,
     pub start: FrameBound<Value>,

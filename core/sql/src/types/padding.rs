@@ -7,9 +7,10 @@ use crate::value::{Row, Type, Value};
 use alloc::format;
 use alloc::rc::Rc;
 
-/// Pads a string to a length. Only the binder calls it.
+/// Pads a string to a length, and returns it as TEXT. Only the binder calls it.
 pub(crate) static BLANK_PAD: Builtin =
     Builtin::scalar("blank_pad", &[TEXT, INT], TEXT, |args| match args {
+        [Value::Padded(text), _] => Ok(Value::Text(Rc::clone(text))),
         [text, Value::Integer(length)] => pad(text, *length as usize, &MemoryBudget::default()),
         _ => Ok(Value::Null),
     });

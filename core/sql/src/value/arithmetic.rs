@@ -36,6 +36,7 @@ pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) ->
             for value in [left, right] {
                 match value {
                     Value::Text(part) => text += part,
+                    Value::Padded(part) => text += part.trim_end_matches(' '),
                     Value::Boolean(truth) => text += if *truth { "true" } else { "false" },
                     value => text += &value.to_text(dialect),
                 }
@@ -215,4 +216,12 @@ fn division_by_zero(dialect: Dialect) -> SqlResult<Value> {
     } else {
         Err(SqlError::new(SqlState::DivisionByZero, "division by zero"))
     }
+}
+
+/// Fails if finite `inputs` gave a `result` that is not finite, as PostgreSQL's aggregates do.
+pub(crate) fn check_float_overflow(result: f64, inputs: &[f64]) -> SqlResult<f64> {
+    if result.is_finite() || !inputs.iter().all(|input| input.is_finite()) {
+        return Ok(result);
+    }
+    Err(SqlError::new(SqlState::NumericValueOutOfRange, "value out of range: overflow"))
 }

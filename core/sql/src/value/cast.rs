@@ -16,6 +16,14 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     if value.is_null() {
         return Ok(Value::Null);
     }
+    if let Value::Padded(text) = value {
+        let keeps_padding = matches!(target, Type::Char(None) | Type::Any);
+        return if keeps_padding {
+            Ok(value.clone())
+        } else {
+            cast(&Value::unpadded(text), target, dialect)
+        };
+    }
     if let Value::Jsonb(json) = value
         && (target.is_number() || target == Type::Boolean)
     {

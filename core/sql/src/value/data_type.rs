@@ -28,7 +28,8 @@ pub enum Type {
     /// Text with an optional maximum length in characters.
     Varchar(Option<u32>),
     /// Blank-padded text. Trailing spaces are insignificant, so values are held without them, and the
-    /// binder pads them where the padding is visible.
+    /// binder pads them where the padding is visible. Without a length, as where CHAR(3) meets
+    /// CHAR(5) in a UNION, each value has to carry its own padding: see `Value::Padded`.
     Char(Option<u32>),
     /// An identifier: text that is truncated to 63 bytes.
     Name,
@@ -268,7 +269,7 @@ impl Type {
         self == other
             || self.is_integer() && other.is_integer()
             || self.is_decimal() && other.is_decimal()
-            || self.is_string() && other.is_string()
+            || self.is_string() && other.is_string() && ![self, other].contains(&Self::Char(None))
     }
 
     #[must_use]

@@ -1,5 +1,26 @@
 //! LIKE pattern matching.
 
+use crate::{SqlError, SqlResult, SqlState};
+use alloc::format;
+
+/// PostgreSQL's LIKE, which fails if the match reaches an escape character that ends the pattern.
+pub(crate) fn checked_like(
+    text: &str,
+    pattern: &str,
+    escape: Option<char>,
+    ignore_case: bool,
+) -> SqlResult<bool> {
+    let trailing_escapes = pattern.chars().rev().take_while(|ch| Some(*ch) == escape).count();
+    if trailing_escapes % 2 == 1
+        && let Some(prefix) = escape.and_then(|escape| pattern.strip_suffix(escape))
+        && like(text, &format!("{prefix}_%"), escape, ignore_case)
+    {
+        let message = "LIKE pattern must not end with escape character";
+        return Err(SqlError::new(SqlState::InvalidEscapeSequence, message));
+    }
+    Ok(like(text, pattern, escape, ignore_case))
+}
+
 /// Takes O(text length * pattern length) time at worst.
 #[must_use]
 pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> bool {

@@ -8,12 +8,14 @@ mod data_type;
 pub(crate) mod datetime;
 mod decimal;
 mod enumeration;
+mod identity;
 pub mod json;
 mod like;
 pub mod record;
 mod round;
 mod string;
 
+pub(crate) use arithmetic::check_float_overflow;
 pub use arithmetic::{binary_op, negate};
 pub use array::{Array, Dimension};
 pub use cast::{
@@ -26,6 +28,7 @@ pub use datetime::{Interval, temporal_result_type};
 pub use decimal::{Decimal, RoundingMode};
 pub use enumeration::EnumValue;
 pub use json::Json;
+pub(crate) use like::checked_like;
 pub use like::like;
 pub use record::Record;
 pub use round::rounded;
@@ -49,6 +52,8 @@ pub enum Value {
     Real(f64),
     Numeric(Decimal),
     Text(Rc<str>),
+    /// A BPCHAR that ends in spaces. They are printed, but comparisons and casts ignore them.
+    Padded(Rc<str>),
     Bytes(Rc<[u8]>),
     /// A date: days since 2000-01-01.
     Date(i32),
@@ -73,6 +78,11 @@ impl Value {
     #[must_use]
     pub fn text(text: &str) -> Self {
         Self::Text(text.into())
+    }
+
+    /// The text of a `Padded` value without its trailing spaces.
+    pub(crate) fn unpadded(text: &str) -> Self {
+        Self::text(text.trim_end_matches(' '))
     }
 
     #[must_use]
@@ -106,7 +116,7 @@ impl Value {
             Self::Null => 0,
             Self::Boolean(_) => 1,
             Self::Integer(_) | Self::Float4(_) | Self::Real(_) | Self::Numeric(_) => 2,
-            Self::Text(_) | Self::Json(_) => 3,
+            Self::Text(_) | Self::Padded(_) | Self::Json(_) => 3,
             Self::Bytes(_) => 4,
             Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) => 5,
             Self::Interval(_) => 6,
@@ -129,7 +139,7 @@ impl Value {
             Self::Float4(number) => cast::format_float4(*number),
             Self::Real(number) => format_real(*number, dialect),
             Self::Numeric(number) => number.to_string(),
-            Self::Text(text) | Self::Json(text) => text.to_string(),
+            Self::Text(text) | Self::Padded(text) | Self::Json(text) => text.to_string(),
             Self::Bytes(bytes) if dialect.is_sqlite() => String::from_utf8_lossy(bytes).into(),
             Self::Bytes(bytes) => {
                 let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
@@ -160,7 +170,7 @@ impl Value {
             | Self::Time(_) => 8,
             Self::Interval(_) => 16,
             Self::Numeric(number) => number.size_bytes(),
-            Self::Text(text) | Self::Json(text) => text.len() as u64 + 4,
+            Self::Text(text) | Self::Padded(text) | Self::Json(text) => text.len() as u64 + 4,
             Self::Bytes(bytes) => bytes.len() as u64 + 4,
             Self::Jsonb(json) => json.size_bytes(),
             Self::Array(array) => array.size_bytes(),
@@ -241,6 +251,8 @@ impl Value {
             }
             (Self::Float4(left), _) => Self::Real(f64::from(*left)).cmp(other),
             (_, Self::Float4(right)) => self.cmp(&Self::Real(f64::from(*right))),
+            (Self::Padded(text), _) => Self::unpadded(text).cmp(other),
+            (_, Self::Padded(text)) => self.cmp(&Self::unpadded(text)),
             (Self::Time(left), Self::Time(right)) => left.cmp(right),
             (Self::Jsonb(left), Self::Jsonb(right)) => left.cmp(right),
             (Self::Enum(left), Self::Enum(right)) => left.cmp(right),
@@ -288,6 +300,7 @@ impl Hash for Value {
                 }
             }
             Self::Text(text) | Self::Json(text) => state.write(text.as_bytes()),
+            Self::Padded(text) => Self::unpadded(text).hash(state),
             Self::Bytes(bytes) => state.write(bytes),
             Self::Date(day) => state.write_u64(midnight_micros(*day) as u64),
             Self::Timestamp(timestamp) | Self::TimestampTz(timestamp) => {

@@ -19,6 +19,7 @@ pub(super) fn truncate(value: Value, target: Type) -> Value {
     let Value::Text(text) = &value else { return value };
     let kept = match target {
         Type::Varchar(length) => split_at_length(text, length).0,
+        Type::Char(None) if text.ends_with(' ') => return Value::Padded(text.clone()),
         Type::Char(length) => split_at_length(text, length).0.trim_end_matches(' '),
         Type::Name => (0..=MAX_NAME_BYTES).rev().find_map(|end| text.get(..end)).unwrap_or(text),
         _ => text,

@@ -26,6 +26,7 @@ fn encode(value: &Value, key_type: Type) -> Vec<u8> {
         (Value::Integer(it), _) => it.to_be_bytes().into(),
         (Value::Text(it), Type::Uuid) => uuid_bytes(it),
         (Value::Text(it), _) => it.as_bytes().into(),
+        (Value::Padded(text), _) => text.trim_end_matches(' ').as_bytes().into(),
         (Value::Bytes(it), _) => it.to_vec(),
         (Value::Boolean(it), _) => vec![u8::from(*it)],
         // An unsigned number of days, with 1970 in the middle of its range.

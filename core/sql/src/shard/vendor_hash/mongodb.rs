@@ -34,6 +34,7 @@ fn encode(key: &Value, key_type: Type) -> (i32, Vec<u8>) {
         (BINARY, [&length(bytes.len())[..], &[subtype], bytes].concat())
     };
     match key {
+        Value::Padded(text) => encode(&Value::unpadded(text), key_type),
         Value::Integer(it) => number(*it),
         Value::Float4(it) => number(truncate(f64::from(*it))),
         Value::Real(it) => number(truncate(*it)),

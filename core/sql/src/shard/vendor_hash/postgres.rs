@@ -34,6 +34,7 @@ pub(super) fn hash(key: &Value, key_type: Type, seed: u64) -> u64 {
         Value::Numeric(number) => hash_numeric(number, seed),
         Value::Text(text) if key_type == Type::Uuid => lookup3(&uuid_bytes(text), seed),
         Value::Text(text) => lookup3(text.as_bytes(), seed),
+        Value::Padded(text) => hash(&Value::unpadded(text), key_type, seed),
         Value::Bytes(bytes) => lookup3(bytes, seed),
         _ => 0,
     }
