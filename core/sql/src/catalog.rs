@@ -43,6 +43,8 @@ pub struct Catalog {
     pub(crate) substatements: crate::bind::Substatements,
     /// The variables of the session whose statement is being planned, unless it is DDL.
     pub variables: Option<Rc<crate::variables::Variables>>,
+    /// That session's temporary relations. `None` makes those of all sessions visible.
+    pub(crate) own_temporaries: Option<Vec<Timestamp>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -95,6 +97,8 @@ pub struct ForeignKeyConstraint {
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
     pub deferral: Deferral,
+    /// The actions of older constraints run first.
+    pub created_at: Timestamp,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -236,6 +240,8 @@ pub struct View {
     /// Column aliases; may be empty.
     pub column_aliases: Vec<Ident>,
     pub query: Query,
+    /// For a temporary view, the transaction that created it.
+    pub temporary_id: Option<Timestamp>,
 }
 
 impl Table {

@@ -36,6 +36,9 @@ pub(crate) struct Partition {
     pub(crate) bound: Bound,
     /// The partial indexes of the root that were created on this partition.
     pub(crate) indexes: Vec<String>,
+    /// The columns that had no default when the table was attached. The root's defaults for them
+    /// apply only to rows that are inserted through the root.
+    pub(crate) columns_without_default: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -22,6 +22,7 @@ pub struct Sequence {
     /// The position after CREATE or the latest RESTART.
     pub(crate) initial: Position,
     pub(crate) restart_count: u64,
+    pub(crate) is_temporary: bool,
     /// `Table::created_at` and the name of the column with which the sequence is dropped.
     pub(crate) owner: Option<(Timestamp, String)>,
 }
@@ -96,6 +97,7 @@ impl Sequence {
             cycle: false,
             initial: Position::default(),
             restart_count: 0,
+            is_temporary: false,
             owner: None,
         };
         let [min, max, restart] =

@@ -12,6 +12,7 @@ use crate::parse::statement::TransactionModes;
 use crate::value::Type;
 use crate::variables::Variables;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 const CLEANUP_SESSION: u32 = u32::MAX;
@@ -79,8 +80,7 @@ impl Cluster {
     /// Cancels the session's statement, rolls back its transaction and forgets its state.
     pub fn close_session(&mut self, session: u32) {
         self.cancel(session);
-        let temporary =
-            self.gateway.with_session(session, |it| it.session.temporary_tables.clone());
+        let temporary = self.gateway.with_session(session, |it| it.session.temporaries.clone());
         self.gateway.close_session(session);
         self.run_background_jobs();
         self.orphaned_tables.extend(temporary);
@@ -95,20 +95,28 @@ impl Cluster {
             return;
         }
         let orphaned = core::mem::take(&mut self.orphaned_tables);
-        let tables =
-            self.gateway.catalog.tables.values().filter(|it| orphaned.contains(&it.created_at));
-        let names: Vec<_> =
-            tables.map(|it| Ident { text: it.name.clone(), span: Span::default() }).collect();
-        if !names.is_empty() {
-            let options = DropOptions { if_exists: true, cascade: true };
-            self.start(
-                CLEANUP_SESSION,
-                &Statement::Drop(DropStatement { kind: "table", names, options }),
-            );
-            self.close_session(CLEANUP_SESSION);
-            // The next call retries any table that remains.
-            self.orphaned_tables = orphaned;
+        let catalog = Rc::clone(self.gateway.catalog());
+        let is_orphaned =
+            |name: &&String| catalog.temporary_id(name).is_some_and(|id| orphaned.contains(&id));
+        let relations: [(_, Vec<_>); 3] = [
+            ("view", catalog.views.keys().filter(is_orphaned).collect()),
+            ("table", catalog.tables.keys().filter(is_orphaned).collect()),
+            ("sequence", catalog.sequences.keys().filter(is_orphaned).collect()),
+        ];
+        if relations.iter().all(|(_, names)| names.is_empty()) {
+            return;
         }
+        for (kind, names) in relations.into_iter().filter(|(_, names)| !names.is_empty()) {
+            let ident = |name: &String| Ident { text: name.clone(), span: Span::default() };
+            let names = names.into_iter().map(ident).collect();
+            let options = DropOptions { if_exists: true, cascade: true };
+            self.session(CLEANUP_SESSION).temporaries.clone_from(&orphaned);
+            self.start(CLEANUP_SESSION, &Statement::Drop(DropStatement { kind, names, options }));
+            self.session(CLEANUP_SESSION).temporaries.clear();
+            self.close_session(CLEANUP_SESSION);
+        }
+        // The next call retries any relation that remains.
+        self.orphaned_tables = orphaned;
     }
 }
 

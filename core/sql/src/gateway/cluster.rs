@@ -23,7 +23,7 @@ pub struct Cluster {
     pub(super) shards: Vec<ShardStore>,
     /// Oldest first.
     blocked: Vec<(u32, Task)>,
-    /// The creation times of closed sessions' temporary tables.
+    /// The creation times of closed sessions' temporary relations.
     pub(super) orphaned_tables: Vec<Timestamp>,
     /// A shard has applied a command since garbage was last collected.
     may_have_garbage: bool,

@@ -6,6 +6,8 @@ use crate::parse::schema::{Identity, Overriding};
 use crate::{Settings, SqlError, SqlResult, SqlState, Value};
 use alloc::borrow::Cow;
 use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
 
 /// The target position of a value that OVERRIDING USER VALUE discards.
 const DISCARDED: usize = usize::MAX;
@@ -14,8 +16,30 @@ fn is_discarded(column: &Column, overriding: Option<Overriding>) -> bool {
     column.identity.is_some() && overriding == Some(Overriding::User)
 }
 
+impl Table {
+    pub(super) fn columns_without_default(&self) -> &[String] {
+        let name = self.target_partition.as_ref();
+        let partition = name.and_then(|name| self.partitions.partitions.get(name));
+        partition.map_or(&[], |partition| &partition.columns_without_default)
+    }
+
+    /// The table as a write to its target partition sees it, without the defaults that only the
+    /// root has.
+    pub(super) fn with_partition_defaults(mut self: Rc<Self>) -> Rc<Self> {
+        for name in self.columns_without_default().to_vec() {
+            if let Some(position) = self.column_position(&name) {
+                let column = &mut Rc::make_mut(&mut self).columns[position];
+                let (not_null, generated) = (column.not_null, column.generated.take());
+                *column =
+                    Column { not_null, generated, ..Column::new(&name, column.declared_type()) };
+            }
+        }
+        self
+    }
+}
+
 /// Fails if the column accepts only DEFAULT.
-fn check_writable(column: &Column, overriding: Option<Overriding>) -> SqlResult<()> {
+pub(super) fn check_writable(column: &Column, overriding: Option<Overriding>) -> SqlResult<()> {
     if column.generated.is_none()
         && (column.identity != Some(Identity::Always) || overriding.is_some())
     {

@@ -74,7 +74,7 @@ impl Gateway {
             }
             Control::Set(modes) => set_modes(txn, *modes).map(|()| "SET")?,
             Control::Savepoint(name) => {
-                txn.savepoints.push((name.text.clone(), txn.last_seq));
+                txn.add_savepoint(name.text.clone());
                 "SAVEPOINT"
             }
             Control::Release(name) => {

@@ -61,6 +61,7 @@ impl Gateway {
     }
 
     pub(super) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
+        self.check_persistence(&create.name, create.is_temporary)?;
         let is_replaced = create.or_replace && self.catalog.views.contains_key(&create.name.text);
         if !is_replaced && self.check_name_conflict(&create.name, create.if_not_exists)? {
             return Ok(command_complete("CREATE VIEW"));
@@ -74,8 +75,11 @@ impl Gateway {
                 "CREATE VIEW specifies more column names than columns",
             ));
         }
-        let view =
-            View { column_aliases: create.column_aliases.clone(), query: create.query.clone() };
+        let view = View {
+            column_aliases: create.column_aliases.clone(),
+            query: create.query.clone(),
+            temporary_id: self.claim_if(create.is_temporary),
+        };
         self.check_view_columns(&create.name, &view)?;
         self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
         if is_replaced && let Some(view) = self.affected_views().first() {

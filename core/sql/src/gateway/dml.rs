@@ -25,7 +25,7 @@ use crate::error::{SqlError, SqlResult};
 use crate::metadata::predicate_locks;
 use crate::optimizer::optimize;
 use crate::parse::ast::{Ident, Query, QueryTerm};
-use crate::parse::statement::{ExplainOptions, Insert};
+use crate::parse::statement::{ConflictResolution, ConflictTarget, ExplainOptions, Insert};
 use crate::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
@@ -200,6 +200,7 @@ impl Gateway {
     /// Resolves a table or partition. Views are not updatable.
     pub(super) fn resolve_target(&self, name: &Ident) -> SqlResult<Rc<Table>> {
         if let Some(table) = self.catalog.table(&name.text) {
+            self.check_visible(&name.text).map_err(|error| error.with_span(name.span))?;
             return Ok(table);
         }
         if let Some(refusal) = catalog_refusal(name) {
@@ -221,7 +222,7 @@ impl Gateway {
     }
 
     pub(super) fn plan_insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
-        let table = self.resolve_target(&insert.table)?;
+        let table = self.resolve_target(&insert.table)?.with_partition_defaults();
         let on_conflict = insert.on_conflict.as_ref();
         let alias = insert.alias.as_ref();
         let returning = if insert.returning.is_empty() {
@@ -234,7 +235,11 @@ impl Gateway {
             self.session.txn.named_columns.append(&mut binder.named_columns);
             returning
         };
+        let is_mysql_upsert = insert.default_resolution == ConflictResolution::Replace
+            || on_conflict
+                .is_some_and(|clause| matches!(clause.target, ConflictTarget::AnyUniqueKey(_)));
         let options = WriteOptions {
+            counts_like_mysql: is_mysql_upsert && !self.settings.dialect.is_sqlite(),
             default_resolution: insert.default_resolution,
             on_conflict: on_conflict
                 .map(|it| self.bind_on_conflict(&table, alias, it))

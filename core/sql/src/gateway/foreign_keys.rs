@@ -2,13 +2,22 @@
 //!
 //! As in PostgreSQL, both run as generated statements in the same transaction. Inserting a child
 //! row locks its parent FOR KEY SHARE, which blocks a concurrent delete.
+//!
+//! The order matters, because one action can repair or break what another checks. A write queues
+//! the actions of the keys that reference its table, oldest constraint first, and then the checks
+//! of its own keys. The queue is first in, first out, so cascades spread one level at a time.
+//!
+//! For example, let `r` reference `id` of the same table with ON UPDATE CASCADE. The statement
+//! `SET r = id, id = id + 20` turns the row (1, NULL) into (21, 1), and the cascade into (21, 21).
+//! The check for parent 1 runs afterwards and finds none. That is no violation, because no row
+//! refers to 1 any more: a missing parent is an error only while it has a child.
 
 use super::Gateway;
 use super::state::JobState;
 use super::write::RowChanges;
 use crate::SqlState;
 use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
-use crate::error::{Span, SqlError};
+use crate::error::{Span, SqlError, SqlResult};
 use crate::executor::KeyInterner;
 use crate::parse::ast::{
     Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
@@ -16,7 +25,6 @@ use crate::parse::ast::{
 };
 use crate::parse::schema::Deferral;
 use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
-use crate::parse::{parse_expression, quote_identifier};
 use crate::value::{Row, Value};
 use alloc::format;
 use alloc::rc::Rc;
@@ -27,18 +35,56 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub(super) struct ForeignKeyAction {
     pub(super) statement: Statement,
-    /// For a check: the required row count, and the error to raise otherwise.
-    pub(super) row_count_check: Option<(usize, SqlError)>,
+    pub(super) check: Option<ForeignKeyCheck>,
     pub(super) is_deferred: bool,
 }
 
 impl ForeignKeyAction {
     pub(super) fn run(statement: Statement) -> Self {
-        Self { statement, row_count_check: None, is_deferred: false }
+        Self { statement, check: None, is_deferred: false }
+    }
+}
+
+/// What the rows of a generated query must show.
+#[derive(Clone, Debug)]
+pub(super) struct ForeignKeyCheck {
+    /// The keys that must each have a row. If there are none, the query must return no row.
+    keys: Vec<Vec<Value>>,
+    /// The child table and its key columns, unless the keys are certain to be still in use.
+    children: Option<(Rc<Table>, Vec<usize>)>,
+    error: SqlError,
+}
+
+impl ForeignKeyCheck {
+    pub(super) fn expected_rows(&self) -> usize {
+        self.keys.len()
     }
 
-    fn check(statement: Statement, required_rows: usize, error: SqlError) -> Self {
-        Self { row_count_check: Some((required_rows, error)), ..Self::run(statement) }
+    /// Judges the query's `rows`. If parents are missing, returns the search for their children.
+    pub(super) fn verify(mut self, rows: &[Row]) -> SqlResult<Option<ForeignKeyAction>> {
+        if rows.len() == self.keys.len() {
+            return Ok(None);
+        }
+        let Some((child, columns)) = self.children else { return Err(self.error) };
+        let mut found = KeyInterner::default();
+        for row in rows {
+            found.intern(row);
+        }
+        self.keys.retain(|key| found.find(key).is_none());
+        Ok(Some(forbid_children(&child, &columns, &self.keys, self.error)))
+    }
+}
+
+fn forbid_children(
+    child: &Table,
+    columns: &[usize],
+    keys: &[Vec<Value>],
+    error: SqlError,
+) -> ForeignKeyAction {
+    let filter = key_predicate(child, columns, keys);
+    ForeignKeyAction {
+        check: Some(ForeignKeyCheck { keys: Vec::new(), children: None, error }),
+        ..ForeignKeyAction::run(select_for_key_share(child, columns, filter, Some(1)))
     }
 }
 
@@ -162,9 +208,9 @@ pub(super) fn missing_parent_error(child: &Table, key: &ForeignKeyConstraint) ->
         .hint(format!("the key is not present in table \"{}\"", key.referenced_table))
 }
 
-/// A foreign key with its two tables. Its methods return actions in reverse order of execution.
+/// A foreign key with its two tables.
 struct Link<'c> {
-    child: &'c Table,
+    child: &'c Rc<Table>,
     parent: &'c Table,
     key: &'c ForeignKeyConstraint,
     /// Another part of the statement may yet restore a removed parent key.
@@ -181,55 +227,31 @@ impl Link<'_> {
         if keys.is_empty() {
             return Vec::new();
         }
-        let error = missing_parent_error(self.child, self.key);
-        if self.is_deferred {
-            return self.check_orphans(&keys, error);
-        }
-        vec![ForeignKeyAction::check(self.lock_parents(&keys), keys.len(), error)]
+        // Only an update, or a later part or statement, can take a new child away again.
+        let may_be_unused =
+            self.is_deferred || self.is_compound || !change.deleted_locations.is_empty();
+        vec![self.require_parents(keys, may_be_unused, missing_parent_error(self.child, self.key))]
     }
 
-    fn lock_parents(&self, keys: &[Vec<Value>]) -> Statement {
+    /// Locks the parents with these keys. Each must exist, or, if `may_be_unused`, have no child.
+    fn require_parents(
+        &self,
+        keys: Vec<Vec<Value>>,
+        may_be_unused: bool,
+        error: SqlError,
+    ) -> ForeignKeyAction {
         let columns = &self.key.referenced_columns;
-        select_for_key_share(
-            self.parent,
-            columns,
-            key_predicate(self.parent, columns, keys),
-            /* limit */ None,
-        )
+        let filter = key_predicate(self.parent, columns, &keys);
+        let children = may_be_unused.then(|| (Rc::clone(self.child), self.key.columns.clone()));
+        ForeignKeyAction {
+            statement: select_for_key_share(self.parent, columns, filter, /* limit */ None),
+            check: Some(ForeignKeyCheck { keys, children, error }),
+            is_deferred: self.is_deferred,
+        }
     }
 
-    fn forbid_children(&self, filter: Expr, error: SqlError) -> ForeignKeyAction {
-        ForeignKeyAction::check(
-            select_for_key_share(self.child, &self.key.columns, filter, Some(1)),
-            0,
-            error,
-        )
-    }
-
-    /// Locks the parents that exist when the check runs, and looks for children without one.
-    fn check_orphans(&self, keys: &[Vec<Value>], error: SqlError) -> Vec<ForeignKeyAction> {
-        let [parent, child, alias] =
-            [&self.parent.name, &self.child.name, &format!("_{}", self.child.name)]
-                .map(|it| quote_identifier(it));
-        let pairs = self.key.columns.iter().zip(&self.key.referenced_columns);
-        let equalities: Vec<_> = pairs
-            .map(|(a, b)| {
-                format!(
-                    "{child}.{} = {alias}.{}",
-                    quote_identifier(&self.child.columns[*a].name),
-                    quote_identifier(&self.parent.columns[*b].name)
-                )
-            })
-            .collect();
-        let is_orphan = parse_expression(&format!(
-            "NOT EXISTS (SELECT 1 FROM {parent} {alias} WHERE {})",
-            equalities.join(" AND ")
-        ));
-        let filter =
-            expr(ExprKind::And([self.children_of(keys)].into_iter().chain(is_orphan).collect()));
-        [self.forbid_children(filter, error), ForeignKeyAction::run(self.lock_parents(keys))]
-            .map(|it| ForeignKeyAction { is_deferred: self.is_deferred, ..it })
-            .into()
+    fn restrict(&self, keys: &[Vec<Value>]) -> ForeignKeyAction {
+        forbid_children(self.child, &self.key.columns, keys, self.still_referenced_error())
     }
 
     fn children_of(&self, keys: &[Vec<Value>]) -> Expr {
@@ -244,7 +266,8 @@ impl Link<'_> {
         let images = change.before_update.iter().zip(&change.after_update);
         let rekeyed: Vec<_> = images
             .filter(|(old, new)| {
-                self.parent_key(old) != self.parent_key(new)
+                // Even a change from 1.0 to 1.00 is passed on to the children.
+                !Value::are_identical(&self.parent_key(old), &self.parent_key(new))
                     && !self.parent_key(old).iter().any(Value::is_null)
             })
             .collect();
@@ -256,14 +279,14 @@ impl Link<'_> {
             _ if keys.is_empty() => Vec::new(),
             ReferentialAction::NoAction => self.check_no_action(change, keys),
             ReferentialAction::Restrict => {
-                vec![self.forbid_children(self.children_of(&keys), self.still_referenced_error())]
+                vec![self.restrict(&keys)]
             }
             ReferentialAction::SetNull => {
                 vec![self.update_children(&keys, |_| ExprKind::Literal(Value::Null))]
             }
             ReferentialAction::SetDefault => {
                 let update = self.update_children(&keys, |_| ExprKind::Default);
-                self.check_no_action(change, keys).into_iter().chain([update]).collect()
+                [update].into_iter().chain(self.check_no_action(change, keys)).collect()
             }
             ReferentialAction::Cascade if is_delete => vec![self.delete_children(&keys)],
             // If one row takes another's old key, separate updates would move its children twice.
@@ -288,9 +311,13 @@ impl Link<'_> {
         if keys.is_empty() {
             Vec::new()
         } else if self.is_deferred || self.is_compound {
-            self.check_orphans(&keys, self.still_referenced_error())
+            vec![self.require_parents(
+                keys,
+                /* may_be_unused */ true,
+                self.still_referenced_error(),
+            )]
         } else {
-            vec![self.forbid_children(self.children_of(&keys), self.still_referenced_error())]
+            vec![self.restrict(&keys)]
         }
     }
 
@@ -368,11 +395,11 @@ impl Gateway {
         )
     }
 
-    /// Returns the checks and cascades that `change` requires, first with `table` as the child and
-    /// then as the parent. `command` names the statement that made the change, such as `DELETE`.
+    /// Returns the checks and cascades that `change` requires, in the order in which they must
+    /// run. `command` names the statement that made the change, such as `DELETE`.
     pub(super) fn foreign_key_actions(
         &self,
-        table: &Table,
+        table: &Rc<Table>,
         change: &RowChanges,
         command: &str,
     ) -> Vec<ForeignKeyAction> {
@@ -399,14 +426,14 @@ impl Gateway {
             is_compound,
             is_deferred: self.is_deferred(key),
         });
-        parents
-            .flat_map(|it| it.after_child_write(change))
-            .chain(children.flat_map(|it| {
-                let deletes = displaced.as_ref().map(|rows| it.after_parent_write(rows, true));
-                it.after_parent_write(change, command == "DELETE")
-                    .into_iter()
-                    .chain(deletes.unwrap_or_default())
-            }))
-            .collect()
+        let mut children: Vec<_> = children.collect();
+        children.sort_by_key(|link| link.key.created_at);
+        let mut actions = Vec::new();
+        for link in children {
+            actions.extend(displaced.iter().flat_map(|rows| link.after_parent_write(rows, true)));
+            actions.extend(link.after_parent_write(change, command == "DELETE"));
+        }
+        actions.extend(parents.flat_map(|link| link.after_child_write(change)));
+        actions
     }
 }

@@ -2,9 +2,8 @@
 
 use super::ddl::command_complete;
 use super::dml::Continuation;
-use super::foreign_keys::ForeignKeyAction;
+use super::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
 use super::read::{QueryExecution, QueryStep};
-use super::schema_edit::TableFill;
 use super::state::{JobState, ShardRequests};
 use super::transaction::{Session, Transaction, TxnStatus};
 use super::{Gateway, Reply, ReshardProgress, Traffic, TxnTrace};
@@ -15,7 +14,7 @@ use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnContext, protocol_error, restart_error};
 use crate::types::padding::pad_rows;
 use crate::value::Type;
-use crate::{SqlError, SqlResult, SqlState};
+use crate::{SqlResult, SqlState};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec;
@@ -34,13 +33,12 @@ pub struct Job {
     awaits_cancellation: bool,
     /// Checks and cascades still to run.
     foreign_key_actions: Vec<ForeignKeyAction>,
-    /// The row count that the running foreign key check must return, and the error if it does not.
-    row_count_check: Option<(usize, SqlError)>,
+    /// What the running foreign key check must find.
+    foreign_key_check: Option<ForeignKeyCheck>,
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
     /// The rest of a `JobState::Script`, last statement first.
     script: Vec<ForeignKeyAction>,
-    fill: Option<TableFill>,
     column_types: Vec<Type>,
     traffic: Traffic,
     rows_processed: u64,
@@ -127,10 +125,9 @@ impl Job {
             awaited_shards: SmallVec::new(),
             awaits_cancellation: false,
             foreign_key_actions: Vec::new(),
-            row_count_check: None,
+            foreign_key_check: None,
             pending_reply: None,
             script: Vec::new(),
-            fill: None,
             column_types: Vec::new(),
             traffic: Traffic::default(),
             rows_processed: 0,
@@ -220,7 +217,7 @@ impl Job {
         gateway: &mut Gateway,
         responses: Responses,
     ) -> SqlResult<JobStep> {
-        let mut step = self
+        let step = self
             .absorb(gateway, &responses)
             .and_then(|()| gateway.check_schema_version())
             .and_then(|()| self.advance(gateway, responses))
@@ -236,11 +233,6 @@ impl Job {
             }
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
-            if let Some(drop) = self.fill.as_mut().and_then(|it| it.finish(&mut step)) {
-                self.state = JobState::Start(Rc::new(drop));
-                return self.step_statement(gateway, Responses::default());
-            }
-
             self.trace = gateway.session.take_trace();
         }
         step
@@ -307,10 +299,7 @@ impl Job {
                     self.script.extend(statements.into_iter().rev());
                     command_complete(command_tag)
                 }
-                JobState::FillTable(name, insert) => {
-                    (self.fill, self.stale_retry) = (Some(TableFill::Inserting(name)), None);
-                    JobState::Start(insert)
-                }
+                JobState::TableFilled(name, rows) => gateway.finish_table_fill(name, &rows),
                 JobState::LockRows(locker) => locker.advance(gateway, input.shards)?,
                 JobState::LockWait(wait, next) => wait.advance(gateway, *next, input.shards),
                 JobState::Write(write) => {
@@ -436,18 +425,16 @@ impl Job {
 
     /// Follows the statement, or one of its foreign key actions, with the next action or the commit.
     fn after_result(&mut self, gateway: &mut Gateway, mut reply: Reply) -> SqlResult<JobState> {
-        pad_rows(&mut reply.rows, &self.column_types, &gateway.session.memory)?;
-        if let Some((_, error)) =
-            self.row_count_check.take().filter(|(count, _)| *count != reply.rows.len())
-        {
-            return Err(error);
+        match self.foreign_key_check.take() {
+            Some(check) => self.script.extend(check.verify(&reply.rows)?),
+            None => pad_rows(&mut reply.rows, &self.column_types, &gateway.session.memory)?,
         }
         let reply = self.pending_reply.take().unwrap_or(reply);
-        if let Some(ForeignKeyAction { statement, row_count_check, .. }) =
+        if let Some(ForeignKeyAction { statement, check, .. }) =
             self.next_action(&mut gateway.session.txn)
         {
-            let required_rows = row_count_check.as_ref().map(|(count, _)| *count);
-            (self.pending_reply, self.row_count_check) = (Some(reply), row_count_check);
+            let required_rows = check.as_ref().map(ForeignKeyCheck::expected_rows);
+            (self.pending_reply, self.foreign_key_check) = (Some(reply), check);
             return Ok(gateway
                 .take_foreign_key_snapshot(required_rows, JobState::Plan(Rc::new(statement))));
         }

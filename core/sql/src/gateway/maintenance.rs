@@ -57,6 +57,7 @@ impl Gateway {
     fn truncated_tables(&self, truncate: &Truncate) -> SqlResult<BTreeMap<String, Rc<Table>>> {
         let mut tables = BTreeMap::new();
         for name in &truncate.tables {
+            self.check_visible(&name.text)?;
             let table = self
                 .catalog
                 .table(&name.text)

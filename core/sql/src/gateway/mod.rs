@@ -49,6 +49,7 @@ mod snapshot;
 mod state;
 mod substatements;
 mod survey;
+mod temporary;
 mod time_partitions;
 mod transaction;
 mod type_change;

@@ -251,7 +251,8 @@ impl Gateway {
             column_types: read.column_types.clone(),
             named_columns: self.session.txn.named_columns.clone(),
         };
-        if cached.rebind(lookup.parameter, self.settings.shards).is_some() {
+        // Sessions share the cache, but not their temporary tables.
+        if !table.is_temporary && cached.rebind(lookup.parameter, self.settings.shards).is_some() {
             self.plan_cache.retain(|it| it.cache_key != cached.cache_key);
             self.plan_cache.truncate(CAPACITY - 1);
             self.plan_cache.insert(0, cached);

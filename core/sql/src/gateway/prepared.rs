@@ -42,7 +42,12 @@ impl Cluster {
         };
         // A point lookup has only one operand that can be the parameter.
         let fast_path = super::plan_cache::PointLookup::from_query(&query).and_then(|lookup| {
-            let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
+            let table = self
+                .gateway
+                .catalog
+                .tables
+                .get(&lookup.table.text)
+                .filter(|table| !table.is_temporary)?;
             let column = table.column_position(&lookup.column.text)?;
             // An index with a backing table is global: its entries may be on another shard.
             let index_position = table.indexes.iter().position(|index| {

@@ -47,6 +47,10 @@ impl Cluster {
         }
         Rc::make_mut(&mut gateway.estimates).change_catalog(&gateway.catalog, &catalog);
         gateway.committed_catalog = Rc::new(catalog.clone());
+        // One session replays the statements of all, so it owns all temporary relations.
+        let names = catalog.relation_names().chain(catalog.sequences.keys().map(|name| &**name));
+        gateway.sessions.entry(0).or_default().temporaries =
+            names.filter_map(|name| catalog.temporary_id(name)).collect();
         gateway.catalog = catalog;
         let mut metadata = Metadata::new(1);
         metadata.catalog = Rc::clone(&gateway.committed_catalog);

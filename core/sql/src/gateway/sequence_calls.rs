@@ -192,8 +192,9 @@ impl Gateway {
             return self
                 .current_value(function, self.session.sequences.last_used.as_ref().filter(exists));
         };
-        let sequence =
-            Rc::clone(self.catalog.sequence(&relation_name(&name.to_text(Dialect::Postgres))?)?);
+        let name = relation_name(&name.to_text(Dialect::Postgres))?;
+        self.check_visible(&name)?;
+        let sequence = Rc::clone(self.catalog.sequence(&name)?);
         match function {
             SequenceFunction::Current => self.current_value(function, Some(&sequence.id)),
             _ if self.session.txn.modes.read_only == Some(true) => {

@@ -17,6 +17,7 @@ use crate::parse::ast::{Expr, Ident};
 use crate::parse::statement::{ShardBy, ShardMethod};
 use crate::shard::{Sharding, ShardingRule, Subpartitioning, VendorHash};
 use crate::value::{Type, Value};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -157,7 +158,14 @@ impl Gateway {
             (ShardMethod::Ring, _) => ShardingRule::ring(self.catalog.layout.initial_shards),
             (ShardMethod::VendorHash(keyword), _) => bind_vendor_hash(keyword, clause, &types)?,
             (ShardMethod::List(lists), [_]) => {
-                ShardingRule::List(self.eval_constant_lists(lists, &types)?)
+                let lists = self.eval_constant_lists(lists, &types)?;
+                let mut owners = BTreeMap::new();
+                for (shard, list) in lists.iter().enumerate() {
+                    if list.iter().any(|value| *owners.entry(value).or_insert(shard) != shard) {
+                        return reject("a value cannot be in the lists of two shards");
+                    }
+                }
+                ShardingRule::List(lists)
             }
             (ShardMethod::List(_), _) => {
                 return reject("LIST requires a single-column shard key");

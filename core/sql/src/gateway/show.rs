@@ -31,6 +31,7 @@ impl Gateway {
             .catalog
             .tables
             .values()
+            .filter(|table| self.check_visible(&table.name).is_ok())
             .map(|it| Row::from([Value::text(&it.name), Value::text(&it.describe_sharding())]));
         show(&["name", "sharding"], rows.collect())
     }

@@ -11,6 +11,7 @@ use super::read::QueryExecution;
 use super::reshard::Reshard;
 use super::row_locks::RowLocker;
 use super::schema_change::SchemaPhase;
+use super::schema_edit::EditInputs;
 use super::sequence_calls::{SequenceCalls, SequenceRequest};
 use super::snapshot::SnapshotPhase;
 use super::survey::SurveyPhase;
@@ -18,14 +19,15 @@ use super::write::WriteExecution;
 use super::{Gateway, Reply};
 use crate::memory::MemoryBudget;
 use crate::metadata::MetadataRequest;
-use crate::parse::ast::{CteBody, Ident};
+use crate::parse::ast::CteBody;
 use crate::parse::cursor::CursorCommand;
 use crate::parse::statement::{SessionCommand, Statement};
 use crate::shard::ShardRequest;
+use crate::value::Row;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 /// Requests sent in parallel, each with its destination shard.
@@ -49,8 +51,8 @@ pub(super) enum JobState {
     AwaitSequence(SequenceRequest, Box<Self>),
     /// Runs statements in order, before their foreign key actions, and replies with the command tag.
     Script(Vec<ForeignKeyAction>, &'static str),
-    /// Runs the INSERT of CREATE TABLE AS, and drops the table if that fails.
-    FillTable(Ident, Rc<Statement>),
+    /// CREATE TABLE AS has committed the named table with these rows.
+    TableFilled(String, Vec<Row>),
     LockRows(Box<RowLocker>),
     LockWait(LockWait, Box<Self>),
     Write(Box<WriteExecution>),
@@ -141,6 +143,8 @@ impl Gateway {
         self.session.txn.named_columns.clear();
         self.catalog.variables =
             (!statement.changes_schema()).then(|| Rc::clone(&self.session.variables));
+        self.catalog.own_temporaries =
+            (!statement.changes_schema()).then(|| self.session.temporaries.clone());
         let unsupported = |message| Err(SqlError::new(SqlState::FeatureNotSupported, message));
         match statement {
             _ if self.session.txn.compound.is_none()
@@ -169,7 +173,7 @@ impl Gateway {
             Statement::CreateTable(_)
             | Statement::AlterTable(_)
             | Statement::DefineSequence(_)
-            | Statement::Drop(_) => self.edit_schema(statement, BTreeMap::new()),
+            | Statement::Drop(_) => self.edit_schema(statement, EditInputs::default()),
             Statement::CreateIndex(create) => self.create_index(create),
             Statement::Type(statement) => self.plan_type_statement(statement),
             Statement::CreateView(create) => self.create_view(create),

@@ -40,8 +40,8 @@ pub(super) struct Session {
     pub(super) footprint: Footprint,
     pub(super) txn: Transaction,
     pub(super) sequences: SessionSequences,
-    /// By `Table::created_at`.
-    pub(super) temporary_tables: Vec<Timestamp>,
+    /// The transactions in which the session has created temporary relations.
+    pub(super) temporaries: Vec<Timestamp>,
     /// Stale reads never go back before this, so that the session reads its own writes.
     pub(super) last_commit: Timestamp,
     /// The wall clock at the start of the latest transaction.
@@ -123,13 +123,20 @@ pub(super) struct Transaction {
     pub(super) participants: Participants,
     pub(super) last_seq: u32,
     pub(super) rolled_back: SeqSet,
-    /// Each savepoint's name and the `last_seq` at its creation.
-    pub(super) savepoints: Vec<(String, u32)>,
+    pub(super) savepoints: Vec<Savepoint>,
     pub(super) cursors: Cursors,
     /// The live transactions according to the survey that has just finished.
     pub(super) surveyed: Option<LiveTxns>,
     /// Requests to send along with the next round. Only their errors matter.
     pub(super) notifications: Vec<MetadataRequest>,
+}
+
+/// The part of a transaction's state that ROLLBACK TO restores.
+#[derive(Clone, Debug)]
+pub(super) struct Savepoint {
+    name: String,
+    last_seq: u32,
+    defers_constraints: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -150,6 +157,11 @@ pub(super) enum TxnStatus {
 impl Transaction {
     pub(super) fn is_read_committed(&self) -> bool {
         self.modes.level.unwrap_or_default() == IsolationLevel::ReadCommitted
+    }
+
+    pub(super) fn add_savepoint(&mut self, name: String) {
+        let Self { last_seq, defers_constraints, .. } = *self;
+        self.savepoints.push(Savepoint { name, last_seq, defers_constraints });
     }
 
     pub(super) fn next_seq(&mut self) -> u32 {
@@ -320,18 +332,19 @@ impl Gateway {
     /// ROLLBACK TO SAVEPOINT if `roll_back`, otherwise RELEASE SAVEPOINT.
     pub(super) fn end_savepoint(&mut self, name: &str, roll_back: bool) -> SqlResult<()> {
         let txn = &mut self.session.txn;
-        let Some(position) = txn.savepoints.iter().rposition(|(savepoint, _)| savepoint == name)
+        let Some(position) = txn.savepoints.iter().rposition(|savepoint| savepoint.name == name)
         else {
             return Err(SqlError::new(
                 SqlState::InvalidSavepointSpecification,
                 format!("savepoint \"{name}\" does not exist"),
             ));
         };
-        let (_, seq) = txn.savepoints[position];
+        let Savepoint { last_seq: seq, defers_constraints, .. } = txn.savepoints[position];
         txn.cursors.end_savepoint(position, roll_back);
         txn.savepoints.truncate(position + usize::from(roll_back));
         if roll_back {
             txn.status = TxnStatus::Running;
+            txn.defers_constraints = defers_constraints;
             self.roll_back_after(seq);
         }
         Ok(())
@@ -342,7 +355,7 @@ impl Gateway {
         let txn = &mut self.session.txn;
         let in_block = txn.in_block;
         match txn.savepoints.last().filter(|_| in_block) {
-            Some(&(_, seq)) => {
+            Some(&Savepoint { last_seq: seq, .. }) => {
                 txn.stop_waiting();
                 txn.recheck_rows.clear();
                 txn.compound = None;

@@ -35,7 +35,7 @@ impl Gateway {
         update: &Update,
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
-        let table = self.resolve_target(&update.table)?;
+        let table = self.resolve_target(&update.table)?.with_partition_defaults();
         if let (Some(from), true) =
             (update.from.first(), update.conflict_resolution != ConflictResolution::Fail)
         {

@@ -46,6 +46,8 @@ pub(super) struct RowChanges {
     pub(super) after_update: Vec<Row>,
     /// Rows displaced by REPLACE.
     pub(super) replaced: Vec<Row>,
+    /// The number of new rows that a later row of the same REPLACE has displaced.
+    pub(super) superseded_count: usize,
     /// Whether any row may have a new key in a unique index.
     pub(super) writes_unique_keys: bool,
 }
@@ -58,6 +60,9 @@ pub(super) struct WriteOptions {
     /// An ON CONFLICT clause with a conflict target.
     pub(super) on_conflict: Option<Rc<BoundOnConflict>>,
     pub(super) returning: Option<Rc<RowProjection>>,
+    /// Whether to count rows as MySQL does: 2 for one that is updated or replaced, and 0 for an
+    /// update that changes nothing. Its clients tell an insert from an update by this count.
+    pub(super) counts_like_mysql: bool,
     /// Whether a DELETE reads whole rows instead of only shard keys and row IDs.
     pub(super) reads_full_rows: bool,
     /// The sequence calls of an UPDATE, which run once its rows are locked.
@@ -185,17 +190,15 @@ impl WriteExecution {
                 self.begin(gateway)
             }
             WritePhase::Apply { actions: new_actions, .. } => {
-                // Actions are popped. Those of a statement's earlier parts must run first.
-                let position =
-                    if gateway.session.txn.compound.is_some() { 0 } else { actions.len() };
-                actions.splice(position..position, new_actions);
+                // Actions are popped from the end, so these run after those already queued.
+                actions.splice(0..0, new_actions.into_iter().rev());
                 gateway.session.txn.record_statement_writes(&self.table, &self.changes);
                 let sketches = &mut Rc::make_mut(&mut gateway.estimates).sketches;
                 sketches
                     .entry(self.table.name.clone())
                     .or_default()
                     .observe(&self.changes.inserted);
-                let command_tag = format!("{} {}", self.command, self.affected_rows);
+                let command_tag = format!("{} {}", self.command, self.reported_rows());
                 Ok(JobState::Done(Reply {
                     columns: self.options.returned_columns(),
                     rows: self.returned,
@@ -204,6 +207,18 @@ impl WriteExecution {
                 }))
             }
         }
+    }
+
+    fn reported_rows(&self) -> usize {
+        if !self.options.counts_like_mysql {
+            return self.affected_rows;
+        }
+        let RowChanges { before_update, after_update, replaced, superseded_count, .. } =
+            &self.changes;
+        let images = before_update.iter().zip(after_update);
+        let changed = images.filter(|(old, new)| !Value::are_identical(old, new)).count();
+        let inserted = self.affected_rows.saturating_sub(before_update.len());
+        inserted + replaced.len() + 2 * (changed + superseded_count)
     }
 
     fn send(mut self: Box<Self>, requests: ShardRequests, phase: WritePhase) -> JobState {
@@ -426,6 +441,7 @@ impl WriteExecution {
                     ConflictResolution::Replace => {
                         if let Some(earlier) = earlier {
                             inserted[earlier] = None;
+                            self.changes.superseded_count += 1;
                         }
                     }
                 }

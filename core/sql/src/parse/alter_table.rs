@@ -38,7 +38,9 @@ impl Parser<'_> {
         let is_only = self.eat_keyword("only");
         let name = self.parse_table_name()?;
         if is_sequence && !["rename", "owner", "set"].iter().any(|it| self.at_keyword(it)) {
-            return self.parse_sequence_definition(name, /* is_new */ false, if_exists);
+            return self
+                .parse_sequence_definition(name, /* is_new */ false, if_exists)
+                .map(Statement::DefineSequence);
         }
         if ["shard", "split", "isolate"].iter().any(|it| self.at_keyword(it)) {
             return self.parse_table_resharding(name).map(Statement::Reshard);

@@ -2,7 +2,7 @@
 
 use super::Parser;
 use super::ast::{Expr, Ident};
-use super::schema::DropOptions;
+use super::schema::{DefineSequence, DropOptions};
 use super::statement::{
     CreateIndex, CreateView, DropStatement, IndexScope, ShardBy, ShardMethod, Statement,
 };
@@ -15,7 +15,7 @@ impl Parser<'_> {
         let or_replace = self.eat_keywords(&["or", "replace"]);
         let is_temporary = self.parse_persistence();
         if self.eat_keyword("view") {
-            return self.parse_create_view(or_replace);
+            return self.parse_create_view(or_replace, is_temporary);
         }
         if self.eat_keyword("table") {
             return self.parse_create_table(is_temporary);
@@ -26,7 +26,9 @@ impl Parser<'_> {
         }
         if self.eat_keyword("sequence") {
             let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_table_name()?);
-            return self.parse_sequence_definition(name, /* is_new */ true, if_not_exists);
+            let define =
+                self.parse_sequence_definition(name, /* is_new */ true, if_not_exists)?;
+            return Ok(Statement::DefineSequence(DefineSequence { is_temporary, ..define }));
         }
         self.refuse_other_objects("CREATE")?;
         Err(self.unexpected("TABLE, VIEW, INDEX or SEQUENCE"))
@@ -41,7 +43,7 @@ impl Parser<'_> {
         Ok(true)
     }
 
-    fn parse_create_view(&mut self, or_replace: bool) -> SqlResult<Statement> {
+    fn parse_create_view(&mut self, or_replace: bool, is_temporary: bool) -> SqlResult<Statement> {
         let if_not_exists = self.parse_if_not_exists()?;
         let name = self.parse_table_name()?;
         let column_aliases = self.parse_optional_columns()?;
@@ -53,6 +55,7 @@ impl Parser<'_> {
             name,
             if_not_exists,
             or_replace,
+            is_temporary,
             column_aliases,
             query,
         }))

@@ -98,6 +98,7 @@ pub struct DropOptions {
 pub struct DefineSequence {
     pub name: Ident,
     pub is_new: bool,
+    pub is_temporary: bool,
     /// IF NOT EXISTS, or IF EXISTS.
     pub is_conditional: bool,
     pub options: SequenceOptions,

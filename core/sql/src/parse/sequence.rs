@@ -5,7 +5,6 @@ use super::TypeName;
 use super::ast::Ident;
 use super::lexer::TokenKind;
 use super::schema::{DefineSequence, SequenceOptions};
-use super::statement::Statement;
 use crate::sequence::SequenceFunction;
 use crate::value::Type;
 use crate::{SqlError, SqlResult, SqlState};
@@ -16,10 +15,10 @@ impl Parser<'_> {
         name: Ident,
         is_new: bool,
         is_conditional: bool,
-    ) -> SqlResult<Statement> {
+    ) -> SqlResult<DefineSequence> {
         let mut options = SequenceOptions::default();
         while self.parse_sequence_option(&mut options)? {}
-        Ok(Statement::DefineSequence(DefineSequence { name, is_new, is_conditional, options }))
+        Ok(DefineSequence { name, is_new, is_temporary: false, is_conditional, options })
     }
 
     /// Returns false if no option is next.

@@ -363,6 +363,7 @@ pub struct CreateView {
     pub name: Ident,
     pub if_not_exists: bool,
     pub or_replace: bool,
+    pub is_temporary: bool,
     /// Column aliases; may be empty.
     pub column_aliases: Vec<Ident>,
     pub query: Query,

@@ -273,3 +273,33 @@ fn time_zones() {
 fn partial_indexes() {
     check_fixture("partial", include_str!("postgres_fixtures/partial.sql"));
 }
+
+#[test]
+fn expression_identity() {
+    check_fixture("expression_identity", include_str!("postgres_fixtures/expression_identity.sql"));
+}
+
+#[test]
+fn type_resolution() {
+    check_fixture("type_resolution", include_str!("postgres_fixtures/type_resolution.sql"));
+}
+
+#[test]
+fn cascades() {
+    check_fixture("cascades", include_str!("postgres_fixtures/cascades.sql"));
+}
+
+#[test]
+fn padding() {
+    check_fixture("padding", include_str!("postgres_fixtures/padding.sql"));
+}
+
+#[test]
+fn float_sums() {
+    check_fixture("float_sums", include_str!("postgres_fixtures/float_sums.sql"));
+}
+
+#[test]
+fn table_definitions() {
+    check_fixture("table_definitions", include_str!("postgres_fixtures/table_definitions.sql"));
+}

@@ -113,6 +113,8 @@ impl Reference {
             (StatementResult::Done(actual), Ok(expected)) => {
                 self.compare(statement, actual, &expected)
             }
+            // The reference sees the temporary relations of all sessions.
+            (StatementResult::Error(error), _) if error.is_hidden_relation() => Finding::Unchecked,
             (StatementResult::Error(actual), Err(expected)) => compare_errors(actual, &expected),
             (StatementResult::Error(error), Ok(_)) if text.may_avoid(error) => Finding::Unchecked,
             (StatementResult::Error(error), Ok(_)) => {

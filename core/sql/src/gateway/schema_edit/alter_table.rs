@@ -18,6 +18,7 @@ use alloc::{format, rc::Rc, vec, vec::Vec};
 impl SchemaEdit<'_> {
     pub(super) fn alter_table(&mut self, alter: &AlterTable) -> SqlResult<JobState> {
         let (name, kind) = (&alter.name, self.gateway.catalog.relation_kind(&alter.name.text));
+        self.gateway.check_visible(&name.text)?;
         let mut actions: Vec<_> =
             alter.actions.iter().filter(|_| kind.is_some() || !alter.if_exists).collect();
         // As in PostgreSQL, drops come first.
@@ -164,6 +165,14 @@ impl SchemaEdit<'_> {
         let position = column_position(table, old)?;
         check_new_column(table, &new.text)?;
         table.columns[position].name.clone_from(&new.text);
+        for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
+            let names = &mut partition.columns_without_default;
+            names.retain(|name| *name != new.text);
+            names
+                .iter_mut()
+                .filter(|name| **name == old.text)
+                .for_each(|name| name.clone_from(&new.text));
+        }
         let owner = Some((table.created_at, old.text.clone()));
         for sequence in self.gateway.catalog.sequences.values_mut().filter(|it| it.owner == owner) {
             Rc::make_mut(sequence).owner = Some((table.created_at, new.text.clone()));

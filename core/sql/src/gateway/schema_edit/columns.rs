@@ -102,6 +102,10 @@ impl SchemaEdit<'_> {
         position: usize,
         default: Option<&ColumnDefault>,
     ) -> SqlResult<()> {
+        // A new default applies to all partitions, including the attached ones.
+        for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
+            partition.columns_without_default.retain(|name| *name != table.columns[position].name);
+        }
         match default {
             None => self.set_default_expr(&mut table.columns[position], None),
             Some(ColumnDefault::Expr(expr)) => {

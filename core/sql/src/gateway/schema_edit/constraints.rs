@@ -222,6 +222,10 @@ impl SchemaEdit<'_> {
             (spec.clone(), spec.referenced_table.span);
         let parent =
             self.parent(table, &spec.referenced_table.text).map_err(|it| it.with_span(span))?;
+        if parent.is_temporary != table.is_temporary {
+            let message = "a foreign key cannot link a temporary table with a permanent one";
+            return Err(SqlError::at(SqlState::InvalidTableDefinition, span, message));
+        }
         let columns = column_positions(table, &spec.columns)?;
         let referenced_columns = match parent.indexes.iter().find(|it| it.primary) {
             Some(primary) if spec.referenced_columns.is_empty() => primary.columns.clone(),
@@ -246,6 +250,7 @@ impl SchemaEdit<'_> {
             on_delete,
             on_update,
             deferral,
+            created_at: self.gateway.txn_id(),
         };
         self.check_key_types(table, &key, &parent).map_err(|it| it.with_span(span))?;
         Ok(key)
@@ -269,7 +274,7 @@ impl SchemaEdit<'_> {
                 source.is_comparable_with(target) && (source.is_integer() || !target.is_integer());
             if source == target
                 || source.is_integer() && target.is_number()
-                || converts && source.has_same_representation(target)
+                || converts && (source.has_same_representation(target) || source.is_string())
             {
                 continue;
             }

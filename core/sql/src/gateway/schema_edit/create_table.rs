@@ -1,63 +1,55 @@
 //! CREATE TABLE.
 
 use super::{SchemaEdit, choose_name};
-use crate::catalog::{Column, Index, Table};
+use crate::bind::Binder;
+use crate::catalog::{Catalog, Column, Index, Table};
 use crate::functions::unsupported;
-use crate::gateway::JobStep;
+use crate::gateway::Gateway;
+use crate::gateway::column_defaults::check_writable;
 use crate::gateway::ddl::command_complete;
+use crate::gateway::dml::{Continuation, as_row_id};
 use crate::gateway::state::JobState;
 use crate::gateway::time_partitions::check_partitioned_index;
-use crate::parse::ast::{Ident, Query};
-use crate::parse::schema::{DropOptions, LikeClause};
-use crate::parse::statement::{CreateTable, DropStatement, IndexScope, Insert, Statement};
+use crate::parse::ast::Query;
+use crate::parse::schema::LikeClause;
+use crate::parse::statement::{CreateTable, IndexScope};
+use crate::plan::PlanExpr;
 use crate::shard::{Sharding, ShardingRule};
-use crate::value::Type;
+use crate::value::{Row, Type, Value};
 use crate::{SqlError, SqlResult, SqlState};
-use alloc::{format, rc::Rc, vec::Vec};
+use alloc::{format, rc::Rc, string::String, vec::Vec};
 
-/// The progress of CREATE TABLE AS once the table exists.
-#[derive(Clone, Debug)]
-pub(in crate::gateway) enum TableFill {
-    Inserting(Ident),
-    Dropping(SqlError),
-}
+impl Gateway {
+    /// Plans the query of CREATE TABLE AS, whose rows go to `next`.
+    pub(super) fn plan_source_query(
+        &self,
+        query: &Query,
+        next: Continuation,
+    ) -> SqlResult<JobState> {
+        let own_temporaries = Some(self.session.temporaries.clone());
+        let catalog = Catalog { own_temporaries, ..self.catalog.clone() };
+        let mut binder = Binder::new(&catalog, &self.settings);
+        let mut plan = binder.bind(query)?.plan;
+        let deferred = binder.defer_sequence_calls(&mut plan)?;
+        let read = self.plan_read(plan, &binder.columns, /* is_explain */ false)?;
+        Ok(JobState::Read(read.into(), next.after_sequence_calls(deferred)))
+    }
 
-impl TableFill {
-    /// Turns the result of a part into that of the statement. Returns the DROP to run first, if any.
-    pub(in crate::gateway) fn finish(
+    /// Gives the planner statistics on the rows of a new table, as an INSERT would have.
+    pub(in crate::gateway) fn finish_table_fill(
         &mut self,
-        result: &mut SqlResult<JobStep>,
-    ) -> Option<Statement> {
-        match (&*self, &mut *result) {
-            (Self::Dropping(error), _) => *result = Err(error.clone()),
-            (Self::Inserting(name), Err(error)) => {
-                let drop = DropStatement {
-                    kind: "table",
-                    names: [name.clone()].into(),
-                    options: DropOptions::default(),
-                };
-                *self = Self::Dropping(error.clone());
-                return Some(Statement::Drop(drop));
-            }
-            (_, Ok(JobStep::Done(reply))) => {
-                reply.command_tag = reply.command_tag.replace("INSERT", "SELECT");
-            }
-            _ => {}
-        }
-        None
+        table: String,
+        rows: &[Row],
+    ) -> JobState {
+        Rc::make_mut(&mut self.estimates).sketches.entry(table).or_default().observe(rows);
+        command_complete(&format!("SELECT {}", rows.len()))
     }
 }
 
 impl SchemaEdit<'_> {
     pub(super) fn create_table(&mut self, create: &CreateTable) -> SqlResult<JobState> {
         let done = command_complete("CREATE TABLE");
-        let own = &self.gateway.session.temporary_tables;
-        let is_in_other_schema = |it: Rc<Table>| {
-            if create.is_temporary { !own.contains(&it.created_at) } else { it.is_temporary }
-        };
-        if self.gateway.catalog.table(&create.name.text).is_some_and(is_in_other_schema) {
-            return Err(unsupported("a temporary table that shares its name with another table"));
-        }
+        self.gateway.check_persistence(&create.name, create.is_temporary)?;
         if self.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
             return Ok(done);
         }
@@ -65,18 +57,29 @@ impl SchemaEdit<'_> {
             return self.create_partition(create, parent, bound).map(|()| done);
         }
         let table = self.bind_table(create)?;
-        self.gateway
-            .session
-            .temporary_tables
-            .extend(create.is_temporary.then_some(table.created_at));
-        self.store(table);
+        self.gateway.claim_if(create.is_temporary);
+        self.store(table.clone());
         let Some(query) = create.query.as_deref().filter(|_| !create.with_no_data) else {
             return Ok(done);
         };
-        // The rows are inserted in a second transaction, so that others need not wait for them.
-        let insert =
-            Insert { rows: Some(query.clone()), ..Insert::default_values(create.name.clone()) };
-        Ok(JobState::FillTable(create.name.clone(), Rc::new(Statement::Insert(insert))))
+        if let Some(rows) = self.query_rows {
+            return self.fill_table(table, rows);
+        }
+        self.unread_query = Some(query.clone());
+        Ok(done)
+    }
+
+    fn fill_table(&mut self, mut table: Table, source: &[Row]) -> SqlResult<JobState> {
+        let stored_row = |(values, row_id): (&Row, i64)| {
+            let values = values.iter().cloned().chain([Value::Integer(row_id)]);
+            table.coerce_and_validate(values.collect(), &self.gateway.settings)
+        };
+        let rows = source.iter().zip(1..).map(stored_row).collect::<SqlResult<Vec<_>>>()?;
+        let last_row_id = rows.iter().filter_map(|row| row.last()).map(as_row_id).fold(0, i64::max);
+        table.min_row_id = last_row_id.saturating_add(1);
+        self.rewrite(&table).clone_from(&rows);
+        self.validate_keys(&table)?;
+        Ok(JobState::TableFilled(table.name, rows))
     }
 
     fn bind_table(&mut self, create: &CreateTable) -> SqlResult<Table> {
@@ -131,15 +134,19 @@ impl SchemaEdit<'_> {
             .enumerate()
             .filter(|_| create.columns.is_empty())
         {
-            let declared = self
-                .gateway
-                .catalog
-                .declared_type(binder.columns[*id as usize].data_type.unwrap_or(fallback));
+            let declared = binder.declared_type_of(&PlanExpr::Column(*id));
+            let declared = declared.unwrap_or_else(|| self.gateway.catalog.declared_type(fallback));
             let name = create.column_aliases.get(i).map_or(name, |it| &it.text);
             if !self.gateway.settings.dialect.is_sqlite() {
                 super::columns::check_new_column(table, name)?;
             }
-            table.columns.push(Column::new(name, declared));
+            let mut column = Column::new(name, declared);
+            self.set_default_expr(&mut column, None)?;
+            table.columns.push(column);
+        }
+        for (id, column) in bound.plan.columns.iter().zip(&table.columns) {
+            binder.check_assignment(&PlanExpr::Column(*id), column, create.name.span)?;
+            check_writable(column, /* overriding */ None)?;
         }
         let (expected, found) =
             (table.columns.len().max(create.column_aliases.len()), bound.output_names.len());

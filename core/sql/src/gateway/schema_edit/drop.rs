@@ -22,7 +22,8 @@ impl SchemaEdit<'_> {
     pub(super) fn drop_objects(&mut self, statement: &DropStatement) -> SqlResult<JobState> {
         let DropStatement { kind, options, .. } = *statement;
         for name @ Ident { text, span } in &statement.names {
-            match self.gateway.committed_catalog.relation_kind(text) {
+            let is_visible = self.gateway.check_visible(text).is_ok();
+            match self.gateway.committed_catalog.relation_kind(text).filter(|_| is_visible) {
                 Some(actual) if actual == kind => self.drop_object(name, options.cascade)?,
                 Some(actual) => {
                     let hint = format!("use DROP {} to remove a {actual}", actual.to_uppercase());

@@ -1,8 +1,9 @@
 //! Plans CREATE TABLE, ALTER TABLE, DROP and sequence DDL as edits of the catalog.
 //!
 //! A statement first runs with all tables taken to be empty. If it asks for rows, the gateway reads
-//! those tables while other transactions are held back, and runs it again. The shards' steps follow
-//! from the difference between the old catalog and the new one.
+//! those tables while other transactions are held back, and runs it again. CREATE TABLE AS gets
+//! the rows of its query in the same way, so the table appears together with them or not at all.
+//! The shards' steps follow from the difference between the old catalog and the new one.
 
 mod alter_table;
 mod columns;
@@ -14,7 +15,6 @@ mod partitions;
 mod sequences;
 
 pub(super) use constraints::choose_name;
-pub(super) use create_table::TableFill;
 pub(super) use drop_column::drop_column;
 
 use super::Gateway;
@@ -26,6 +26,7 @@ use super::state::JobState;
 use crate::SqlResult;
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Table};
+use crate::parse::ast::Query;
 use crate::parse::statement::Statement;
 use crate::shard::SchemaOp;
 use crate::txn::{Timestamp, protocol_error};
@@ -36,11 +37,21 @@ use alloc::{rc::Rc, string::String, vec::Vec};
 /// Keyed by `Table::created_at`, which a rename preserves.
 type TableRows = BTreeMap<Timestamp, Vec<Row>>;
 
+/// The rows that have been read for a statement so far.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EditInputs {
+    tables: TableRows,
+    /// The result of the query of CREATE TABLE AS.
+    query_rows: Option<Vec<Row>>,
+}
+
+/// A statement that waits for rows.
 #[derive(Clone, Debug)]
 pub(super) struct PendingEdit {
     statement: Statement,
-    rows: TableRows,
-    awaited: Timestamp,
+    inputs: EditInputs,
+    /// The table being read, or `None` for the statement's query.
+    awaited: Option<Timestamp>,
 }
 
 impl PendingEdit {
@@ -49,15 +60,22 @@ impl PendingEdit {
         gateway: &mut Gateway,
         mut rows: Vec<Row>,
     ) -> SqlResult<JobState> {
-        rows.sort_by(|a, b| a.last().cmp(&b.last()));
-        self.rows.insert(self.awaited, rows);
-        gateway.edit_schema(&self.statement, self.rows)
+        if let Some(table) = self.awaited {
+            rows.sort_by(|a, b| a.last().cmp(&b.last()));
+            self.inputs.tables.insert(table, rows);
+        } else {
+            self.inputs.query_rows = Some(rows);
+        }
+        gateway.edit_schema(&self.statement, self.inputs)
     }
 }
 
 struct SchemaEdit<'g> {
     gateway: &'g mut Gateway,
     rows: TableRows,
+    query_rows: Option<&'g [Row]>,
+    /// A query whose rows are needed but have not been read.
+    unread_query: Option<Query>,
     /// A table whose rows were requested but have not been read.
     unread: Option<Rc<Table>>,
     rewritten: BTreeSet<Timestamp>,
@@ -87,28 +105,37 @@ impl Gateway {
     pub(super) fn edit_schema(
         &mut self,
         statement: &Statement,
-        rows: TableRows,
+        inputs: EditInputs,
     ) -> SqlResult<JobState> {
         let mut edit = SchemaEdit {
             gateway: self,
-            rows: rows.clone(),
+            rows: inputs.tables.clone(),
+            query_rows: inputs.query_rows.as_deref(),
+            unread_query: None,
             unread: None,
             rewritten: BTreeSet::new(),
             shard_ops: Vec::new(),
         };
         let next = edit.run(statement);
-        let unread = edit.unread.take();
-        if next.is_ok() && unread.is_none() && edit.has_changes() {
+        let (unread, unread_query) = (edit.unread.take(), edit.unread_query.take());
+        if next.is_ok() && unread.is_none() && unread_query.is_none() && edit.has_changes() {
             let ops = edit.into_ops();
             return Ok(self.change_schema_then(ops, next?));
         }
         self.catalog = (*self.committed_catalog).clone();
-        let Some(table) = unread.filter(|_| next.is_ok()) else { return next };
-        let pending = PendingEdit { statement: statement.clone(), rows, awaited: table.created_at };
-        Ok(JobState::Read(
-            self.plan_full_scan(&table)?.into(),
-            Continuation::EditSchema(pending.into()),
-        ))
+        let next = next?;
+        let resume = |awaited| {
+            let pending = PendingEdit { statement: statement.clone(), inputs, awaited };
+            Continuation::EditSchema(pending.into())
+        };
+        match (unread_query, unread) {
+            (Some(query), _) => self.plan_source_query(&query, resume(None)),
+            (None, Some(table)) => {
+                let read = self.plan_full_scan(&table)?;
+                Ok(JobState::Read(read.into(), resume(Some(table.created_at))))
+            }
+            (None, None) => Ok(next),
+        }
     }
 }
 

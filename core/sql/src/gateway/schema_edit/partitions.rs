@@ -2,7 +2,7 @@
 
 use super::SchemaEdit;
 use super::drop::require_cascade;
-use crate::catalog::{Column, Index, Table};
+use crate::catalog::{Column, ForeignKeyConstraint, Index, Table};
 use crate::executor::Executor;
 use crate::functions::unsupported;
 use crate::gateway::dml::{as_row_id, column_positions};
@@ -102,7 +102,12 @@ impl SchemaEdit<'_> {
             )));
         }
         let mut table = Table { target_partition: Some(name.into()), ..Table::clone(&parent) };
-        let partition = Partition { parent: parent.tree_node().into(), bound, indexes: Vec::new() };
+        let partition = Partition {
+            parent: parent.tree_node().into(),
+            bound,
+            indexes: Vec::new(),
+            columns_without_default: parent.columns_without_default().to_vec(),
+        };
         Rc::make_mut(&mut table.partitions).partitions.insert(name.into(), partition);
         if table.partitions.partitions.len() > limits::MAX_PARTITIONS {
             return Err(SqlError::new(
@@ -213,8 +218,17 @@ impl SchemaEdit<'_> {
         self.check_attachable(&child, &root)?;
         let mut subtree = PartitionTree::clone(&child.partitions);
         subtree.rename(ROOT, &child.name);
-        Rc::make_mut(&mut root.partitions).keys.append(&mut subtree.keys);
-        Rc::make_mut(&mut root.partitions).partitions.append(&mut subtree.partitions);
+        let without_default = child.columns.iter().filter(|column| column.default_source.is_none());
+        let without_default: Vec<_> = without_default.map(|column| column.name.clone()).collect();
+        for partition in subtree.partitions.values_mut() {
+            partition.columns_without_default.extend_from_slice(&without_default);
+        }
+        let tree = Rc::make_mut(&mut root.partitions);
+        tree.partitions
+            .entry(child.name.clone())
+            .and_modify(|partition| partition.columns_without_default = without_default);
+        tree.keys.append(&mut subtree.keys);
+        tree.partitions.append(&mut subtree.partitions);
         root.indexes.iter().try_for_each(|index| check_partitioned_index(&root, index))?;
         self.gateway.catalog.tables.remove(&child.name);
         let (rows, settings) = (self.read(&child), self.gateway.settings);
@@ -261,6 +275,11 @@ impl SchemaEdit<'_> {
             !index.unique
                 || root.indexes.iter().any(|it| it.is_unique_key() && it.columns == index.columns)
         };
+        let is_inherited = |key: &ForeignKeyConstraint| {
+            let mut inherited = root.foreign_keys.iter().cloned();
+            inherited
+                .any(|other| *key == ForeignKeyConstraint { created_at: key.created_at, ..other })
+        };
         let adds_nothing = columns.all(|(a, b)| {
             (a.not_null, &a.generated) == (b.not_null, &b.generated)
                 && (a.default_source.is_none() || a.default == b.default)
@@ -269,7 +288,7 @@ impl SchemaEdit<'_> {
                 .checks
                 .iter()
                 .all(|check| root.checks.iter().any(|it| it.condition == check.condition))
-            && child.foreign_keys.iter().all(|key| root.foreign_keys.contains(key))
+            && child.foreign_keys.iter().all(is_inherited)
             && catalog.referencing(&child.name).next().is_none()
             && catalog.feeds.values().all(|it| it.table != child.name);
         if adds_nothing {
@@ -328,8 +347,9 @@ impl SchemaEdit<'_> {
             partitions: subtree.into(),
             min_row_id,
             created_at: self.gateway.txn_id(),
-            ..Table::clone(&partition)
+            ..Table::clone(&Rc::clone(&partition).with_partition_defaults())
         };
+        self.gateway.claim_if(table.is_temporary);
         self.copy_indexes(&mut table, &partition);
         for column in table.columns.iter_mut().filter(|it| it.identity.is_some()) {
             column.identity = None;

@@ -35,13 +35,16 @@ impl SchemaEdit<'_> {
     pub(super) fn define_sequence(&mut self, define: &DefineSequence) -> SqlResult<JobState> {
         let DefineSequence { name, options, .. } = define;
         if !define.is_new {
+            self.gateway.check_visible(&name.text)?;
             if !define.is_conditional || self.gateway.catalog.relation_kind(&name.text).is_some() {
                 self.alter_sequence(&name.text, options)?;
             }
             return Ok(command_complete("ALTER SEQUENCE"));
         }
+        self.gateway.check_persistence(name, define.is_temporary)?;
         if !self.gateway.check_name_conflict(name, define.is_conditional)? {
-            let sequence = Sequence::new((self.gateway.txn_id(), name.text.clone()), options)?;
+            let mut sequence = Sequence::new((self.gateway.txn_id(), name.text.clone()), options)?;
+            sequence.is_temporary = self.gateway.claim_if(define.is_temporary).is_some();
             self.store_sequence(&name.text, sequence, options)?;
         }
         Ok(command_complete("CREATE SEQUENCE"))

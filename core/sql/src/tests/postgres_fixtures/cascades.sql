@@ -1,0 +1,171 @@
+-- The order of referential actions on self-referencing and multi-level tables.
+
+CREATE TABLE t (id int PRIMARY KEY, r int REFERENCES t ON UPDATE CASCADE ON DELETE CASCADE);
+INSERT INTO t VALUES (1, NULL);
+UPDATE t SET r = id, id = id + 20;
+TABLE t;
+-- 21 21
+UPDATE t SET id = 5;
+TABLE t;
+-- 5 5
+INSERT INTO t VALUES (10, 5), (20, 10), (30, NULL);
+UPDATE t SET id = id + 100, r = 30;
+-- ERROR 23503
+TABLE t;
+-- 10 5
+-- 20 10
+-- 30 -
+-- 5 5
+UPDATE t SET id = id + 100, r = 7;
+-- ERROR 23503
+UPDATE t SET id = id + 100, r = id + 100;
+TABLE t;
+-- 105 105
+-- 110 110
+-- 120 120
+-- 130 130
+INSERT INTO t VALUES (205, NULL) ON CONFLICT (id) DO UPDATE SET id = 1, r = 205;
+TABLE t;
+-- 105 105
+-- 110 110
+-- 120 120
+-- 130 130
+-- 205 -
+UPDATE t SET r = CASE id WHEN 210 THEN 1 WHEN 220 THEN 210 END;
+DELETE FROM t WHERE id = 1;
+TABLE t;
+-- 105 -
+-- 110 -
+-- 120 -
+-- 130 -
+-- 205 -
+CREATE TABLE n (id int PRIMARY KEY, r int REFERENCES n ON UPDATE SET NULL ON DELETE SET NULL);
+INSERT INTO n VALUES (1, NULL), (2, 1);
+UPDATE n SET r = id, id = id + 20;
+TABLE n;
+-- 21 -
+-- 22 -
+CREATE TABLE d (id int PRIMARY KEY, r int DEFAULT 0 REFERENCES d ON UPDATE SET DEFAULT);
+INSERT INTO d VALUES (0, NULL), (1, NULL);
+UPDATE d SET r = id, id = id + 20 WHERE id = 1;
+TABLE d;
+-- 0 -
+-- 21 0
+CREATE TABLE plain (id int PRIMARY KEY, r int REFERENCES plain);
+INSERT INTO plain VALUES (1, NULL);
+UPDATE plain SET r = id, id = id + 20;
+-- ERROR 23503
+UPDATE plain SET r = id + 20, id = id + 20;
+TABLE plain;
+-- 21 21
+CREATE TABLE two (id int PRIMARY KEY, a int REFERENCES two ON UPDATE CASCADE, b int REFERENCES two ON UPDATE CASCADE);
+INSERT INTO two VALUES (1, 1, 1), (2, 1, 2);
+UPDATE two SET id = id + 10;
+TABLE two;
+-- 11 11 11
+-- 12 11 12
+UPDATE two SET id = id + 10, a = id;
+TABLE two;
+-- 21 21 21
+-- 22 22 22
+CREATE TABLE top (id int PRIMARY KEY);
+CREATE TABLE middle (id int PRIMARY KEY REFERENCES top ON UPDATE CASCADE ON DELETE CASCADE);
+CREATE TABLE bottom (id int REFERENCES middle ON UPDATE CASCADE ON DELETE CASCADE, was int);
+INSERT INTO top VALUES (1), (2), (3);
+INSERT INTO middle TABLE top;
+INSERT INTO bottom SELECT id, id FROM top;
+UPDATE top SET id = id - 1;
+TABLE bottom;
+-- 0 1
+-- 1 2
+-- 2 3
+CREATE TABLE guard (id int REFERENCES top);
+INSERT INTO guard VALUES (1);
+UPDATE top SET id = id - 1;
+TABLE bottom;
+-- -1 1
+-- 0 2
+-- 1 3
+UPDATE top SET id = id - 1;
+-- ERROR 23503
+DROP TABLE guard;
+CREATE TABLE diamond (a int REFERENCES top ON UPDATE CASCADE ON DELETE CASCADE, b int REFERENCES middle ON UPDATE CASCADE);
+INSERT INTO diamond SELECT id, id FROM top;
+UPDATE top SET id = id + 10;
+TABLE diamond;
+-- 10 10
+-- 11 11
+-- 9 9
+DELETE FROM top WHERE id = 10;
+TABLE diamond;
+-- 11 11
+-- 9 9
+CREATE TABLE shared (id int REFERENCES middle ON UPDATE CASCADE REFERENCES top ON UPDATE CASCADE);
+INSERT INTO shared TABLE top;
+UPDATE top SET id = id + 10;
+TABLE shared;
+-- 19
+-- 21
+CREATE TABLE owner (id int PRIMARY KEY);
+CREATE TABLE tree (owner int REFERENCES owner ON UPDATE CASCADE ON DELETE CASCADE, id int, up int, PRIMARY KEY (owner, id), FOREIGN KEY (owner, up) REFERENCES tree ON UPDATE CASCADE);
+INSERT INTO owner VALUES (1), (2);
+INSERT INTO tree VALUES (1, 1, NULL), (1, 2, 1), (1, 3, 2), (2, 1, 1);
+UPDATE owner SET id = id + 10;
+TABLE tree;
+-- 11 1 -
+-- 11 2 1
+-- 11 3 2
+-- 12 1 1
+UPDATE tree SET id = id + 10;
+TABLE tree;
+-- 11 11 -
+-- 11 12 11
+-- 11 13 12
+-- 12 11 11
+DELETE FROM owner WHERE id = 11;
+TABLE tree;
+-- 12 11 11
+CREATE TABLE team (id int PRIMARY KEY);
+CREATE TABLE player (id int PRIMARY KEY, team int REFERENCES team ON DELETE CASCADE);
+CREATE TABLE goal (player int REFERENCES player, team int REFERENCES team ON DELETE CASCADE);
+CREATE TABLE card (team int REFERENCES team ON DELETE CASCADE, player int REFERENCES player ON DELETE RESTRICT);
+INSERT INTO team VALUES (1), (2);
+INSERT INTO player VALUES (1, 1), (2, 2);
+INSERT INTO goal VALUES (1, 1), (2, 1);
+INSERT INTO card VALUES (1, 1);
+DELETE FROM team WHERE id = 2;
+-- ERROR 23503
+DELETE FROM team WHERE id = 1;
+TABLE goal;
+CREATE TABLE zone (id int PRIMARY KEY);
+CREATE TABLE a_first (id int REFERENCES zone ON DELETE CASCADE REFERENCES zone);
+INSERT INTO zone VALUES (1);
+INSERT INTO a_first VALUES (1);
+DELETE FROM zone;
+CREATE TABLE price (amount numeric PRIMARY KEY);
+CREATE TABLE offer (amount numeric REFERENCES price ON UPDATE CASCADE);
+INSERT INTO price VALUES (1.0);
+INSERT INTO offer VALUES (1.0);
+UPDATE price SET amount = 1.00;
+TABLE offer;
+-- 1.00
+CREATE TABLE swap (id int PRIMARY KEY, r int REFERENCES swap ON UPDATE CASCADE);
+INSERT INTO swap VALUES (1, NULL), (2, 1), (3, 2);
+UPDATE swap SET id = id + 10, r = 99 WHERE id = 3;
+-- ERROR 23503
+CREATE TABLE later (id int REFERENCES zone DEFERRABLE);
+BEGIN;
+SAVEPOINT a;
+SET CONSTRAINTS ALL DEFERRED;
+ROLLBACK TO a;
+INSERT INTO later VALUES (9);
+-- ERROR 23503
+ROLLBACK;
+BEGIN;
+SET CONSTRAINTS ALL DEFERRED;
+SAVEPOINT a;
+SET CONSTRAINTS ALL IMMEDIATE;
+ROLLBACK TO a;
+INSERT INTO later VALUES (9);
+COMMIT;
+-- ERROR 23503

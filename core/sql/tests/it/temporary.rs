@@ -1,0 +1,78 @@
+//! A temporary relation belongs to the session that created it.
+
+use shardlab_sql::parse::parse;
+use shardlab_sql::{Cluster, Dialect, Progress, Reply, Settings, SqlResult, SqlState};
+
+const OWNER: u32 = 0;
+const OTHER: u32 = 1;
+
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::new(Settings { shards: 3, ..Settings::default() });
+    let setup = "create temp table t (id serial primary key);
+        insert into t select generate_series(1, 500); create temp view v as select 1 as a;
+        create temp sequence s; create table kept (id int)";
+    cluster.run(setup).unwrap();
+    cluster
+}
+
+fn run(cluster: &mut Cluster, session: u32, sql: &str) -> SqlResult<Reply> {
+    let (statement, _) = parse(sql, Dialect::Postgres)?.remove(0);
+    match cluster.start(session, &statement) {
+        Progress::Done(result) => result,
+        Progress::Blocked => panic!("{sql} is blocked"),
+    }
+}
+
+#[test]
+fn only_the_owner_can_use_a_temporary_relation() {
+    let mut cluster = cluster();
+    for sql in [
+        "select id from t where id = 1",
+        "select * from kept where id in (select id from t)",
+        "table v",
+        "select nextval('s')",
+        "select nextval('t_id_seq')",
+        "insert into t values (0)",
+        "update t set id = -id",
+        "delete from t",
+        "truncate t",
+        "create table copied as table t",
+        "create index on t (id)",
+        "alter table t add n int",
+        "alter sequence s restart",
+        "drop view v",
+        "drop table t",
+    ] {
+        let error = run(&mut cluster, OTHER, sql).expect_err(sql);
+        assert_eq!(error.state, SqlState::UndefinedTable, "{sql}");
+        run(&mut cluster, OWNER, sql).expect(sql);
+    }
+}
+
+#[test]
+fn a_cached_plan_does_not_expose_a_temporary_table() {
+    let (mut cluster, sql) = (cluster(), "select id from t where id = 1");
+    assert_eq!(run(&mut cluster, OWNER, sql).unwrap().rows.len(), 1);
+    assert_eq!(run(&mut cluster, OTHER, sql).unwrap_err().state, SqlState::UndefinedTable);
+}
+
+#[test]
+fn names_are_taken_until_the_owner_leaves() {
+    let mut cluster = cluster();
+    let definitions = [
+        "create temp table if not exists t (id int)",
+        "create or replace view v as select 2 as a",
+        "create sequence if not exists s",
+    ];
+    for sql in definitions {
+        let error = run(&mut cluster, OTHER, sql).expect_err(sql);
+        assert_eq!(error.state, SqlState::FeatureNotSupported, "{sql}");
+    }
+    run(&mut cluster, OTHER, "drop table if exists t").unwrap();
+    assert_eq!(run(&mut cluster, OWNER, "table t").unwrap().rows.len(), 500);
+    cluster.close_session(OWNER);
+    for sql in definitions {
+        run(&mut cluster, OTHER, sql).expect(sql);
+    }
+    assert!(run(&mut cluster, OTHER, "table t").unwrap().rows.is_empty());
+}
