@@ -53,7 +53,7 @@ impl LongValues {
 /// Whether `value` owns an allocation that it shares with no other value.
 fn is_only_reference(value: &Value) -> bool {
     let references = match value {
-        Value::Text(text) | Value::Json(text) => Rc::strong_count(text),
+        Value::Text(text) | Value::Padded(text) | Value::Json(text) => Rc::strong_count(text),
         Value::Bytes(bytes) => Rc::strong_count(bytes),
         Value::Numeric(Decimal::Long(digits)) => Rc::strong_count(digits),
         Value::Jsonb(json) => Rc::strong_count(json),
@@ -122,7 +122,7 @@ impl Executor<'_> {
         const UNMEASURED_ARGUMENTS: usize = 3;
         let mut bytes = 0;
         for (position, argument) in arguments.into_iter().enumerate() {
-            let is_string = matches!(argument, Value::Text(_) | Value::Json(_) | Value::Bytes(_));
+            let is_string = matches!(argument, Value::Text(_) | Value::Padded(_) | Value::Json(_) | Value::Bytes(_));
             if is_string || position >= UNMEASURED_ARGUMENTS {
                 bytes += payload_bytes(argument);
             }
