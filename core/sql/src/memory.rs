@@ -112,7 +112,9 @@ pub(crate) fn value_bytes(value: &Value) -> u64 {
 #[inline]
 pub(crate) fn payload_bytes(value: &Value) -> u64 {
     match value {
-        Value::Text(text) | Value::Padded(text) | Value::Json(text) => ALLOCATION_BYTES + text.len() as u64,
+        Value::Text(text) | Value::Padded(text) | Value::Json(text) => {
+            ALLOCATION_BYTES + text.len() as u64
+        }
         Value::Bytes(bytes) => ALLOCATION_BYTES + bytes.len() as u64,
         Value::Numeric(crate::value::Decimal::Long(_)) => 4 * ALLOCATION_BYTES + value.size_bytes(),
         Value::Jsonb(json) => ALLOCATION_BYTES + json_bytes(json),

@@ -122,7 +122,10 @@ impl Executor<'_> {
         const UNMEASURED_ARGUMENTS: usize = 3;
         let mut bytes = 0;
         for (position, argument) in arguments.into_iter().enumerate() {
-            let is_string = matches!(argument, Value::Text(_) | Value::Padded(_) | Value::Json(_) | Value::Bytes(_));
+            let is_string = matches!(
+                argument,
+                Value::Text(_) | Value::Padded(_) | Value::Json(_) | Value::Bytes(_)
+            );
             if is_string || position >= UNMEASURED_ARGUMENTS {
                 bytes += payload_bytes(argument);
             }
