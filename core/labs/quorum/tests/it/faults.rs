@@ -40,7 +40,7 @@ fn a_single_node_serves_again_after_a_wipe() {
          at 2.5s c1: get x\n\
          end 3s\n\
          expect fresh\n\
-         expect available",
+         expect failed = 0",
     );
 }
 

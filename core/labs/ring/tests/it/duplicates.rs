@@ -1,6 +1,7 @@
 //! A delayed duplicate of a message never undoes what happened after the original.
 
-use shardlab_testkit::{assert_holds, events, run_headless, run_strict};
+use shardlab_testkit::replay::late_duplicates;
+use shardlab_testkit::{assert_holds, events, run_headless, run_strict, scale, violations};
 
 use crate::LABS;
 
@@ -25,7 +26,7 @@ fn a_duplicate_put_does_not_overwrite_a_later_one() {
                  at 4s c2: get x\n\
                  end 5s\n\
                  expect linearizable\n\
-                 expect available"
+                 expect failed = 0"
             ),
         ));
     }
@@ -95,4 +96,38 @@ fn a_heartbeat_from_before_a_restart_does_not_take_the_node_out_of_service() {
     let trace = events(&run_strict(LABS, &scenario));
     let catch_ups = trace.iter().filter(|event| event.text == "recovered nodes have caught up");
     assert_eq!(catch_ups.count(), 1);
+}
+
+/// Each message of a write, a departure and a return arrives again after each later step.
+#[test]
+fn every_message_is_safe_to_duplicate_and_delay() {
+    let scenario = "ring 3 nodes, 2 replicas\n\
+                    network latency 2ms\n\
+                    load 6 keys \"k{n}\"\n\
+                    at 110ms c1: put k1 a\n\
+                    at 150ms leave n3\n\
+                    at 250ms c2: put k1 b\n\
+                    at 350ms join n3\n\
+                    at 450ms restart n1\n\
+                    at 550ms c2: put k1 c\n\
+                    at 900ms c1: get k1\n\
+                    at 950ms c2: scan k 9\n\
+                    end 1500ms\n\
+                    expect linearizable\n\
+                    expect available\n\
+                    expect replicated\n\
+                    expect leaves = 1\n\
+                    expect joins = 1";
+    let arrival_micros = [300_000, 355_000, 500_000, 800_000];
+    let replays = late_duplicates(LABS, scenario, |_| true, &arrival_micros);
+    for kind in ["put", "replicate", "batch", "offer", "request-task", "hello", "cluster-map"] {
+        assert!(replays.iter().any(|replay| replay.kind == kind), "no `{kind}` was duplicated");
+    }
+    let failures = scale::par_map(&replays, |replay| {
+        let session = run_headless(LABS, &replay.text);
+        let problems = violations(&session);
+        (!session.all_expectations_hold()).then(|| format!("{problems:?}\n{}", replay.text))
+    });
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
