@@ -349,7 +349,7 @@ impl MetricHooks for Spec {
         cluster: &ClusterView<'_, crate::Process>,
     ) {
         metrics.transfer.locate_nodes(cluster);
-        metrics.parts.reload_rows(cluster.now(), checkers.tables());
+        metrics.parts.reload_rows(checkers.tables(cluster.now()));
         metrics.parts.iter_mut().for_each(|it| it.inspect(cluster, &metrics.transfer.geography));
     }
 

@@ -54,21 +54,34 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn take_trace(&mut self) -> TxnTrace {
-        TxnTrace { started_at: self.txn_started_at, ..core::mem::take(&mut self.trace) }
+        TxnTrace {
+            started_at: self.txn_started_at,
+            statement_started_at: self.statement_started_at,
+            ..core::mem::take(&mut self.trace)
+        }
     }
 }
 
 /// The position of a statement in the global order, for checkers.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TxnTrace {
     pub txn: Option<TxnId>,
     /// The gateway's wall clock at the start of the transaction, which determines `now()`.
     pub started_at: Time,
+    /// Determines `clock_timestamp()`.
+    pub statement_started_at: Time,
     /// `None` for a local transaction, whose snapshot only the shard knows.
     pub snapshot: Option<Timestamp>,
     /// The transaction had written before the statement began.
     pub had_writes: bool,
     pub commit: Option<CommitInfo>,
+}
+
+impl Hash for TxnTrace {
+    /// Omits `statement_started_at`, which the time of the statement's arrival determines.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.txn, self.started_at, self.snapshot, self.had_writes, &self.commit).hash(state);
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

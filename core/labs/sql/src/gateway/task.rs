@@ -82,13 +82,10 @@ impl Task {
             self.cost.add_round(&round.slots, now.since(round.started_at));
             self.hedge_stats.reads +=
                 round.slots.iter().filter(|it| it.call.request.is_read()).count() as u32;
-            self.hedge_stats.hedges.extend(
-                round
-                    .slots
-                    .iter()
-                    .filter_map(|it| Some((u32::from(it.call.shard.0), it.hedge_won?))),
-            );
         }
+        let slots = round.slots.iter();
+        let hedges = slots.filter_map(|slot| Some((u32::from(slot.call.shard.0), slot.hedge_won?)));
+        self.hedge_stats.hedges.extend(hedges);
     }
 
     fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {

@@ -9,11 +9,11 @@ use super::results::Step;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::SqlError;
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::ast::CteBody;
 use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::schema::Deferral;
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{ReferentialAction, Statement};
 
 /// The reference has neither the session's variables nor its sequence values and random numbers.
 const SESSION_FUNCTIONS: [&str; 9] = [
@@ -27,9 +27,6 @@ const SESSION_FUNCTIONS: [&str; 9] = [
     "current_setting",
     "set_config",
 ];
-
-/// These advance within a transaction, whereas a replay has only the time at which that began.
-const STATEMENT_CLOCKS: [&str; 2] = ["clock_timestamp", "statement_timestamp"];
 
 /// The effect of a write that uses one of these may depend on the order in which it reads rows.
 const ORDER_SENSITIVE_WORDS: [&str; 12] = [
@@ -86,12 +83,16 @@ impl StatementText {
             table.is_some_and(|table| table.columns.iter().any(|column| column.is_identity))
         };
         let mut foreign_keys = catalog.tables.values().flat_map(|table| &table.foreign_keys);
-        let is_in_block = step.outcome.in_block;
+        let sets_generated_default = |table: &Table| {
+            let mut actions =
+                table.foreign_keys.iter().flat_map(|key| [key.on_delete, key.on_update]);
+            actions.any(|action| action == ReferentialAction::SetDefault)
+                && has_identity(&table.name)
+        };
         match statement {
             Statement::Transaction(_) => true,
             Statement::Execute(_) => false,
             _ if self.has_any(&SESSION_FUNCTIONS) => false,
-            _ if is_in_block && self.has_any(&STATEMENT_CLOCKS) => false,
             // Any part of a compound statement may generate values or depend on row order.
             _ if statement.ctes().iter().any(|cte| matches!(cte.body, CteBody::Write(_))) => false,
             _ if self.tokens.windows(2).any(|pair| pair == ["skip", "locked"]) => false,
@@ -100,6 +101,7 @@ impl StatementText {
             // The replay neither commits nor repeats SET CONSTRAINTS.
             _ if foreign_keys.any(|key| key.deferral != Deferral::NotDeferrable) => false,
             // Each gateway generates values from its own block of the sequence.
+            _ if catalog.tables.values().any(|table| sets_generated_default(table)) => false,
             Statement::Insert(insert) if has_identity(&insert.table.text) => false,
             Statement::Update(update)
                 if has_identity(&update.table.text) && self.has_any(&["default"]) =>

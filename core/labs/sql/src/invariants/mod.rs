@@ -45,6 +45,7 @@ use final_state::FinalState;
 use prepared::PreparedChecker;
 use results::ResultChecker;
 use schema_change::SchemaChange;
+use shardlab_base::Time;
 use shardlab_base::number::pluralize;
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
@@ -126,8 +127,8 @@ fn running_ddl(cluster: &ClusterView<'_, Process>, client: &str) -> Option<State
 }
 
 impl Checkers {
-    pub(crate) fn tables(&self) -> Tables<'_> {
-        Tables(&self.commits)
+    pub(crate) fn tables(&self, now: Time) -> Tables<'_> {
+        Tables { commits: &self.commits, now }
     }
 
     fn violation_flags(&self) -> [bool; 3] {

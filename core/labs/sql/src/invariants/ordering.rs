@@ -10,11 +10,11 @@ use alloc::vec::Vec;
 use shardlab_sql::bind::Binder;
 use shardlab_sql::parse::ast::{FrameUnit, Query};
 use shardlab_sql::plan::{
-    Aggregate, ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr, WindowCall,
-    WindowFunction,
+    Aggregate, AggregateCall, ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr,
+    WindowCall, WindowFunction,
 };
 use shardlab_sql::value::Row;
-use shardlab_sql::{Cluster, SqlResult};
+use shardlab_sql::{Cluster, Dialect, SqlResult, Value};
 
 /// Checks an `actual` result that is not identical to the reference's, which had `expected_count` rows.
 pub(super) fn check_query(
@@ -127,6 +127,10 @@ fn collect_subqueries<'p>(expr: &'p PlanExpr, plans: &mut Vec<&'p LogicalPlan>) 
     expr.for_each_child(&mut |child| collect_subqueries(child, plans));
 }
 
+fn all_columns(plan: &LogicalPlan) -> Vec<PlanExpr> {
+    plan.columns.iter().copied().map(Expr::Column).collect()
+}
+
 struct Evaluator<'c> {
     cluster: &'c mut Cluster,
     columns: Vec<ColumnInfo>,
@@ -156,23 +160,57 @@ impl Evaluator<'_> {
                 })
             }
             LogicalOp::Aggregate(aggregation) => {
+                let chooses = |call: &&AggregateCall| {
+                    call.distinct
+                        || matches!(
+                            call.function,
+                            Aggregate::Min | Aggregate::Max | Aggregate::Mode
+                        )
+                };
+                let chosen =
+                    aggregation.calls.iter().filter(chooses).flat_map(|call| &call.argument);
+                let exprs = aggregation.keys.iter().chain(chosen).cloned().collect();
                 aggregation.calls.iter().any(|call| collects_in_order(call.function))
+                    || self.has_mixed_spellings(&aggregation.input, exprs)
+            }
+            LogicalOp::Distinct(input) => self.has_mixed_spellings(input, all_columns(input)),
+            LogicalOp::Set(_, inputs) => {
+                inputs.iter().any(|input| self.has_mixed_spellings(input, all_columns(input)))
             }
             _ => false,
         }
     }
 
-    /// Whether two different rows have equal keys. True for a correlated input, which cannot run alone.
-    fn has_ties(&mut self, input: &LogicalPlan, mut keys: Vec<PlanExpr>) -> bool {
-        let (key_count, first_id) = (keys.len(), self.columns.len());
-        keys.extend(input.columns.iter().copied().map(Expr::Column));
+    /// Fails for a correlated input, which cannot run alone.
+    fn project(&mut self, input: &LogicalPlan, exprs: Vec<PlanExpr>) -> SqlResult<Vec<Row>> {
+        let first_id = self.columns.len();
         let column = ColumnInfo { name: "key".into(), data_type: None, source: None };
-        self.columns.resize(first_id + keys.len(), column);
+        self.columns.resize(first_id + exprs.len(), column);
         let plan = LogicalPlan {
             columns: (first_id as ColumnId..self.columns.len() as ColumnId).collect(),
-            operation: LogicalOp::Project(input.clone().into(), keys),
+            operation: LogicalOp::Project(input.clone().into(), exprs),
         };
-        let Ok(mut rows) = self.cluster.run_plan(plan, &self.columns) else { return true };
+        self.cluster.run_plan(plan, &self.columns)
+    }
+
+    /// Whether an expression has values that are equal but print differently, like 1.0 and 1.00.
+    /// An operator that merges them may keep either one.
+    fn has_mixed_spellings(&mut self, input: &LogicalPlan, exprs: Vec<PlanExpr>) -> bool {
+        let (width, text) = (exprs.len(), |value: &Value| value.to_text(Dialect::Postgres));
+        let rows =
+            if width == 0 { Vec::new() } else { self.project(input, exprs).unwrap_or_default() };
+        (0..width).any(|column| {
+            let mut values: Vec<&Value> = rows.iter().map(|row| &row[column]).collect();
+            values.sort_unstable();
+            values.windows(2).any(|pair| pair[0] == pair[1] && text(pair[0]) != text(pair[1]))
+        })
+    }
+
+    /// Whether two different rows have equal keys. True for a correlated input.
+    fn has_ties(&mut self, input: &LogicalPlan, mut keys: Vec<PlanExpr>) -> bool {
+        let key_count = keys.len();
+        keys.extend(all_columns(input));
+        let Ok(mut rows) = self.project(input, keys) else { return true };
         rows.sort_unstable();
         rows.dedup();
         rows.windows(2)

@@ -89,6 +89,7 @@ impl Reference {
     }
 
     fn run(&mut self, step: &Step) -> Finding {
+        self.cluster.set_wall_clock(step.outcome.trace.statement_started_at);
         let Some(prepared) = &step.prepared else {
             return self.run_statement(step, &step.statement);
         };

@@ -7,18 +7,27 @@ use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
+/// The committed contents of the database at one moment of the run.
 #[derive(Clone, Copy, Debug)]
-pub struct Tables<'a>(pub(super) &'a CommitChecker);
+pub struct Tables<'a> {
+    pub(super) commits: &'a CommitChecker,
+    pub(super) now: Time,
+}
 
 impl<'a> Tables<'a> {
     #[must_use]
+    pub fn now(self) -> Time {
+        self.now
+    }
+
+    #[must_use]
     pub fn catalog(self) -> &'a Catalog {
-        &self.0.history.current.catalog
+        &self.commits.history.current.catalog
     }
 
     /// The committed rows of a table with their shards. Each row ends in its row ID.
     pub fn rows(self, table: &str) -> impl Iterator<Item = (usize, &'a Row)> + use<'a> {
-        self.0.history.current.tables.get(table).into_iter().flat_map(|versions| {
+        self.commits.history.current.tables.get(table).into_iter().flat_map(|versions| {
             let rows = versions.latest().map(|(_, shard, row)| (shard, row));
             rows.filter(|(shard, _)| versions.is_original(*shard))
         })
@@ -27,7 +36,7 @@ impl<'a> Tables<'a> {
     /// The definition and rows of a table at an earlier snapshot.
     #[must_use]
     pub fn at(self, table: &str, snapshot: Timestamp) -> Option<(&'a Table, Vec<&'a Row>)> {
-        let (epoch, _) = self.0.history.epochs_at(snapshot, Time::ZERO);
+        let (epoch, _) = self.commits.history.epochs_at(snapshot, Time::ZERO);
         epoch.tables.get(table).map(|versions| (&*versions.table, versions.rows_at(snapshot)))
     }
 
@@ -35,18 +44,18 @@ impl<'a> Tables<'a> {
     /// Such a change has no row events, so sums over an observer's events no longer describe the table.
     #[must_use]
     pub fn is_rewritten_since(self, table: &str, version: Timestamp) -> bool {
-        self.0.history.rewritten_at.get(table).is_some_and(|rewrite| *rewrite > version)
+        self.commits.history.rewritten_at.get(table).is_some_and(|rewrite| *rewrite > version)
     }
 
     /// All shards have applied their shares of the commits below this timestamp.
     #[must_use]
     pub fn settled_before(self) -> Timestamp {
-        self.0.first_unapplied()
+        self.commits.first_unapplied()
     }
 
     /// False while some shard has yet to apply its share of a commit.
     #[must_use]
     pub fn is_settled(self) -> bool {
-        self.0.first_unapplied() == Timestamp::MAX
+        self.commits.first_unapplied() == Timestamp::MAX
     }
 }

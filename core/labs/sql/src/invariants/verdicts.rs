@@ -29,7 +29,7 @@ pub enum SqlInvariant {
 fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict> {
     let none = BTreeSet::new();
     let damaged = cluster.monitor.audit.as_ref().map_or(&none, |audit| &audit.damaged_tables);
-    cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(), damaged)
+    cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(cluster.now), damaged)
 }
 
 impl Checkers {

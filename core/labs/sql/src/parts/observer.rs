@@ -86,7 +86,7 @@ pub trait Observer: DynClone + Debug {
     fn inherit_partitions(&mut self, _sizes: &PartitionSizes) {}
 
     /// Offers the committed rows at deployment and after each schema change, which no row event shows.
-    fn reload_rows(&mut self, _now: Time, _tables: Tables<'_>) {}
+    fn reload_rows(&mut self, _tables: Tables<'_>) {}
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number>;
 
@@ -186,9 +186,9 @@ impl Observers {
         self.notify(EventMeta { at, seq: self.last_seq, node }, Observation::Fault(fault));
     }
 
-    pub(crate) fn reload_rows(&mut self, now: Time, tables: Tables<'_>) {
+    pub(crate) fn reload_rows(&mut self, tables: Tables<'_>) {
         if core::mem::take(&mut self.needs_rows) {
-            self.iter_mut().for_each(|observer| observer.reload_rows(now, tables));
+            self.iter_mut().for_each(|observer| observer.reload_rows(tables));
         }
     }
 

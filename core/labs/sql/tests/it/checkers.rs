@@ -92,7 +92,7 @@ at 2s eve: run "select max(v) - min(v) from a"
 end 3s
 expect result(eve) = 14
 expect cleaned-up"#;
-    assert_results(scenario, "5 results correct");
+    assert_results(scenario, "5 results correct, 1 without an answer");
 }
 
 #[test]

@@ -123,9 +123,10 @@ at 200ms consumer c, from posts, apply \"insert into u select id from inserted\"
     },
     Case {
         invariant: "consistent-standby",
-        scenario: "sql 1 shard, 1 worker\nat 0s ann: run \"$posts; create table u (id int primary key, likes int)\"
+        scenario: "sql 2 shards, 1 worker\nat 0s ann: run \"$posts; alter table posts shard by range (id) at (100)\"
+at 0s ann: run \"create table u (id int primary key, likes int) shard by range (id) at (0)\"
 at 200ms standby spare, from posts, into u\nend 1s",
-        variants: &[EMPTY_TABLE, DEAD_WORKER, LOST_DATA, STALLED_FEED, Replace("from posts", "from psots"), Replace("into u", "into missing")],
+        variants: &[EMPTY_TABLE, DEAD_WORKER, Add("at 990ms wipe n2"), STALLED_FEED, Replace("from posts", "from psots"), Replace("into u", "into missing")],
     },
     Case {
         invariant: "columns-agree",
@@ -202,7 +203,7 @@ workload 50/s, from 200ms, for 500ms, \"update posts set likes = likes + 1 where
     },
     Case {
         invariant: "within-capacity",
-        scenario: "sql 1 shard\nthrottle quota, reads 20/s\nworkload ycsb-c, 10 records, 5 transactions\nend 1s",
+        scenario: "sql 1 shard\nthrottle quota, reads 20/s\nworkload ycsb-c, 10 records, from 500ms, 5 transactions\nend 1s",
         variants: &[NO_TRAFFIC, DEAD_SHARD],
     },
 ];

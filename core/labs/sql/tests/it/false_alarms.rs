@@ -93,6 +93,10 @@ fn results_that_depend_on_the_plan_or_the_session_are_not_wrong() {
         "select 1 / (id - 1) from t limit 1",
         "begin; explain analyze update t set v = 1; select sum(v) from t; commit",
         "begin; select 1; select clock_timestamp(); update t set v = 1; select statement_timestamp(); commit",
+        "alter table t add c timestamptz default clock_timestamp(); begin; update t set v = 1; insert into t values (50); commit",
+        "select x::text from (select distinct case when id % 2 = 0 then 1.0 else 1.00 end x from t) s",
+        "create sequence s; create table u (id int default nextval('s') references t on delete set default); \
+         insert into u select nextval('s') + 8; delete from t where id = 9",
         "prepare q as select * from t; deallocate q; execute q",
         "create table u (id int); insert into u values (99); alter table u add foreign key (id) references t not valid",
     ] {

@@ -56,7 +56,7 @@ const SCHEMA_CHANGES: &[&str] = &[
     "alter table $t drop partitions before $n",
     "alter table $t detach partition $p",
     "alter table $t attach partition low for values from (0) to (30)",
-    "alter table $t attach partition high for values from (30) to (1000)",
+    "alter table $t detach partition high; alter table $T attach partition high default",
     "alter table $p rename to $p",
     "drop table $p",
     "create index on $t ($c)",

@@ -32,7 +32,6 @@ enum Progress {
 pub(super) struct BufferObserver {
     acks_after_flush: bool,
     interval: Duration,
-    now: Time,
     watcher: KeyWatcher,
     worker: Option<NodeId>,
     progress: LayeredMap<Progress>,
@@ -167,10 +166,10 @@ impl BufferObserver {
         }
     }
 
-    fn is_stalled(&self) -> bool {
+    fn is_stalled(&self, now: Time) -> bool {
         let in_flight = self.ledger.in_flight.iter().map(|(batch, _)| batch);
         let mut batches = self.waiting.values().chain(in_flight);
-        batches.any(|batch| self.now.since(batch.opened_at) > self.interval + STALL_TIME)
+        batches.any(|batch| now.since(batch.opened_at) > self.interval + STALL_TIME)
     }
 
     fn describe_checked(&self, checked: u64) -> String {
@@ -205,7 +204,7 @@ impl BufferObserver {
                 )
             }
             None if checked == 0 => Verdict::Untested("no flush changed a row"),
-            None if self.is_stalled() => {
+            None if self.is_stalled(tables.now()) => {
                 Verdict::Untested("buffered increments stopped being flushed")
             }
             None => Verdict::Holds(self.describe_checked(checked)),
@@ -215,7 +214,6 @@ impl BufferObserver {
 
 impl Observer for BufferObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        self.now = meta.at;
         match observation {
             Observation::Other(SqlEvent::Workload(TrafficEvent::Began {
                 client, kind, ..

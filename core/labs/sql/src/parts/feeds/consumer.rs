@@ -202,9 +202,10 @@ impl Observer for ConsumerObserver {
         let rows = pluralize(self.delivered.rows, "row");
         Some(match self.progress.source_at_cursor(tables) {
             Err(reason) => Verdict::Untested(reason),
-            Ok(expected) if expected == self.delivered => self.progress.verdict_on_match(format!(
-                "the batches of {name} add up to the {rows} of {source}"
-            )),
+            Ok(expected) if expected == self.delivered => self.progress.verdict_on_match(
+                format!("the batches of {name} add up to the {rows} of {source}"),
+                tables.now(),
+            ),
             Ok(Checksum { rows: expected, .. }) => Verdict::Violated(
                 format!("{name} applied {rows} that differ from the {expected} of {source}"),
                 None,

@@ -9,9 +9,9 @@ use crate::parts::{Observation, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
-use alloc::{format, vec};
-use shardlab_base::number::{Number, pluralize};
+use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
@@ -33,7 +33,6 @@ pub(super) struct Progress {
     /// The version of the catalog under which the backfill completed.
     backfill_version: Timestamp,
     poll: Duration,
-    now: Time,
     advanced_at: Time,
     pub(super) cursor: Cursor,
     /// The commit timestamp of the promotion.
@@ -61,7 +60,6 @@ impl Progress {
     }
 
     pub(super) fn observe(&mut self, at: Time, observation: Observation<'_>) {
-        self.now = at;
         match observation {
             Observation::Catalog(catalog) => {
                 if !self.cursor.is_backfilled() {
@@ -140,18 +138,13 @@ impl Progress {
     }
 
     /// The verdict when everything up to the cursor matches, as `matched` describes it.
-    pub(super) fn verdict_on_match(&self, matched: String) -> Verdict {
-        let waiting = self.lag(self.now).min(self.now.since(self.advanced_at));
+    pub(super) fn verdict_on_match(&self, matched: String, now: Time) -> Verdict {
+        let waiting = self.lag(now).min(now.since(self.advanced_at));
         if waiting > self.poll + STALL_TIME {
             return Verdict::Untested("the cursor stopped advancing while changes were waiting");
         }
-        match self.pending.values().map(|commit| commit.changes).sum::<u64>() {
-            0 => Verdict::Holds(matched),
-            changes => Verdict::Holds(format!(
-                "{matched}; {} beyond the cursor unchecked",
-                pluralize(changes, "change")
-            )),
-        }
+        let backlog = self.pending.values().map(|commit| commit.changes).sum();
+        Verdict::holds_except(matched, backlog, "later change")
     }
 
     pub(super) fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

@@ -273,7 +273,7 @@ impl Observer for StandbyObserver {
         Some(match self.progress.source_at_cursor(tables) {
             Err(reason) => Verdict::Untested(reason),
             Ok(expected) if expected == copied => {
-                self.progress.verdict_on_match(format!("{rows} matched"))
+                self.progress.verdict_on_match(format!("{rows} matched"), tables.now())
             }
             Ok(_) if self.progress.is_rewritten(tables, &self.copy) => {
                 Verdict::Untested("the copy was altered or dropped")

@@ -138,10 +138,10 @@ impl Observer for HomeObserver {
         }
     }
 
-    fn reload_rows(&mut self, now: Time, tables: Tables<'_>) {
+    fn reload_rows(&mut self, tables: Tables<'_>) {
         let users =
             tables.rows(&self.spec.table).filter_map(|(_, row)| row.get(self.user_position?));
-        let since = |user: &Value| self.exists_since.get(user).copied().unwrap_or(now);
+        let since = |user: &Value| self.exists_since.get(user).copied().unwrap_or(tables.now());
         self.exists_since = Rc::new(users.map(|user| (user.clone(), since(user))).collect());
     }
 

@@ -41,7 +41,6 @@ pub(super) struct SagaObserver {
     completed: u64,
     compensated: u64,
     slowest: Option<Duration>,
-    now: Time,
     advanced_at: Time,
     violation: Option<Verdict>,
 }
@@ -58,7 +57,6 @@ impl SagaObserver {
             completed: 0,
             compensated: 0,
             slowest,
-            now: Time::ZERO,
             advanced_at: Time::ZERO,
             violation,
         }
@@ -112,7 +110,8 @@ impl SagaObserver {
         true
     }
 
-    fn check_commits(&self, settled_before: Timestamp) -> Verdict {
+    fn check_commits(&self, tables: Tables<'_>) -> Verdict {
+        let settled_before = tables.settled_before();
         let settled = || self.commits.iter_from(0).filter(move |it| it.timestamp < settled_before);
         let recorded: BTreeSet<TxnId> =
             settled().filter(|it| it.has_progress).map(|it| it.txn).collect();
@@ -122,7 +121,9 @@ impl SagaObserver {
                 Some(it.seq),
             ),
             None if recorded.is_empty() => Verdict::Untested("no saga step committed"),
-            None if self.is_stalled() => Verdict::Untested("unfinished sagas stopped advancing"),
+            None if self.is_stalled(tables.now()) => {
+                Verdict::Untested("unfinished sagas stopped advancing")
+            }
             None if self.completed + self.compensated == 0 => Verdict::Untested("no saga finished"),
             None => {
                 let mut text = format!("{} checked", pluralize(recorded.len(), "transition"));
@@ -134,15 +135,14 @@ impl SagaObserver {
         }
     }
 
-    fn is_stalled(&self) -> bool {
+    fn is_stalled(&self, now: Time) -> bool {
         let waiting_since = self.open.values().min().map(|oldest| self.advanced_at.max(*oldest));
-        waiting_since.is_some_and(|since| self.now.since(since) > self.spec.poll + STALL_TIME)
+        waiting_since.is_some_and(|since| now.since(since) > self.spec.poll + STALL_TIME)
     }
 }
 
 impl Observer for SagaObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        self.now = meta.at;
         match observation {
             Observation::Catalog(catalog) => {
                 let table = catalog.tables.get(&*self.spec.table);
@@ -190,9 +190,8 @@ impl Observer for SagaObserver {
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
-        (keyword == "atomic-sagas").then(|| {
-            self.violation.clone().unwrap_or_else(|| self.check_commits(tables.settled_before()))
-        })
+        (keyword == "atomic-sagas")
+            .then(|| self.violation.clone().unwrap_or_else(|| self.check_commits(tables)))
     }
 
     fn status(&self, now: Time) -> Vec<(&'static str, String)> {
