@@ -25,7 +25,8 @@ impl SqlError {
 
 impl Catalog {
     /// The transaction that created the relation, if that is temporary.
-    pub(super) fn temporary_id(&self, name: &str) -> Option<Timestamp> {
+    #[must_use]
+    pub fn temporary_id(&self, name: &str) -> Option<Timestamp> {
         if let Some(table) = self.table(name).or_else(|| self.table_of_index(name).cloned()) {
             return table.is_temporary.then_some(table.created_at);
         }

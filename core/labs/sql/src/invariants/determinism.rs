@@ -92,6 +92,12 @@ impl StatementText {
         match statement {
             Statement::Transaction(_) => true,
             Statement::Execute(_) => false,
+            // The reference sees the temporary relations of all sessions.
+            _ if step.outcome.result.reply().is_none()
+                && self.tokens.iter().any(|name| catalog.temporary_id(name).is_some()) =>
+            {
+                false
+            }
             _ if self.has_any(&SESSION_FUNCTIONS) => false,
             // Any part of a compound statement may generate values or depend on row order.
             _ if statement.ctes().iter().any(|cte| matches!(cte.body, CteBody::Write(_))) => false,

@@ -20,10 +20,10 @@ use alloc::vec::Vec;
 use core::cell::RefCell;
 use shardlab_base::number::pluralize;
 use shardlab_base::{BudgetRef, Duration, Time};
-use shardlab_sql::SqlState;
 use shardlab_sql::parse::statement::{IsolationLevel, Statement, TransactionControl};
 use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::txn::{Timestamp, TxnId};
+use shardlab_sql::{Reply, SqlState};
 
 /// SQLSTATE classes that a lone session on a single node would not see: lost connections,
 /// `SET scatter = off`, conflicts, resource limits, locks and cancellations.
@@ -198,6 +198,9 @@ impl ResultChecker {
                 | Statement::Execute(_),
                 _,
             ) => self.add_data_step(session, step, commits),
+            _ if let Some(replay) = table_fill(&step, commits) => {
+                self.waiting.push_back(Rc::new(replay));
+            }
             (statement, result) => {
                 session.has_diverged |= may_write_rows(statement);
                 let is_bare_success = result.reply().is_some_and(|reply| reply.columns.is_empty());
@@ -329,6 +332,26 @@ impl ResultChecker {
             text
         })
     }
+}
+
+/// Turns a successful CREATE TABLE AS into its query, with the new table's rows as the result.
+fn table_fill(step: &Step, commits: &CommitChecker) -> Option<Replay> {
+    let Statement::CreateTable(create) = &*step.statement else { return None };
+    // Declared columns would convert the values.
+    let is_plain = create.columns.is_empty() && !create.with_no_data;
+    let query = create.query.as_deref().filter(|query| is_plain && query.is_read_only())?;
+    let (reply, trace) = (step.outcome.result.reply()?, &step.outcome.trace);
+    let snapshot = trace.snapshot?;
+    let table = commits.history.epochs_at(snapshot, Time::ZERO).0.table_created_at(trace.txn?)?;
+    let rows = table.rows_at(snapshot).into_iter().map(|row| row[..row.len() - 1].into()).collect();
+    let result = StatementResult::Done(Reply { rows, ..reply.clone() });
+    let step = Step {
+        statement: Rc::new(Statement::Query(query.clone())),
+        outcome: Rc::new(StatementOutcome { result, ..(*step.outcome).clone() }),
+        ..step.clone()
+    };
+    // The snapshot is the catalog's own version, so no earlier schema can apply.
+    Some(Replay { steps: vec![step], commit: None, snapshot, earliest: Time(u64::MAX) })
 }
 
 /// Whether a statement that is not replayed can write rows.

@@ -103,7 +103,9 @@ impl SchemaChange {
 
     pub(super) fn derive(&self, before: &Epoch, table: &Table) -> Derived {
         let staged = self.staged.get(&table.name);
-        if let (None, Some(rows)) = (&self.statement, staged) {
+        // The rows of CREATE TABLE AS are a query's result, which is for `correct-results` to check.
+        let is_opaque = matches!(self.statement.as_deref(), None | Some(Statement::CreateTable(_)));
+        if let Some(rows) = staged.filter(|_| is_opaque) {
             let unchecked_values = rows.len() * table.columns.len();
             return Derived { rows: rows.clone(), unchecked_values, check: Ok(()) };
         }

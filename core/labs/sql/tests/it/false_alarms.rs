@@ -97,6 +97,7 @@ fn results_that_depend_on_the_plan_or_the_session_are_not_wrong() {
         "select x::text from (select distinct case when id % 2 = 0 then 1.0 else 1.00 end x from t) s",
         "create sequence s; create table u (id int default nextval('s') references t on delete set default); \
          insert into u select nextval('s') + 8; delete from t where id = 9",
+        "create temp table u as select * from t limit 3; update u set v = 1; select * from u",
         "prepare q as select * from t; deallocate q; execute q",
         "create table u (id int); insert into u values (99); alter table u add foreign key (id) references t not valid",
     ] {
@@ -104,6 +105,9 @@ fn results_that_depend_on_the_plan_or_the_session_are_not_wrong() {
             "sql 4 shards\nat 100ms ann: run \"{TABLE}; {script}\"\nend 500ms"
         ));
     }
+    assert_no_alarm(
+        "sql 1 shard\nann: run \"create temp table u (id int)\"\nat 500ms bob: run \"select * from u\"\nend 1s",
+    );
     for setting in [
         "set default_transaction_isolation = 'repeatable read'",
         "set session characteristics as transaction isolation level serializable",

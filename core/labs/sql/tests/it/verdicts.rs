@@ -152,13 +152,23 @@ fn execute_is_checked() {
 }
 
 #[test]
+fn create_table_as_is_checked_as_its_query() {
+    let scenario = format!(
+        "sql 2 shards\nat 100ms ann: run \"{TABLE}; create table u as select * from t\"\nend 1s"
+    );
+    assert_verdict("correct-results", &scenario, Outcome::Held, "2 results correct.");
+    let scenario = format!("{scenario}\nbug rewrite-loses-row");
+    assert_verdict("correct-results", &scenario, Outcome::Failed, "8 rows instead of 10");
+}
+
+#[test]
 fn statements_that_cannot_be_checked_are_counted() {
     let scenario = format!(
         "sql 2 shards, timeout 200ms
 at 100ms ann: run \"{TABLE}; explain select 1; select random(); create table u as select * from t\"
 at 500ms crash n2\nat 600ms ann: run \"select * from t\"\nend 1s"
     );
-    let text = "1 result correct, 3 unchecked, 1 without an answer";
+    let text = "2 results correct, 2 unchecked, 1 without an answer";
     assert_verdict("correct-results", &scenario, Outcome::Held, text);
 }
 

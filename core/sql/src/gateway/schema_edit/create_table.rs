@@ -72,7 +72,11 @@ impl SchemaEdit<'_> {
     fn fill_table(&mut self, mut table: Table, source: &[Row]) -> SqlResult<JobState> {
         let stored_row = |(values, row_id): (&Row, i64)| {
             let values = values.iter().cloned().chain([Value::Integer(row_id)]);
-            table.coerce_and_validate(values.collect(), &self.gateway.settings)
+            table.coerce_and_validate(
+                values.collect(),
+                &self.gateway.settings,
+                &self.gateway.session.memory,
+            )
         };
         let rows = source.iter().zip(1..).map(stored_row).collect::<SqlResult<Vec<_>>>()?;
         let last_row_id = rows.iter().filter_map(|row| row.last()).map(as_row_id).fold(0, i64::max);
