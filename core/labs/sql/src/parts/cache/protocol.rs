@@ -127,8 +127,11 @@ impl Payload for Message {
                 fill.reply.rows.iter().for_each(|row| visit(None, row));
             }
             Self::Get { query, .. } | Self::Set { query, .. } => query.key.visit_values(visit),
-            Self::Invalidate(written) => written.key().visit_values(visit),
-            Self::Miss { .. } | Self::Wait { .. } | Self::Ping | Self::Pong => {}
+            Self::Invalidate(writes) => {
+                writes.iter().for_each(|(_, written)| written.key().visit_values(visit));
+            }
+            Self::Miss { .. } | Self::Wait { .. } | Self::Invalidated(_) => {}
+            Self::Ping | Self::Pong => {}
         }
     }
 
