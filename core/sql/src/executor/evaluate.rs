@@ -26,14 +26,22 @@ const LONG_STRING_BYTES: usize = 1024;
 const LIKE_BYTES_PER_ROW: u64 = 16;
 /// The bytes by which constant folding may enlarge a plan at one operator.
 const MAX_FOLDING_GROWTH: u64 = 1024;
+/// The memory for the intermediate values of a constant that is being folded.
+const FOLDING_MEMORY: u64 = 1 << 20;
 /// A cast may enlarge its operand by this factor, as when it parses the text of an array.
 const MAX_CAST_EXPANSION: u64 = 64;
 
 pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
-    let meter = ResourceMeter::new(crate::limits::DEFAULT_WORK_LIMIT);
-    let executor =
-        Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
-    executor.evaluate(expr, &[])
+    evaluate_within(expr, dialect, MemoryBudget::default())
+}
+
+fn evaluate_within(
+    expr: &PhysicalExpr,
+    dialect: Dialect,
+    memory: MemoryBudget,
+) -> SqlResult<Value> {
+    let meter = ResourceMeter::new(crate::limits::DEFAULT_WORK_LIMIT).with_memory(memory);
+    Executor::scalar(dialect, &meter).evaluate(expr, &[])
 }
 
 /// Evaluates a constant that is to replace `expr` in a plan. Plans are outside the memory budget, so
@@ -45,11 +53,13 @@ pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> Sql
         expr.for_each_child(&mut |child| bytes += literal_bytes(child));
         bytes
     }
-    let value = evaluate_constant(expr, dialect)?;
+    let input_bytes = literal_bytes(expr);
+    let working_memory = MemoryBudget::new(FOLDING_MEMORY + MAX_CAST_EXPANSION * input_bytes);
+    let value = evaluate_within(expr, dialect, working_memory)?;
     let is_cast = matches!(expr, Expr::Cast(operand, _) | Expr::Convert(operand, _)
         if operand.literal().is_some());
     let expansion = if is_cast { MAX_CAST_EXPANSION } else { 1 };
-    let allowance = MemoryBudget::new(MAX_FOLDING_GROWTH + expansion * literal_bytes(expr));
+    let allowance = MemoryBudget::new(MAX_FOLDING_GROWTH + expansion * input_bytes);
     allowance.require(value_bytes(&value)).map(|()| value)
 }
 
