@@ -117,7 +117,9 @@ impl Binder<'_> {
             }
             left = self.bind_native_chain(left, core::mem::take(&mut pending), span)?;
             let types = [self.infer_type(&left), self.infer_type(&right)];
-            left = match functions::resolve(op.symbol(), &types) {
+            // An untyped literal beside a BYTEA is another BYTEA, not an array of them.
+            let is_scalar = types.iter().flatten().all(|found| *found == Type::Bytes);
+            left = match functions::resolve(op.symbol(), &types).filter(|_| !is_scalar) {
                 Some(_) => self.bind_builtin(op.symbol(), vec![left, right], span)?,
                 None => {
                     if op == BinaryOp::Concat {

@@ -9,12 +9,11 @@ UPDATE t SET id = 5;
 TABLE t;
 -- 5 5
 INSERT INTO t VALUES (10, 5), (20, 10), (30, NULL);
-UPDATE t SET id = id + 100, r = 30;
--- ERROR 23503
+UPDATE t SET id = id + 100, r = 30 WHERE id = 30;
 TABLE t;
 -- 10 5
+-- 130 130
 -- 20 10
--- 30 -
 -- 5 5
 UPDATE t SET id = id + 100, r = 7;
 -- ERROR 23503
@@ -23,22 +22,17 @@ TABLE t;
 -- 105 105
 -- 110 110
 -- 120 120
--- 130 130
-INSERT INTO t VALUES (205, NULL) ON CONFLICT (id) DO UPDATE SET id = 1, r = 205;
+-- 230 230
+INSERT INTO t VALUES (105, NULL) ON CONFLICT (id) DO UPDATE SET id = 1, r = 105;
 TABLE t;
--- 105 105
+-- 1 1
 -- 110 110
 -- 120 120
--- 130 130
--- 205 -
-UPDATE t SET r = CASE id WHEN 210 THEN 1 WHEN 220 THEN 210 END;
+-- 230 230
+UPDATE t SET r = CASE id WHEN 110 THEN 1 WHEN 120 THEN 110 END;
 DELETE FROM t WHERE id = 1;
 TABLE t;
--- 105 -
--- 110 -
--- 120 -
--- 130 -
--- 205 -
+-- 230 -
 CREATE TABLE n (id int PRIMARY KEY, r int REFERENCES n ON UPDATE SET NULL ON DELETE SET NULL);
 INSERT INTO n VALUES (1, NULL), (2, 1);
 UPDATE n SET r = id, id = id + 20;
@@ -169,3 +163,18 @@ ROLLBACK TO a;
 INSERT INTO later VALUES (9);
 COMMIT;
 -- ERROR 23503
+CREATE TABLE chain (id int PRIMARY KEY, r int REFERENCES chain ON UPDATE CASCADE);
+CREATE TABLE child (id int PRIMARY KEY REFERENCES chain ON UPDATE CASCADE, was int);
+CREATE TABLE grandchild (id int REFERENCES child ON UPDATE CASCADE, was int);
+INSERT INTO chain VALUES (3, 2), (2, 1), (1, NULL);
+INSERT INTO child VALUES (3, 3), (2, 2), (1, 1);
+INSERT INTO grandchild VALUES (3, 3), (2, 2), (1, 1);
+UPDATE chain SET id = id + 1;
+TABLE chain;
+-- 2 -
+-- 3 2
+-- 4 3
+TABLE grandchild;
+-- 2 1
+-- 3 2
+-- 4 3

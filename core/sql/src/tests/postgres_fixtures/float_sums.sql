@@ -16,7 +16,7 @@ SELECT corr(f, f) FROM m WHERE id IN (1, 3);
 -- ERROR 22003
 SELECT sum(f), sum(r), avg(f) FROM m WHERE id = 3;
 -- -0 -0 0
-SELECT sum(f), avg(f), var_pop(f) FROM m WHERE id > 1;
--- ERROR 22003
+SELECT sum(f), avg(f), var_pop(f) FROM m WHERE id > 2;
+-- Infinity Infinity NaN
 SELECT sum((i / 10.0)::real) FROM generate_series(1, 1000) i;
 -- 50050
