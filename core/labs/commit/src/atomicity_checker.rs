@@ -104,6 +104,11 @@ impl AtomicityChecker {
         self.record_mut(txn, ledger).legs.clone()
     }
 
+    /// Whether a shard has forgotten a transfer for which it held locks.
+    pub(super) fn has_lost_prepare(&self) -> bool {
+        self.transfers.values().flatten().any(|(_, record)| !record.lost_prepares.is_empty())
+    }
+
     fn record_mut(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
         let attempts = self.transfers.entry(txn.client).or_default();
         let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);

@@ -131,6 +131,7 @@ impl Invariant<Process> for BankInvariant {
             Self::LocksReleased if monitor.has_lock_on_down_shard => {
                 Some("a shard that is down still holds a lock")
             }
+            Self::LocksReleased if monitor.has_lost_lock => Some("a shard's disk lost a lock"),
             Self::LocksReleased => {
                 (!monitor.atomicity.has_released_lock).then_some("no shard ever released a lock")
             }

@@ -39,6 +39,8 @@ pub struct BankMonitor {
     pub(super) oldest_lock_since: Option<Time>,
     /// Set at the end: a shard that is down or has no leader holds a lock.
     pub(super) has_lock_on_down_shard: bool,
+    /// A lock, which may have been orphaned, vanished with the data on a shard's disk.
+    pub(super) has_lost_lock: bool,
     /// The latest event, at which the totals and `oldest_lock_since` were recomputed.
     pub(super) last_event: u32,
     pub(super) prepare_count: u64,
@@ -177,13 +179,14 @@ impl Monitor<Process> for BankMonitor {
                 self.check_serializability(meta, event, ledger);
             }
             Observation::Fault(fault) => {
+                self.atomicity.recheck_all(meta.seq, ledger);
                 let settings = ledger.settings;
                 if matches!(fault, Fault::Wiped | Fault::UnsyncedWritesLost { .. })
                     && settings.shards.contains(&settings.group_address(meta.node))
                 {
                     self.audits.record_disk_loss();
+                    self.has_lost_lock |= self.atomicity.has_lost_prepare();
                 }
-                self.atomicity.recheck_all(meta.seq, ledger);
             }
             Observation::WriteCompleted | Observation::Client(_) => {}
         }

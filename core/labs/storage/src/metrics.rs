@@ -158,8 +158,14 @@ impl EngineMetrics {
         if self.read_latency.sample_count() == 0 {
             return Some("no reads completed");
         }
-        (self.checked_reads + self.wrong_reads.count == 0)
-            .then_some("no read could be compared with an acknowledged write")
+        if self.wrong_reads.count > 0 {
+            None
+        } else if self.lost_writes.count > 0 {
+            Some("acknowledged writes were lost, and reads were compared only with what survived")
+        } else {
+            (self.checked_reads == 0)
+                .then_some("no read could be compared with an acknowledged write")
+        }
     }
 
     fn end_stall(&mut self, at: Time) {

@@ -31,12 +31,16 @@ fn run_bank(seed: u64, network: &str, topology: &str, script: &str) -> Session {
 #[test]
 fn transactions_test01_single_basic() {
     // Accounts are assigned round-robin, so accounts 1 and 3 are on the same shard.
-    run_bank(
-        1,
-        RELIABLE,
-        "2 shards, 3 replicas",
-        "at 1s pay 30 from 1 to 3\nexpect transferred = 1",
-    );
+    // A transfer within one shard does not exercise `atomic-commit`.
+    assert_holds(&run(
+        LABS,
+        &format!(
+            "seed 1\n{RELIABLE}\
+             transfers 2 shards, 3 replicas, 12 accounts = 100, two-phase, snapshot-reads\n\
+             at 1s pay 30 from 1 to 3\nend 6s\n\
+             expect transferred = 1\nexpect bank-total\nexpect outcome-matches-reply"
+        ),
+    ));
 }
 
 #[test]

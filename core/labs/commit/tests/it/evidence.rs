@@ -92,6 +92,13 @@ fn invariants_need_evidence() {
                     "at 100ms pay 5 from 1 to 2\nat 1s pay 5 from 1 to 2",
                     "when decided from 1s crash n1 n2",
                 ),
+                // The orphaned locks vanish with the disks.
+                bank!(
+                    "two-phase",
+                    "at 100ms pay 5 from 1 to 2\nat 1s pay 5 from 1 to 2",
+                    "when decided from 1s crash coordinator",
+                    "at 2500ms wipe n1 n2\nat 2600ms restart n1 n2",
+                ),
             ],
         },
         audit_run("consistent-audits"),

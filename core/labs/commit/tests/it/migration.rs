@@ -190,10 +190,17 @@ fn drained_shard_can_be_shut_down() {
 #[test]
 /// Only n1 knows where account 1 went once the clients have restarted, and `wipe` erases its disk.
 fn lost_forwarding_address_reports_missing_account() {
-    let session = run_checked(&format!(
-        "{BANK}\nat 100ms relocate 1 to n2\nat 200ms crash c\nat 300ms wipe n1\nat 400ms restart n1\n\
-         at 400ms restart c\nat 500ms pay 5 from 1 to 3\nend 2s"
-    ));
+    let session = run(
+        LABS,
+        &format!(
+            "{BANK}\nat 100ms relocate 1 to n2\nat 200ms crash c\nat 300ms wipe n1\nat 400ms restart n1\n\
+             at 400ms restart c\nat 500ms pay 5 from 1 to 3\nend 2s\n{INVARIANTS}"
+        ),
+    );
+    // The disk of n1 took its half of the migration with it.
+    let violations = violations(&session);
+    assert_eq!(violations.len(), 2, "{violations:?}");
+    assert!(violations.iter().all(|it| it.contains("a shard lost it")), "{violations:?}");
     assert!(events(&session).iter().any(|it| it.text.ends_with("aborted (account not found)")));
 }
 

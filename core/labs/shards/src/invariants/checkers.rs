@@ -130,7 +130,9 @@ impl ShardCheckers {
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for (group, machines) in self.group_nodes.iter() {
             let has_replica = |node: &NodeId| {
-                cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(group))
+                let unsynced = cluster.acked_unsynced_state(*node);
+                let disk = unsynced.as_ref().or(cluster.durable(*node));
+                disk.is_some_and(|disk| disk.groups.contains_key(group))
             };
             if !machines.iter().any(has_replica) {
                 common.ledger.reset_from_disk(

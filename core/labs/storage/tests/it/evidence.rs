@@ -32,6 +32,8 @@ fn invariants_need_evidence() {
                 "engine lsm, 10 keys, reads 90%\ndisk sync 1s\nend 20ms",
                 // The reads miss the few keys that were written.
                 "engine lsm, 200000 keys, 1 worker, reads 50%\nend 20ms",
+                // The data is lost after the last read.
+                "engine lsm, 10 keys, reads 50%\nat 20ms wipe n1\nend 30ms",
             ],
         },
     ];

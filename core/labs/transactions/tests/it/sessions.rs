@@ -429,10 +429,12 @@ fn ycsb_workloads_have_expected_write_ratio_and_survive_a_crash() {
              at 300ms crash n1\nat 400ms restart n1\nexpect serializable\nexpect recovered\nexpect drift = 0\n"
             ),
         );
+        // Workload C only reads, so it has no conflicts that would exercise `serializable`.
+        let verdicts = session.verdicts();
+        assert_eq!(verdicts[0].is_untested(), letter == "c");
         assert!(
-            session.verdicts().iter().all(|it| it.holds == Some(true)),
-            "{letter} {:?}",
-            session.verdicts()
+            verdicts.iter().skip(usize::from(letter == "c")).all(|it| it.holds == Some(true)),
+            "{letter} {verdicts:?}"
         );
         // Rows start at zero and each write adds one, so `total` counts the writes.
         let write_percent =
@@ -572,7 +574,10 @@ fn stale_read_violates_strict_serializability() {
             "database serializable, x = 10\n{steps}t2: commit\nend 8s\nexpect serializable\nexpect strict-serializable\n"
         );
         let verdicts = run_strict(LABS, &text).verdicts();
-        assert_eq!(verdicts[0].holds, Some(true), "{text}");
+        assert!(
+            verdicts[0].holds == Some(true) || verdicts.iter().all(|it| it.is_untested()),
+            "{text}"
+        );
         (verdicts[1].holds, verdicts[1].measured.clone())
     };
     // The transactions overlap, so the reader may serialize first.
