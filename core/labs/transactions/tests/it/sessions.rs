@@ -22,7 +22,7 @@ use shardlab_lab_transactions::view_model::zipf_thousandths;
 use shardlab_lab_transactions::{columns, explain, hermitage, level};
 use shardlab_runtime::scenario::rewrite::Edit;
 use shardlab_runtime::scenario::{Command, When, parse};
-use shardlab_runtime::session::Session;
+use shardlab_runtime::session::{Session, Verdict};
 use shardlab_testkit::{run_strict, scale};
 
 use crate::LABS;
@@ -575,7 +575,7 @@ fn stale_read_violates_strict_serializability() {
         );
         let verdicts = run_strict(LABS, &text).verdicts();
         assert!(
-            verdicts[0].holds == Some(true) || verdicts.iter().all(|it| it.is_untested()),
+            verdicts[0].holds == Some(true) || verdicts.iter().all(Verdict::is_untested),
             "{text}"
         );
         (verdicts[1].holds, verdicts[1].measured.clone())
