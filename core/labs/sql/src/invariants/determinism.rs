@@ -124,6 +124,7 @@ impl StatementText {
             Statement::Update(update) if !update.from.is_empty() => false,
             _ => {
                 !self.has_any(&ORDER_SENSITIVE_WORDS)
+                    && !self.tokens.windows(2).any(|pair| pair == ["array", "select"])
                     && !catalog.views.keys().any(|view| self.tokens.contains(view))
             }
         }

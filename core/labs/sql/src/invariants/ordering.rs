@@ -2,6 +2,9 @@
 //!
 //! Rows that tie under the outermost ORDER BY may come in any order, and LIMIT and OFFSET may choose
 //! any of them. Ties inside the query leave the result unchecked, but only if the data has some.
+//!
+//! The order of rows also decides the last digits of a floating-point sum. The comparison tolerates
+//! that, unless the query magnifies the difference, as in `having sum(x) = 0.3` or `sum(x)::text`.
 
 use super::Check;
 use super::compare::{check_count, check_subset, values_match};
@@ -15,6 +18,9 @@ use shardlab_sql::plan::{
 };
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, Dialect, SqlResult, Value};
+
+/// The rounding error of smaller terms stays within the tolerance of the comparison, even if they cancel.
+const MAX_CANCELLING_TERM: f64 = 1e5;
 
 /// Checks an `actual` result that is not identical to the reference's, which had `expected_count` rows.
 pub(super) fn check_query(
@@ -41,11 +47,17 @@ pub(super) fn check_query(
         }
         mismatch => (mismatch, row_count_source(&plan)),
     };
-    Ok(if check.is_err() && source.is_some_and(|it| evaluator.is_ambiguous(it)) {
-        Finding::Unchecked
-    } else {
-        check.into()
-    })
+    Ok(
+        if check.is_err()
+            && source.is_some_and(|it| {
+                evaluator.is_ambiguous(it) || evaluator.magnifies_rounding(it, true)
+            })
+        {
+            Finding::Unchecked
+        } else {
+            check.into()
+        },
+    )
 }
 
 /// The plan below the outermost LIMIT, including the columns that only ORDER BY needs, and the offset.
@@ -114,6 +126,27 @@ fn collects_in_order(function: Aggregate) -> bool {
     matches!(function, StringAgg | ArrayAgg(_) | JsonAgg { .. } | JsonObjectAgg(_))
 }
 
+fn adds_up(function: Aggregate) -> bool {
+    use Aggregate::{Avg, Regression, Sum, Total, Variance};
+    matches!(function, Sum | Total | Avg | Variance { .. } | Regression(_))
+}
+
+/// Whether the operator passes on the values of its input without computing anything from them.
+fn passes_values_on(plan: &LogicalPlan) -> bool {
+    match &plan.operation {
+        LogicalOp::Project(_, exprs) => exprs.iter().all(|expr| matches!(expr, Expr::Column(_))),
+        LogicalOp::Sort(..) | LogicalOp::Limit { .. } => true,
+        _ => false,
+    }
+}
+
+fn children(plan: &LogicalPlan) -> Vec<&LogicalPlan> {
+    let mut children = Vec::new();
+    plan.for_each_input(&mut |input| children.push(input));
+    plan.for_each_expr(&mut |expr| collect_subqueries(expr, &mut children));
+    children
+}
+
 fn depends_on_peer_order(call: &WindowCall) -> bool {
     use WindowFunction::{CumeDist, DenseRank, PercentRank, Rank};
     match call.aggregate {
@@ -139,10 +172,34 @@ struct Evaluator<'c> {
 impl Evaluator<'_> {
     /// Whether the plan may have several correct multisets of rows.
     fn is_ambiguous(&mut self, plan: &LogicalPlan) -> bool {
-        let mut children = Vec::new();
-        plan.for_each_input(&mut |input| children.push(input));
-        plan.for_each_expr(&mut |expr| collect_subqueries(expr, &mut children));
-        self.breaks_ties(plan) || children.into_iter().any(|child| self.is_ambiguous(child))
+        self.breaks_ties(plan) || children(plan).into_iter().any(|child| self.is_ambiguous(child))
+    }
+
+    /// Whether the order of a floating-point sum may change the result by more than the tolerance.
+    /// `is_output` says that the client receives the values of `plan` unchanged.
+    fn magnifies_rounding(&mut self, plan: &LogicalPlan, is_output: bool) -> bool {
+        let terms = self.float_terms(plan);
+        let may_cancel = terms.iter().any(|term| *term > MAX_CANCELLING_TERM)
+            && terms.iter().any(|term| *term < -MAX_CANCELLING_TERM);
+        if may_cancel || !is_output && !terms.is_empty() {
+            return true;
+        }
+        let is_output = is_output && passes_values_on(plan);
+        children(plan).into_iter().any(|child| self.magnifies_rounding(child, is_output))
+    }
+
+    /// The floating-point values that this operator adds up.
+    fn float_terms(&mut self, plan: &LogicalPlan) -> Vec<f64> {
+        let LogicalOp::Aggregate(aggregation) = &plan.operation else { return Vec::new() };
+        let sums = aggregation.calls.iter().filter(|call| adds_up(call.function));
+        let arguments: Vec<_> = sums.filter_map(|call| call.argument.clone()).collect();
+        if arguments.is_empty() {
+            return Vec::new();
+        }
+        let rows = self.project(&aggregation.input, arguments).unwrap_or_default();
+        let as_float =
+            |value: &Value| if let Value::Real(term) = value { Some(*term) } else { None };
+        rows.iter().flat_map(|row| row.iter()).filter_map(as_float).collect()
     }
 
     fn breaks_ties(&mut self, plan: &LogicalPlan) -> bool {

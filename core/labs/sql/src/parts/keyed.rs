@@ -77,6 +77,16 @@ fn field(table: &Table, row: &Row, column: &str) -> Value {
     table.column_position(column).and_then(|it| row.get(it)).cloned().unwrap_or(Value::Null)
 }
 
+/// Removes trailing zeros, because `id = 1` selects the NUMERIC 1.0 and must be the same key.
+fn normalize(value: Value) -> Value {
+    match &value {
+        Value::Numeric(number) if number.scale() > 0 => Value::text(
+            value.to_text(Dialect::Postgres).trim_end_matches('0').trim_end_matches('.'),
+        ),
+        _ => value,
+    }
+}
+
 /// Attributes the commits on one table to keys, for an observer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyWatcher {
@@ -96,7 +106,8 @@ impl KeyWatcher {
         let typed = key.0.iter().map(|(name, text)| {
             let table = self.catalog.tables.get(&*self.table)?;
             let data_type = table.columns[table.column_position(name)?].data_type;
-            Some((name.clone(), cast(&Value::text(text), data_type, Dialect::Postgres).ok()?))
+            let value = cast(&Value::text(text), data_type, Dialect::Postgres).ok()?;
+            Some((name.clone(), normalize(value)))
         });
         typed.collect::<Option<Equalities>>().map_or_else(|| key.clone(), |it| Key::new(&it))
     }
@@ -117,7 +128,10 @@ impl KeyWatcher {
             let Some(row) = row else { continue };
             for columns in &self.column_sets {
                 let key = Key::new(
-                    &columns.iter().map(|it| (it.clone(), field(table, row, it))).collect(),
+                    &columns
+                        .iter()
+                        .map(|it| (it.clone(), normalize(field(table, row, it))))
+                        .collect(),
                 );
                 changes.entry(key).or_insert_with(empty).images[side] = Some(Rc::clone(row));
             }

@@ -144,3 +144,146 @@ at 300ms ann: run \"alter table t drop partitions before 200\"\nend 1s";
     assert_no_alarm(scenario);
     assert_eq!(metric(&run_headless(LABS, scenario), "failed"), 0);
 }
+
+#[test]
+fn the_order_of_a_floating_point_sum_is_not_an_error() {
+    let floats = "create table f (id int, x float8); \
+        insert into f select i, 1.0 / i from generate_series(1, 30) i";
+    for script in [
+        "select sum(x)::text from f",
+        "select sum(x * 1e15) - 3.99498713092039e15 from f",
+        "select id % 3 from f group by 1 having sum(x) = (select sum(x) from f where id % 3 = 0)",
+        "update f set x = 1e20 where id = 1; update f set x = -1e20 where id = 7; select sum(x) from f",
+        "insert into f select (array(select id from f))[1], 0",
+    ] {
+        assert_no_alarm(&format!(
+            "sql 4 shards\nat 100ms ann: run \"{floats}; {script}\"\nend 500ms"
+        ));
+    }
+    let scenario = format!(
+        "sql 4 shards, timeout 100ms\nbug silent-partial-results\nat 100ms ann: run \"{floats}\"
+at 400ms crash n2\nat 500ms ann: run \"select sum(x) from f\"\nend 1s"
+    );
+    assert_verdict("correct-results", &scenario, Outcome::Failed, "instead of 3.99");
+}
+
+/// A cluster with a worker and a cache, on which `setup` runs before the `lines`.
+fn with_parts(setup: &str, lines: &str) -> String {
+    format!("sql 2 shards, 1 worker, 1 cache\nat 0s ann: run \"{setup}\"\n{lines}\nend 1200ms")
+}
+
+const INCREMENTS: &str = "workload 100/s, from 300ms, 70% \"update t set v = v + 1 where id = 1\", \
+    30% \"select v from t where id = 1\"";
+
+#[test]
+fn a_numeric_key_is_followed_whatever_its_scale() {
+    let table = "create table t (id numeric primary key, v int); insert into t values (1.0, 0)";
+    let buffer = with_parts(table, &format!("buffer t\n{INCREMENTS}"));
+    assert_verdict("exact-flushes", &buffer, Outcome::Held, "flushes checked");
+    let cache = include_str!("../bugs/unrevoked-cache-lease.lab")
+        .replace("id int", "id numeric")
+        .replace("select i,", "select i + 0.0,");
+    assert_verdict("cache-freshness", &cache, Outcome::Failed, "after its invalidation");
+}
+
+#[test]
+fn a_cache_is_checked_only_against_the_writes_that_concern_it() {
+    let scenario = |change: &str| {
+        let lines = format!(
+            "cache t, ttl 150ms\nworkload 100/s, from 300ms, \"select v from t where id = 1\"\n{change}"
+        );
+        with_parts(TABLE, &lines)
+    };
+    let restored = scenario(
+        "at 400ms ann: run \"update t set v = 1\"
+at 700ms ann: run \"alter table t alter v type int using 0\"",
+    );
+    assert_verdict("cache-freshness", &restored, Outcome::Held, "unchecked");
+    let unrelated = scenario("at 500ms ann: run \"update t set v = 1 where id = 2\"");
+    assert_verdict("cache-freshness", &unrelated, Outcome::Untested, "no hit followed a change");
+}
+
+#[test]
+fn hot_key_checkers_notice_changes_that_bypass_the_part() {
+    let rewrite = "at 700ms ann: run \"alter table t alter v type int using v + 1000\"";
+    let scenario =
+        |part: &str| with_parts(TABLE, &format!("at 200ms {part}\n{INCREMENTS}\n{rewrite}"));
+    assert_verdict("exact-counters", &scenario("salt t, key 1"), Outcome::Untested, "rewrote");
+    assert_verdict(
+        "identical-copies",
+        &scenario("copy t, key 1"),
+        Outcome::Failed,
+        "schema change",
+    );
+    assert_no_alarm(&with_parts(
+        &format!("{TABLE}; update t set v = null where id = 1"),
+        &format!("at 200ms salt t, key 2\n{INCREMENTS}\nat 700ms ann: run \"update t set v = 0\""),
+    ));
+}
+
+#[test]
+fn only_a_backups_own_rows_can_make_it_inconsistent() {
+    let mistaken = with_parts(TABLE, "at 300ms backup t, discrepancy \"select 1 / sum(v) from t\"");
+    assert_verdict(
+        "consistent-backups",
+        &mistaken,
+        Outcome::Held,
+        "query failed: division by zero",
+    );
+    assert_no_alarm(&with_parts(
+        TABLE,
+        "at 300ms backup t, per-shard, stagger 300ms\nat 750ms ann: run \"alter table t add w int\"",
+    ));
+    let partitioned = "create table t (id int) partition by range (id); \
+        create table t1 partition of t for values from (0) to (9); insert into t values (1)";
+    let partition = with_parts(partitioned, "at 300ms backup t1");
+    assert_verdict("consistent-backups", &partition, Outcome::Untested, "a partition");
+}
+
+#[test]
+fn a_standby_with_other_columns_cannot_be_compared() {
+    for columns in ["v int, id int primary key", "id int primary key, v int, w int"] {
+        let scenario = with_parts(
+            &format!("{TABLE}; create table u ({columns})"),
+            "at 200ms standby spare, from t, into u",
+        );
+        assert_verdict("consistent-standby", &scenario, Outcome::Untested, "columns differ");
+    }
+}
+
+#[test]
+fn a_migration_may_round_to_its_new_type() {
+    let scenario = with_parts(
+        "create table t (id int primary key, a timestamp); insert into t values (1, '2020-01-01 00:00:00.5')",
+        "at 200ms migrate-column t, old a, new \"b timestamp(0)\"",
+    );
+    assert_verdict("columns-agree", &scenario, Outcome::Held, "in 1 row");
+}
+
+#[test]
+fn expiry_is_checked_for_every_type_of_time_and_ignores_moved_rows() {
+    for (data_type, time) in [("numeric", "0"), ("float8", "0"), ("text", "'2020-01-01'")] {
+        let setup =
+            format!("create table t (created_at {data_type}); insert into t values ({time})");
+        let scenario = with_parts(&setup, "expire t, ttl 200ms");
+        assert_verdict("safe-expiry", &scenario, Outcome::Held, "1 deleted row");
+    }
+    let setup = "create table t (id int primary key, parent int references t on delete set null, \
+        created_at int) shard by hash (parent); insert into t values (1, null, 0), (2, null, 0), \
+        (3, null, 0), (4, 1, 9000), (5, 2, 9000), (6, 3, 9000)";
+    let scenario = with_parts(setup, "expire t, ttl 200ms");
+    assert_verdict("safe-expiry", &scenario, Outcome::Held, "3 deleted rows");
+}
+
+#[test]
+fn sagas_may_precede_their_part_and_delete_themselves() {
+    let setup = "create table orders (id int, step int, state text); \
+        insert into orders values (1, 0, 'running'), (2, 0, 'running')";
+    let filtered =
+        with_parts(setup, "at 300ms saga orders, saga-filter \"id = 1\", step pay \"select 1\"");
+    assert_verdict("atomic-sagas", &filtered, Outcome::Held, "1 saga unfinished");
+    assert_no_alarm(&with_parts(
+        setup,
+        "saga orders, step archive \"delete from orders where id = :id\"",
+    ));
+}

@@ -12,7 +12,7 @@ use core::num::Wrapping;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{Number, pluralize};
-use shardlab_base::{BudgetRef, Duration, Time};
+use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
@@ -30,6 +30,8 @@ fn checksum<'r>(table: &str, rows: impl IntoIterator<Item = &'r Row>) -> Checksu
 #[derive(Clone, Debug)]
 struct Restore {
     checksum: SqlResult<Checksum>,
+    /// A mistake in the user's query says nothing against the backup.
+    discrepancy_error: Option<SqlError>,
     /// The last commit before the backup began.
     earliest: Timestamp,
     seq: u32,
@@ -41,6 +43,8 @@ struct Restore {
 pub(super) struct BackupObserver {
     spec: Rc<Backup>,
     catalog: Rc<Catalog>,
+    /// The catalog under which the latest shard was copied.
+    dump_catalog: Rc<Catalog>,
     /// The change of the checksum by each commit since the deployment.
     commits: CowLog<(Timestamp, Checksum)>,
     last_commit: Timestamp,
@@ -79,15 +83,23 @@ impl BackupObserver {
             }
             Event::Copied { shard, keeps_snapshot } => {
                 (self.copied_shards, self.pinned) = (shard + 1, keeps_snapshot.then_some(pinned));
+                self.dump_catalog = Rc::clone(&self.catalog);
                 self.peak_pinned = self.peak_pinned.max(pinned);
             }
             Event::Completed(dump, budget) => {
                 let (started_at, earliest) = self.started;
                 self.longest = self.longest.max(meta.at.since(started_at));
-                let checksum = self.restore(dump, *budget);
-                let (catalog_version, rows) = (self.catalog.version, self.restored_rows);
+                let mut database = Cluster::unsharded(&self.dump_catalog);
+                database.set_budget(*budget);
+                let checksum = self.restore(dump, &mut database);
+                let discrepancy_error = checksum
+                    .is_ok()
+                    .then(|| self.measure_discrepancy(&mut database).err())
+                    .flatten();
+                let (catalog_version, rows) = (self.dump_catalog.version, self.restored_rows);
                 self.restores.push(Restore {
                     checksum,
+                    discrepancy_error,
                     earliest,
                     seq: meta.seq,
                     catalog_version,
@@ -97,12 +109,14 @@ impl BackupObserver {
         }
     }
 
-    fn restore(&mut self, dump: &Dump, budget: BudgetRef) -> SqlResult<Checksum> {
-        let (mut database, mut sum) = (Cluster::unsharded(&self.catalog), Wrapping(0));
-        database.set_budget(budget);
+    fn restore(&mut self, dump: &Dump, database: &mut Cluster) -> SqlResult<Checksum> {
+        let mut sum = Wrapping(0);
         self.restored_rows = 0;
         for (table, rows) in self.spec.tables.iter().zip(dump) {
-            let width = self.catalog.tables.get(table).map_or(0, |it| it.columns.len());
+            let Some(definition) = self.dump_catalog.tables.get(table) else {
+                return Err(SqlError::new(SqlState::FeatureNotSupported, "not a whole table"));
+            };
+            let width = definition.columns.len();
             let writes = rows.iter().map(|row| match row.get(width..) {
                 Some([Value::Integer(row_id)]) => Ok((*row_id, Some(row))),
                 _ => Err(SqlError::new(SqlState::BadCopyFileFormat, "the columns have changed")),
@@ -112,6 +126,10 @@ impl BackupObserver {
             self.restored_rows += restored.len() as u64;
             sum += checksum(table, &restored);
         }
+        Ok(sum)
+    }
+
+    fn measure_discrepancy(&mut self, database: &mut Cluster) -> SqlResult<()> {
         if let Some(query) = self.spec.discrepancy.clone()
             && let Some(value) =
                 database.run_statement(query)?.rows.first().and_then(|it| it.first())
@@ -119,7 +137,7 @@ impl BackupObserver {
         {
             self.discrepancy = self.discrepancy.max(Some(amount.unsigned_abs()));
         }
-        Ok(sum)
+        Ok(())
     }
 
     /// Undoes the commits after `earliest`, newest first, until the tables have this checksum.
@@ -142,16 +160,26 @@ impl BackupObserver {
         let is_altered = names.any(|name| tables.is_rewritten_since(name, restore.catalog_version));
         let violated = |text| Verdict::Violated(text, Some(restore.seq));
         match &restore.checksum {
+            Err(error) if error.state == SqlState::FeatureNotSupported => {
+                Verdict::Untested("a partition cannot be restored without its table")
+            }
+            Err(error) if error.is_interrupted() => {
+                Verdict::Untested("the restore test exceeded its execution budget")
+            }
             Err(error) => violated(format!("the restore test failed: {}", error.message)),
             Ok(_) if is_altered => Verdict::Untested("a table was altered after its backup"),
             Ok(sum) if !self.existed(*sum, restore.earliest, tables) => {
                 violated("the restored rows match no snapshot".into())
             }
             Ok(_) if restore.rows == 0 => Verdict::Untested("the backup was empty"),
-            Ok(_) => Verdict::Holds(format!(
-                "{} restored from one snapshot",
-                pluralize(restore.rows, "row")
-            )),
+            Ok(_) => {
+                let mut text =
+                    format!("{} restored from one snapshot", pluralize(restore.rows, "row"));
+                if let Some(error) = &restore.discrepancy_error {
+                    text += &format!("; the `discrepancy` query failed: {}", error.message);
+                }
+                Verdict::Holds(text)
+            }
         }
     }
 }

@@ -1,12 +1,15 @@
 //! Compares cached values with the writes that the shards have committed.
 
 use super::protocol::Fill;
+use crate::invariants::Tables;
 use crate::parts::keyed::{Key, KeyWatcher, KeyedChange};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::shard::Change;
+use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
 #[derive(Clone, Debug)]
@@ -15,11 +18,20 @@ pub(super) struct WriteHistory {
     /// Each write with its time, and the position of the previous write to its key.
     writes: CowLog<(Time, KeyedChange, Option<usize>)>,
     latest: Rc<BTreeMap<Key, usize>>,
+    /// The times of the schema changes that rewrote the table, which logs no writes.
+    rewrites: Vec<Time>,
+    catalog_version: Timestamp,
 }
 
 impl WriteHistory {
     pub(super) fn new(table: &Rc<str>) -> Self {
-        Self { watcher: KeyWatcher::new(table), writes: CowLog::default(), latest: Rc::default() }
+        Self {
+            watcher: KeyWatcher::new(table),
+            writes: CowLog::default(),
+            latest: Rc::default(),
+            rewrites: Vec::new(),
+            catalog_version: Timestamp::ZERO,
+        }
     }
 
     pub(super) fn record(&mut self, at: Time, shard: usize, change: &Change) {
@@ -29,8 +41,19 @@ impl WriteHistory {
         }
     }
 
-    pub(super) fn has_writes(&self) -> bool {
-        !self.writes.is_empty()
+    pub(super) fn on_schema_change(&mut self, table: &str, tables: Tables<'_>) {
+        if tables.is_rewritten_since(table, self.catalog_version) {
+            self.rewrites.push(tables.now());
+        }
+        self.catalog_version = tables.catalog().version;
+    }
+
+    pub(super) fn is_rewritten_since(&self, time: Time) -> bool {
+        self.rewrites.last().is_some_and(|rewrite| *rewrite > time)
+    }
+
+    pub(super) fn has_writes(&self, key: &Key) -> bool {
+        self.latest.contains_key(key)
     }
 
     /// The time of the oldest write that `fill` provably lacks: it holds the overwritten value, or
@@ -41,7 +64,10 @@ impl WriteHistory {
             |image: &Option<Row>| image.as_ref().map_or(rows.is_empty(), |it| rows.contains(it));
         let newest = self.writes.get(*self.latest.get(key)?);
         let mut since = None;
-        for (at, change, _) in core::iter::successors(newest, |it| self.writes.get(it.2?)) {
+        // A rewrite may have restored a value that an earlier write had replaced.
+        let rewritten_at = self.rewrites.iter().rfind(|rewrite| **rewrite <= fetched_at);
+        let writes = core::iter::successors(newest, |it| self.writes.get(it.2?));
+        for (at, change, _) in writes.take_while(|(at, ..)| Some(at) >= rewritten_at) {
             let [before, after] = change.project(&fill.reply.columns);
             match change.is_salted {
                 _ if before == after => {}

@@ -33,6 +33,10 @@ struct Totals {
     served: u64,
     coalesced: u64,
     hits: u64,
+    /// The hits on a key that had been written. No other hit can be stale.
+    hits_after_write: u64,
+    /// The hits on a value from before a rewrite of the table.
+    unchecked_hits: u64,
     stale_hits: u64,
     stale_sets: u64,
     evictions: u64,
@@ -124,7 +128,13 @@ impl CacheObserver {
 
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
-        let Some((since, fetch)) = self.stale_since(fill) else { return };
+        let Some(fetch) = self.fetches.get(&fill.read) else { return };
+        self.totals.hits_after_write += u64::from(self.history.has_writes(&fetch.key));
+        let Some(since) = self.history.stale_since(&fetch.key, fill, fetch.fetched_at) else {
+            self.totals.unchecked_hits +=
+                u64::from(self.history.is_rewritten_since(fetch.fetched_at));
+            return;
+        };
         let staleness = meta.at.since(since);
         self.totals.stale_hits += 1;
         self.totals.staleness = self.totals.staleness.max(staleness);
@@ -151,6 +161,10 @@ impl Observer for CacheObserver {
         }
     }
 
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        self.history.on_schema_change(&self.spec.table, tables);
+    }
+
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         let (totals, fetches) = (self.totals, self.fetches.len() as u64);
         let reads = totals.served + totals.coalesced + fetches;
@@ -167,17 +181,18 @@ impl Observer for CacheObserver {
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
-        let Totals { hits, stale_hits, .. } = self.totals;
+        let Totals { hits, hits_after_write, unchecked_hits, stale_hits, .. } = self.totals;
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
-            None if !self.history.has_writes() => {
-                Verdict::Untested("no row of the cached table changed, so no hit could be stale")
+            None if hits_after_write == 0 => {
+                Verdict::Untested("no hit followed a change to its row, so none could be stale")
             }
-            None => Verdict::Holds(format!(
-                "{} checked, {stale_hits} stale within the bound",
-                pluralize(hits, "hit")
-            )),
+            None => {
+                let checked = pluralize(hits - unchecked_hits, "hit");
+                let text = format!("{checked} checked, {stale_hits} stale within the bound");
+                Verdict::holds_except(text, unchecked_hits, "hit")
+            }
         })
     }
 

@@ -27,7 +27,7 @@ pub(super) struct PendingCommit {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
-    source: String,
+    pub(super) source: String,
     cursor_table: String,
     catalog: Rc<Catalog>,
     /// The version of the catalog under which the backfill completed.

@@ -219,6 +219,16 @@ impl StandbyObserver {
         }
     }
 
+    /// Checksums compare values by position and as text, so they need identical definitions.
+    fn has_other_columns(&self, tables: Tables<'_>) -> bool {
+        let columns = |name: &str| {
+            let columns =
+                tables.catalog().tables.get(name).into_iter().flat_map(|table| &table.columns);
+            columns.map(|column| (&column.name, column.data_type, &column.refinement))
+        };
+        !columns(&self.progress.source).eq(columns(&self.copy))
+    }
+
     fn lost_writes(&self) -> Number {
         let unapplied = self.acknowledged.iter().filter(|it| self.is_pending(it));
         Number::count(self.progress.promotion.map_or(0, |_| unapplied.count() as u64))
@@ -278,6 +288,9 @@ impl Observer for StandbyObserver {
             Ok(_) if self.progress.is_rewritten(tables, &self.copy) => {
                 Verdict::Untested("the copy was altered or dropped")
             }
+            Ok(_) if self.has_other_columns(tables) => Verdict::Untested(
+                "the copy's columns differ from the source's in name, type or order",
+            ),
             Ok(_) if !tables.is_settled() => Verdict::Untested("the run ended during a commit"),
             Ok(expected) => Verdict::Violated(
                 format!("{rows} differed from the source's {}", expected.rows),

@@ -71,11 +71,16 @@ impl CopyChecker {
         }
     }
 
-    fn final_mismatch(
-        &self,
-        pair @ [base, side]: [&Table; 2],
-        tables: Tables<'_>,
-    ) -> Option<Verdict> {
+    /// ALTER TABLE can change an original without a row event, and a later write would hide that.
+    pub(super) fn on_schema_change(&mut self, pair: [&Table; 2], tables: Tables<'_>) {
+        if let Some(key) = self.stale_key(pair, tables) {
+            let text = format!("the copies of key {key} were stale after a schema change");
+            self.violation.get_or_insert(Verdict::Violated(text, None));
+        }
+    }
+
+    /// The key of a copy that equals no original, as a literal.
+    fn stale_key(&self, pair @ [base, side]: [&Table; 2], tables: Tables<'_>) -> Option<String> {
         let has_original =
             |copy: &Row| tables.rows(&base.name).any(|(_, row)| are_equal(pair, row, copy));
         // A commit that some shard has yet to apply may have reached only the copy or the original.
@@ -85,10 +90,12 @@ impl CopyChecker {
         };
         let (_, stale) =
             tables.rows(&side.name).find(|(_, copy)| is_settled(copy) && !has_original(copy))?;
-        Some(Verdict::Violated(
-            format!("the copies of key {} ended up stale", literal(self.key(side, stale)?)),
-            None,
-        ))
+        self.key(side, stale).map(literal)
+    }
+
+    fn final_mismatch(&self, pair: [&Table; 2], tables: Tables<'_>) -> Option<Verdict> {
+        let key = self.stale_key(pair, tables)?;
+        Some(Verdict::Violated(format!("the copies of key {key} ended up stale"), None))
     }
 
     pub(super) fn verdict(&self, pair: Option<[&Table; 2]>, tables: Tables<'_>) -> Verdict {

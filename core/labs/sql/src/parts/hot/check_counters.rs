@@ -17,6 +17,7 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::Change;
+use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
 /// Beyond this number, only hot keys are followed.
@@ -42,6 +43,8 @@ struct Counter {
     /// Bounds on the initial value, each with the read that implies it.
     at_least: Option<(i128, u32)>,
     at_most: Option<(i128, u32)>,
+    /// The count has been NULL, which ignores increments.
+    was_null: bool,
 }
 
 impl Counter {
@@ -78,6 +81,8 @@ struct Pending {
 #[derive(Clone, Debug, Default)]
 pub(super) struct CounterChecker {
     pub key_column: String,
+    /// The version of the catalog at the first request.
+    pub first_version: Option<Timestamp>,
     column: String,
     counters: Rc<BTreeMap<Value, Counter>>,
     pending: BTreeMap<(NodeId, u64), Pending>,
@@ -141,6 +146,12 @@ impl CounterChecker {
     }
 
     pub(super) fn on_change(&mut self, table: &Table, change: &Change) {
+        let null_key = change.before.as_ref().and_then(|row| self.null_key(table, row));
+        if let Some(counter) =
+            null_key.and_then(|key| Rc::make_mut(&mut self.counters).get_mut(key))
+        {
+            counter.was_null = true;
+        }
         let mut deltas = BTreeMap::<&Value, i128>::new();
         for (row, sign) in [(change.before.as_ref(), -1), (change.after.row(), 1)] {
             if let Some((key, count)) = row.and_then(|it| self.entry(table, it)) {
@@ -154,14 +165,19 @@ impl CounterChecker {
         }
     }
 
-    /// The keys whose original row has no number in the counter column.
+    /// The key of a row that has no number in the counter column.
+    fn null_key<'r>(&self, table: &Table, row: &'r Row) -> Option<&'r Value> {
+        let key = row.get(table.column_position(&self.key_column)?)?;
+        self.entry(table, row).is_none().then_some(key)
+    }
+
     fn null_keys<'t>(&self, base: &str, tables: Tables<'t>) -> BTreeSet<&'t Value> {
-        let null_key = |row: &'t Row| {
-            let table = tables.catalog().tables.get(base)?;
-            let key = row.get(table.column_position(&self.key_column)?)?;
-            self.entry(table, row).is_none().then_some(key)
-        };
-        tables.rows(base).filter_map(|(_, row)| null_key(row)).collect()
+        let table = tables.catalog().tables.get(base);
+        tables.rows(base).filter_map(|(_, row)| self.null_key(table?, row)).collect()
+    }
+
+    fn is_rewritten(&self, table: &str, tables: Tables<'_>) -> bool {
+        self.first_version.is_some_and(|version| tables.is_rewritten_since(table, version))
     }
 
     pub(super) fn verdict(
@@ -181,13 +197,19 @@ impl CounterChecker {
         // The counter of a deleted row has fallen to zero. One that is NULL ignores increments.
         let last = |key: &Value| sums.get(key).copied().unwrap_or(0);
         let null_keys = self.null_keys(names[0], tables);
-        let mut counters = self.counters.iter().filter(|(key, _)| !null_keys.contains(*key));
+        let mut counters = self
+            .counters
+            .iter()
+            .filter(|(key, counter)| !counter.was_null && !null_keys.contains(*key));
         match counters.find_map(|(key, counter)| counter.violation(key, last(key))) {
             Some(_) if !tables.is_settled() => {
                 Verdict::Untested("a commit was still being applied at the end")
             }
             Some(_) if !tables.catalog().tables.contains_key(names[0]) => {
                 Verdict::Untested("the table was dropped")
+            }
+            Some(_) if names.iter().any(|name| self.is_rewritten(name, tables)) => {
+                Verdict::Untested("a schema change rewrote the counters")
             }
             Some(violation) => violation,
             None if salted_writes == 0 => Verdict::Untested("no increment was salted"),

@@ -87,6 +87,7 @@ impl HotObserver {
                 stats.longest_switch = stats.longest_switch.max(start.map(|it| meta.at.since(it)));
             }
             HotEvent::Requested(id, request) => {
+                self.counters.first_version.get_or_insert(self.catalog.version);
                 self.counters.on_request(
                     (meta.node, *id),
                     request,
@@ -165,6 +166,15 @@ impl Observer for HotObserver {
                 self.on_commit(shard, changes, meta.seq);
             }
             _ => {}
+        }
+    }
+
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        if self.spec.mode == Mode::Copy
+            && !self.has_lost_tables
+            && let Some(pair) = table_pair(tables.catalog(), &self.spec.table, &self.side_table)
+        {
+            self.copies.on_schema_change(pair, tables);
         }
     }
 

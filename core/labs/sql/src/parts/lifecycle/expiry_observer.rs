@@ -11,7 +11,7 @@ use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
 
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl Observer for ExpiryObserver {
 
     fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
         let deletions =
-            changes.iter().filter(|it| it.table == self.spec.table && it.after.row().is_none());
+            changes.iter().filter(|it| it.table == self.spec.table && it.after == RowWrite::Delete);
         for time in deletions.filter_map(|it| it.before.as_ref()?.get(self.column?)) {
             let age = age_of(time, meta.at);
             self.deleted += 1;

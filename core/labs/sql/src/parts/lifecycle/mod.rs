@@ -1,6 +1,6 @@
 //! Removes or archives old data: row by row (`expiry`), or by time partition (`retention`).
 //!
-//! A time column is a date, a timestamp, or an integer that counts simulated milliseconds.
+//! A time column is a date, a timestamp, or a number that counts simulated milliseconds.
 
 mod expiry;
 mod expiry_observer;
@@ -19,7 +19,8 @@ use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_sql::clock::timestamp_at;
 use shardlab_sql::time_partitions::position;
-use shardlab_sql::{SqlError, SqlState, Value};
+use shardlab_sql::value::{Type, cast};
+use shardlab_sql::{Dialect, SqlError, SqlState, Value};
 
 const DAY: Duration = Duration::seconds(86_400);
 const MAX_DAYS: u64 = 36_500;
@@ -43,8 +44,15 @@ fn timestamp_micros(time: Time) -> i64 {
 
 /// The age of a time value; zero if it is in the future or not a time.
 fn age_of(value: &Value, now: Time) -> Duration {
+    let since_start = |micros: i64| (now.0 as i64).saturating_sub(micros);
     let micros = match value {
-        Value::Integer(millis) => (now.0 as i64).saturating_sub(millis.saturating_mul(1_000)),
+        Value::Integer(millis) => since_start(millis.saturating_mul(1_000)),
+        Value::Real(millis) => since_start((millis * 1_000.0) as i64),
+        Value::Numeric(millis) => since_start((millis.to_f64() * 1_000.0) as i64),
+        Value::Text(_) => {
+            let time = cast(value, Type::Timestamp, Dialect::Postgres);
+            return time.map_or(Duration::ZERO, |time| age_of(&time, now));
+        }
         _ => position(value).map_or(0, |it| timestamp_micros(now).saturating_sub(it)),
     };
     Duration(micros.try_into().unwrap_or(0))

@@ -17,6 +17,7 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::Dialect;
+use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::shard::{Change, ShardRequest};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Value, cast};
@@ -96,7 +97,9 @@ impl MigrationObserver {
         rows.retain(|row| row.last().is_none_or(|id| !self.late_rows.contains(id)));
         let (source, target) = (table.column_position(old)?, table.column_position(new)?);
         let mut different = rows.iter().filter(|row| {
-            let expected = cast(&row[source], table.columns[target].data_type, Dialect::Postgres);
+            // Storing a value may round it further, as in a TIMESTAMP(0) column.
+            let expected = cast(&row[source], table.columns[target].data_type, Dialect::Postgres)
+                .and_then(|value| table.column_value(target, &PhysicalExpr::Literal(value), row));
             expected.as_ref() != Ok(&row[target])
         });
         let Some(first) = different.next() else {

@@ -15,6 +15,7 @@ use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::Value;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
@@ -43,6 +44,10 @@ pub(super) struct SagaObserver {
     slowest: Option<Duration>,
     advanced_at: Time,
     violation: Option<Verdict>,
+}
+
+fn is_open(progress: Option<Progress>) -> bool {
+    progress.is_some_and(|progress| matches!(progress.state, State::Running | State::Undoing))
 }
 
 impl SagaObserver {
@@ -75,9 +80,9 @@ impl SagaObserver {
         if !self.is_saga_row(change) || matches!(change.after, RowWrite::MoveTo(_)) {
             return;
         }
-        let state = self.progress(change.after.row()).map(|it| it.state);
+        let progress = self.progress(change.after.row());
         let open = Rc::make_mut(&mut self.open);
-        if matches!(state, Some(State::Running | State::Undoing)) {
+        if is_open(progress) {
             open.entry(change.row_id).or_insert(now);
         } else {
             self.slowest = self.slowest.max(open.remove(&change.row_id).map(|it| now.since(it)));
@@ -99,6 +104,10 @@ impl SagaObserver {
     /// Returns whether the change advanced a saga.
     fn check_transition(&mut self, change: &Change, seq: u32) -> bool {
         let from = self.progress(change.before.as_ref());
+        if self.is_saga_row(change) && change.after == RowWrite::Delete {
+            // A step that deletes its own saga cannot be repeated either.
+            return is_open(from);
+        }
         let to = self.progress(change.after.row()).filter(|_| self.is_saga_row(change));
         let Some(to) = to.filter(|to| Some(*to) != from) else { return false };
         self.completed += u64::from(to.state == State::Done);
@@ -174,6 +183,20 @@ impl Observer for SagaObserver {
         }
         self.advanced_at = meta.at;
         self.commits.push(Commit { txn, timestamp, seq: meta.seq, has_progress });
+    }
+
+    /// Finds the sagas that were started before the deployment.
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        if self.standby.is_some() {
+            return;
+        }
+        for (_, row) in tables.rows(&self.spec.table) {
+            if let Some(Value::Integer(row_id)) = row.last()
+                && is_open(self.progress(Some(row)))
+            {
+                Rc::make_mut(&mut self.open).entry(*row_id).or_insert(tables.now());
+            }
+        }
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
