@@ -58,6 +58,12 @@ fn comments_nest_only_in_postgres() {
         create table users (id int);";
     assert!(!import(&format!("create extension citext; {tables}"), 1).0.contains("ghost"));
     import(&format!("/*!40101 SET NAMES utf8 */; {tables}"), 2);
+    // Without other evidence, the reading in which the comments balance is right.
+    import(
+        "use shop; /* a /* b */ ; create table ghost (id int); */ create table `t` (id int);",
+        1,
+    );
+    import("use shop; /* src/*.sql */ create table t (id int);", 1);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::LABS;
 use crate::cases::check;
 use shardlab_testkit::evidence::{EmptiestRun, assert_need_evidence, verdict_on};
-use shardlab_testkit::scale;
+use shardlab_testkit::{run_to_end, scale};
 
 const SETUP: &str = "setup \"create table posts (id int primary key, slug int unique, likes int); \
     insert into posts values (1, 1, 0), (2, 2, 0); create table seen (n int); \
@@ -150,4 +150,12 @@ fn hot_key_invariants_need_evidence() {
         },
     ];
     assert_need_evidence(LABS, &runs);
+}
+
+#[test]
+fn a_counter_that_feeds_a_generated_column_is_not_salted() {
+    let column = "likes int, score int generated always as (likes * 2) stored)";
+    let text = scenario(SALT, 5, LIKE, "").replace("likes int)", column);
+    let alerts = format!("{:?}", run_to_end(LABS, &text).alerts());
+    assert!(alerts.contains("a generated column would not see"), "{alerts}");
 }

@@ -6,7 +6,7 @@
 //!
 //! The header of a dump, or a statement that only one database has, settles the question. Otherwise
 //! the first type or operator that belongs to one of them decides, and failing that, a backtick
-//! suggests MySQL. Such a guess is overruled if the other syntax leaves fewer broken strings.
+//! suggests MySQL. Such a guess is overruled if the other syntax leaves fewer broken tokens.
 
 use super::{Class, Scanner, Syntax, Token, scan};
 
@@ -72,6 +72,7 @@ impl Syntax {
     pub fn guess(mut sql: &str) -> Self {
         let (mut hint, mut default) = (None, Self::Postgres);
         let (mut tokens, mut starts_statement) = (scan(sql), true);
+        let mut has_nested_comment = false;
         loop {
             let from_token = tokens.clone();
             let Some(token) = tokens.next_with_comments() else { break };
@@ -86,13 +87,15 @@ impl Syntax {
                 Some(Evidence::MySqlHabit) => default = Self::MySql,
                 None => {}
             }
+            has_nested_comment |=
+                token.text.strip_prefix("/*").is_some_and(|body| body.contains("/*"));
             if token.class != Class::Comment {
                 starts_statement = token.text == ";";
             }
         }
         let likely = hint.unwrap_or(default);
         let other = if likely == Self::MySql { Self::Postgres } else { Self::MySql };
-        let is_ambiguous = sql.contains("\\'") || sql.contains("\\\"");
+        let is_ambiguous = has_nested_comment || sql.contains("\\'") || sql.contains("\\\"");
         if is_ambiguous && other.count_defects(sql) < likely.count_defects(sql) {
             other
         } else {
@@ -100,12 +103,15 @@ impl Syntax {
         }
     }
 
-    /// Counts the signs that the scanner has confused the inside of strings with the outside: an
-    /// open quote at the end, a stray backslash, or a word directly after a closing quote.
+    /// Counts the signs that the scanner has confused the inside of strings or comments with the
+    /// outside: an open quote at the end, a stray backslash or `*/`, or a word right after a string.
     fn count_defects(self, sql: &str) -> usize {
         let is_defect = |token: &Token<'_>| match token.class {
             Class::Unterminated => true,
-            Class::Symbol => token.text == "\\",
+            Class::Symbol => {
+                token.text == "\\"
+                    || sql[token.start..].starts_with("*/") && !sql[token.end()..].starts_with("/*")
+            }
             Class::Text => sql[token.end()..].starts_with(char::is_alphanumeric),
             _ => false,
         };
