@@ -339,6 +339,13 @@ impl Table {
         self.foreign_keys.iter().any(|it| it.referenced_table == parent)
     }
 
+    /// Whether the expression of a generated column reads the column at `position`.
+    #[must_use]
+    pub fn feeds_generated_column(&self, position: usize) -> bool {
+        let mut expressions = self.columns.iter().filter_map(|column| column.generated.as_ref());
+        expressions.any(|expr| references(expr, position))
+    }
+
     pub(crate) fn has_generated_columns(&self) -> bool {
         self.columns.iter().any(|it| it.generated.is_some())
     }

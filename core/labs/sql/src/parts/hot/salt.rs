@@ -10,7 +10,6 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::Value;
 use shardlab_sql::catalog::{Column, Table};
-use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::parse::{find_identifier, prepend_ctes};
 
 pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
@@ -18,8 +17,7 @@ pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
     let Some(position) = position.filter(|it| table.columns[*it].data_type.is_integer()) else {
         return Some(format!("the table has no integer column `{counter}`"));
     };
-    let mut generated = table.columns.iter().filter_map(|column| column.generated.as_ref());
-    if generated.any(|expr| reads_column(expr, position)) {
+    if table.feeds_generated_column(position) {
         return Some(format!("a generated column would not see the sub-keys of `{counter}`"));
     }
     let is_constrained = table.is_unique_column(position)
@@ -28,12 +26,6 @@ pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
         || table.checks.iter().any(|check| !find_identifier(&check.text, counter).is_empty());
     is_constrained
         .then(|| format!("the constraint on `{counter}` cannot be enforced across sub-keys"))
-}
-
-fn reads_column(expr: &PhysicalExpr, position: usize) -> bool {
-    let mut is_read = matches!(expr, PhysicalExpr::Column(column) if *column == position);
-    expr.for_each_child(&mut |child| is_read |= reads_column(child, position));
-    is_read
 }
 
 pub(super) fn create_table(base: &Table, side: &str, counter: &str) -> String {
