@@ -34,7 +34,8 @@ pub fn is_bare_name(name: &str) -> bool {
 /// Writes the name of a table, column or other object, in quotes unless it is safe without them.
 #[must_use]
 pub fn quote_identifier(name: &str) -> String {
-    if is_bare_name(name) && !is_postgres_keyword(name) {
+    // After CREATE TABLE or DROP TABLE, a bare `if` would begin IF EXISTS.
+    if is_bare_name(name) && !is_postgres_keyword(name) && name != "if" {
         return name.into();
     }
     let doubled = name.replace('"', "\"\"");

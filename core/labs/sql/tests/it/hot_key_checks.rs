@@ -96,7 +96,7 @@ fn a_cache_is_invalidated_by_hidden_writes_and_refuses_prepared_ones() {
         );
         check(&format!(
             "{}\nexpect {expectation}",
-            scenario("cache posts, ttl 5s", 2, read, &rest)
+            scenario("cache posts, ttl 5s, invalidate", 2, read, &rest)
         ));
     });
 }
@@ -141,9 +141,9 @@ fn hot_key_invariants_need_evidence() {
         },
         EmptiestRun {
             invariant: "accurate-detection",
-            holds: &scenario("detect posts", 10, LIKE, ""),
+            holds: &scenario("detect posts, window 400ms", 10, LIKE, ""),
             insufficient: &[
-                &scenario("detect posts", 9, LIKE, ""),
+                &scenario("detect posts, window 400ms", 9, LIKE, ""),
                 &scenario("detect posts", 20, scan, ""),
                 &scenario("detect posts, window 5s", 20, LIKE, ""),
             ],
