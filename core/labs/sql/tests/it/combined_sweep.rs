@@ -103,8 +103,8 @@ const COVERED_METRICS: [&str; 7] = [
 /// Likewise, each of these scripted statements must succeed in some run.
 const COVERED_COMMANDS: [&str; 4] =
     ["PREPARE TRANSACTION", "COMMIT PREPARED", "ALTER TABLE", "ALTER CLUSTER"];
-/// Every single run must commit more transactions than its set-up and final checks do.
-const MIN_COMMITS: u64 = 30;
+/// The workload offers about 150 transactions. Faults may stop most of them, but only in a few runs.
+const MIN_AVERAGE_COMMITS: u64 = 60;
 
 /// Writes the scenario of one seed.
 struct Generator {
@@ -373,27 +373,29 @@ fn coverage(session: &Session) -> [u64; COVERED_METRICS.len() + COVERED_COMMANDS
 /// An expectation of the scenario must hold outright. The implicit ones of its parts may be untested.
 fn problems(session: &Session) -> Vec<String> {
     let is_explicit = |text: &str| session.text().contains(&format!("expect {text}\n"));
-    let mut problems: Vec<String> = session
+    session
         .verdicts()
         .into_iter()
         .filter(|verdict| verdict.holds != Some(true))
         .filter(|verdict| !verdict.is_untested() || is_explicit(&verdict.text))
         .map(|verdict| format!("{}: {}", verdict.text, verdict.reason))
-        .collect();
-    let commits: u64 = counters(session, ["one-phase-commits", "two-phase-commits"]).iter().sum();
-    if commits < MIN_COMMITS {
-        problems.push(format!("only {commits} transactions committed"));
-    }
-    problems
+        .collect()
 }
 
 #[test]
 fn all_features_under_faults() {
-    let totals = sweep(&scale::seeds(10, 1..=1_000), |seed| {
+    let seeds = scale::seeds(10, 1..=1_000);
+    let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));
         (coverage(&session), problems(&session))
     });
-    for (name, total) in COVERED_METRICS.iter().chain(&COVERED_COMMANDS).zip(totals) {
-        assert!(scale::is_replay() || total > 0, "no run covered `{name}`");
+    if scale::is_replay() {
+        return;
     }
+    for (name, total) in COVERED_METRICS.iter().chain(&COVERED_COMMANDS).zip(totals) {
+        assert!(total > 0, "no run covered `{name}`");
+    }
+    let [_failed, one_phase_commits, two_phase_commits, ..] = totals;
+    let average_commits = (one_phase_commits + two_phase_commits) / seeds.len() as u64;
+    assert!(average_commits >= MIN_AVERAGE_COMMITS, "only {average_commits} commits per run");
 }
