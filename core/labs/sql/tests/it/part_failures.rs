@@ -97,12 +97,13 @@ fn parts_are_deployed_and_resume_after_a_crash_of_the_clients() {
             at 800ms cache posts
             at 800ms workload 100/s, from 1s, for 500ms, "select likes from posts where id = 1"
             at 1s bob: run "insert into posts values (3, 0)"
+            at 1200ms bob: run "update posts set likes = 1 where id = 1"
             at 1800ms bob: run "select count(*) from log"
             end 2s
             expect cache-hit-rate > 80%
             expect cache-freshness
             expect exactly-once-effects
-            expect result(bob) = 3"#
+            expect result(bob) = 4"#
         ));
     }
 }
