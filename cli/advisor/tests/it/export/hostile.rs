@@ -184,7 +184,7 @@ fn control_characters_in_a_file_never_reach_an_output() {
             b text generated always as (a || {control}) stored, c text default {});
         create index on t ((a || {control})); create index i on t (a) where a <> {control};
         create view v as select {control};\n",
-        literal(CONTROLS)
+        literal(&format!("\"{CONTROLS}"))
     );
     for (target, ..) in Target::ALL {
         let advisor = advisor(&read(&schema), target);
@@ -232,6 +232,22 @@ fn ordinary_fragments_are_printed_and_kept() {
     }
     let index = "create index on shops (lower(name) text_pattern_ops desc nulls last, id);";
     assert_eq!(checked_schema(&read(&format!("{SCHEMA}{index}")).schema).omitted, []);
+}
+
+#[test]
+fn only_the_schemas_own_types_are_altered() {
+    let prerequisites = [
+        "create type int4 as enum ()",
+        "alter type int4 rename to other",
+        "alter type other owner to mallory",
+        "alter type pg_catalog.int4 rename to other",
+        "create type pg_catalog.mood as enum ()",
+    ];
+    let prerequisites = prerequisites.map(String::from).into();
+    let checked = checked_schema(&Schema { prerequisites, ..Schema::default() });
+    let expected = ["create type int4 as enum ()", "alter type public.int4 rename to other"];
+    assert_eq!(checked.prerequisites, expected);
+    assert_eq!(checked_schema(&checked), checked);
 }
 
 #[test]

@@ -120,7 +120,11 @@ pub(crate) fn foreign_key_actions(text: &str) -> Result<String> {
 /// to which it adds its own, because a superuser could also alter PostgreSQL's.
 pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<String> {
     let tokens = tokenize(text)?;
-    if has_subquery(&tokens) {
+    let schema = match &tokens[..] {
+        [_, _, schema, dot, ..] if dot.is_any(".") => schema.name(),
+        _ => None,
+    };
+    if has_subquery(&tokens) || schema.as_ref().is_some_and(|name| name != "public") {
         return Err(Rejection::Syntax);
     }
     functions::check_calls(&tokens)?;
@@ -132,7 +136,14 @@ pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<Stri
             }
             TypeAction::Alter(name, change) if created.contains(&name.text) => match change {
                 TypeChange::Owner => return Err(Rejection::Syntax),
-                TypeChange::Rename(new_name) => created.push(new_name.text.clone()),
+                TypeChange::Rename(new_name) => {
+                    created.push(new_name.text.clone());
+                    if schema.is_none() {
+                        // A bare name would find a built-in type of the same name first.
+                        let (command, rest) = tokens.split_at(2);
+                        return Ok(format!("{} public.{}", print(command), print(rest)));
+                    }
+                }
                 _ => {}
             },
             _ => return Err(Rejection::Syntax),

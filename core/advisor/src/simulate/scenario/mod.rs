@@ -56,6 +56,8 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
         workload(&queries, generator.hot_share()),
         start + TRAFFIC_MS + DRAIN_MS,
     );
+    // Removing the double quotes of a string also expands its escapes.
+    let text = text.replace(|symbol| symbol != '\n' && quote::is_unprintable(symbol), " ");
     let error = Session::open(LABS, &text).diagnostics().into_iter().find(|it| !it.is_warning);
     error.map_or(Ok(text), |it| Err(it.message))
 }
