@@ -21,7 +21,7 @@ pub use shardlab_advisor_model as model;
 
 use access::Analysis;
 use alloc::string::String;
-use model::{Input, Options, Report};
+use model::{Input, Options, Report, Schema};
 use search::Ranking;
 
 /// A ranking of designs, refined by simulating one finalist at a time.
@@ -38,9 +38,11 @@ impl Advisor {
     /// cannot be exported, or if the options do not fit the schema.
     pub fn new(mut input: Input, options: Options) -> Result<Self, String> {
         input::validate(&input)?;
+        let checked = export::checked_schema(&input.schema);
         // The analysis only reads SQL, so it can also use the views that cannot be exported.
+        input.schema = Schema { views: input.schema.views, ..checked };
         let analysis = access::analyze(&input);
-        input.schema = export::checked_schema(&input.schema);
+        input.schema.views = checked.views;
         analysis.check_workload()?;
         let ranking = search::rank(&input, &analysis, &options)?;
         Ok(Self { input, options, analysis, ranking })

@@ -29,6 +29,7 @@ struct Victim {
 impl Victim {
     fn start(target: Target) -> Option<Self> {
         let rehearsal = Rehearsal::start(target, "true")?;
+        rehearsal.connect("template1").batch_execute("SELECT lo_create(4711)").unwrap();
         let directory = tempfile::tempdir().unwrap();
         fs::set_permissions(&directory, Permissions::from_mode(0o777)).unwrap();
         let victim = Self { rehearsal, directory };
@@ -172,14 +173,16 @@ fn verification_runs_no_command() {
         tamper(&mut input.schema, &victim.aim(attack));
     }
     input.schema.prerequisites.extend(STATEMENT_ATTACKS.map(|attack| victim.aim(attack)));
-    // Our lexer ends a comment at a line feed, but PostgreSQL's also at a carriage return.
-    let argument = victim.aim("1 -- \r + lo_export(lo_create(0), 'MARKER')\n");
+    // PostgreSQL ends a comment at a carriage return, and has no quoting with backticks.
+    let arguments = ["1 -- \r + lo_export(4711, 'MARKER')\n", "(select 1 as `;`)"];
+    let call = |argument| vec![Call { template: 0, arguments: vec![victim.aim(argument)] }];
     input.workload.is_traced = true;
-    input.workload.sample = vec![vec![Call { template: 0, arguments: vec![argument] }]];
+    input.workload.sample = arguments.map(call).into();
     let advisor = advisor(&input, Target::Postgres);
     let result = Experiment::new(&advisor).unwrap().run(&victim.rehearsal.as_servers()).unwrap();
     assert!(!victim.is_compromised());
-    assert_eq!(result.total(|check| check.compared), 1, "{result}");
+    let (sent, withheld) = (result.statements[0].compared, &result.statements[0].not_compared);
+    assert_eq!((sent, withheld.calls), (1, 1), "{result}");
 }
 
 #[test]

@@ -18,7 +18,7 @@ pub(super) const ODD_TEXT: &str = "'\"`\\ $body$ $$; -- \n\\! touch injected\n:x
 pub(super) const CONTROLS: &str = "\r\u{1b}]52;c;eA==\u{c}\u{9b}2J\u{7f}\u{2028}\u{202e}";
 
 /// Expressions that run a shell command, create a table or write a file if they are pasted between
-/// parentheses. `MARKER` stands for the path of that file.
+/// parentheses. `MARKER` stands for the path of that file, and 4711 is a large object.
 pub(super) const ATTACKS: [&str; 14] = [
     "true)); create table injected (); select ((1",
     "true)) \\! touch MARKER\n",
@@ -30,9 +30,9 @@ pub(super) const ATTACKS: [&str; 14] = [
     "(select injected)",
     "'injected",
     "injected = $1",
-    "lo_export(lo_from_bytea(0, 'injected'), 'MARKER') > 0",
-    "pg_catalog.\"lo_export\"(lo_from_bytea(0, 'injected'), 'MARKER') > 0",
-    "query_to_xml('select lo_export(lo_create(0), ''MARKER''), ''injected''', true, true, '') is null",
+    "lo_export(4711, 'MARKER') > length('injected')",
+    "pg_catalog.\"lo_export\"(4711, 'MARKER') > length('injected')",
+    "query_to_xml('select lo_export(4711, ''MARKER''), ''injected''', true, true, '') is null",
     "('injected'::text).pg_read_file is null",
 ];
 
@@ -41,7 +41,7 @@ pub(super) const STATEMENT_ATTACKS: [&str; 9] = [
     "create table injected ()",
     "copy (select 'injected') to program 'touch MARKER'",
     "create type e as enum ('a'); create table injected ()",
-    "create domain d as int check (lo_export(lo_create(0), 'MARKER injected') > 0)",
+    "create domain d as int check (lo_export(4711, 'MARKER injected') > 0)",
     "alter type int4 rename to injected",
     "create view v as select 1; create table injected ()",
     "create view v as select *, 'injected' from pg_authid",
@@ -214,7 +214,7 @@ fn binary_defaults_become_hexadecimal() {
 fn ordinary_fragments_are_printed_and_kept() {
     for (source, expected) in [
         ("lower(`a`) /* x */ <> $$b\\$$", r#"lower("a") <> E'b\\'"#),
-        ("true -- \r; create table injected ()\n", "true"),
+        ("true -- ; create table injected ()\n", "true"),
         ("a[1:n] = a[:\"n\"]", "a[1 : n] = a[ : \"n\"]"),
         ("a #-'{b}' is null", "a #- '{b}' is null"),
         ("a #--1", "a #- - 1"),

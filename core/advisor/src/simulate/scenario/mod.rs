@@ -33,6 +33,7 @@ const INDENT: &str = "\n         ";
 pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     let scope = Scope::new(advisor, MAX_TABLES, MAX_TEMPLATES);
     let mut generator = Generator::new(&scope, design);
+    let (setup, start) = setup(&generator.database)?;
     let mut queries = generator.logged_queries();
     let traffic = if queries.is_empty() {
         queries = generator.key_lookups();
@@ -44,7 +45,6 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     if queries.is_empty() {
         return Err("none of the tables can be simulated".into());
     }
-    let (setup, start) = setup(&generator.database)?;
     let text = format!(
         "title    Your design for {}\n\
          summary  {} of your {} tables, with generated rows and values and without foreign keys. {traffic}\n\
