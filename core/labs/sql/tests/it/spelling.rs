@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 const COMMENTS: [&str; 5] = [
     "/*'*/",
     "/* ; :x /* for update */ * */",
-    "--it's; where $$\n",
+    " --it's; where $$\n",
     "/* `posts random limit */",
     "/*)*/",
 ];
