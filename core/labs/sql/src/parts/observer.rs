@@ -79,7 +79,8 @@ pub trait Observer: DynClone + Debug {
     /// Sees the nodes and their disks after each event and fault.
     fn inspect(&mut self, _cluster: &ClusterView<'_, Process>, _geography: &Rc<Geography>) {}
 
-    /// A shard's share of a commit on one of the part's own sessions.
+    /// A shard's share of a commit on one of the part's own sessions. Changes to a reference table
+    /// are reported for the first shard only.
     fn on_own_commit(&mut self, _meta: EventMeta, _txn: TxnId, _changes: &[Rc<Change>]) {}
 
     /// Receives the sizes of the time partitions at deployment.
@@ -164,7 +165,13 @@ impl Observers {
                 if let Some(part) = PartId::of_session(&txn.client)
                     && let Some((_, owner)) = self.parts.get_mut(usize::from(part.0))
                 {
-                    owner.on_own_commit(meta, txn.id, &it.effects.changes);
+                    let is_original = |change: &&Rc<Change>| {
+                        let table = self.catalog.tables.get(&*change.table);
+                        it.call.shard.index() == 0
+                            || table.is_none_or(|table| !table.is_reference())
+                    };
+                    let changes = it.effects.changes.iter().filter(is_original);
+                    owner.on_own_commit(meta, txn.id, &Vec::from_iter(changes.cloned()));
                 }
                 self.notify(
                     meta,

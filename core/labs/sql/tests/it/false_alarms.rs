@@ -287,3 +287,34 @@ fn sagas_may_precede_their_part_and_delete_themselves() {
         "saga orders, step archive \"delete from orders where id = :id\"",
     ));
 }
+
+#[test]
+fn a_repeated_increment_is_noticed() {
+    let scenario = |part: &str| {
+        format!(
+            "sql 2 shards, 1 worker, timeout 100ms\nat 0s ann: run \"{TABLE}\"\nretry driver, attempts 8
+at 200ms {part}\n{INCREMENTS}, for 700ms
+at 500ms disk n1 n2 sync 150ms\nat 600ms disk n1 n2 sync 1ms\nend 2s"
+        )
+    };
+    let with_bug = |part: &str| scenario(part) + "\nbug retry-unknown-outcome";
+    assert_no_alarm(&scenario("buffer t"));
+    assert_verdict("exact-flushes", &with_bug("buffer t"), Outcome::Failed, "flushes committed");
+    assert_verdict(
+        "exact-counters",
+        &with_bug("salt t, key 1"),
+        Outcome::Held,
+        "repeated increments",
+    );
+}
+
+#[test]
+fn the_copies_of_a_reference_table_count_once() {
+    let setup = "create table t (created_at int) shard by reference; insert into t values (0)";
+    assert_verdict(
+        "safe-expiry",
+        &with_parts(setup, "expire t, ttl 200ms"),
+        Outcome::Held,
+        "1 deleted row",
+    );
+}

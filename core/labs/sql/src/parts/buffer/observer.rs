@@ -8,7 +8,7 @@ use crate::invariants::Tables;
 use crate::parts::keyed::{Key, KeyWatcher};
 use crate::parts::observer::STALL_TIME;
 use crate::parts::{Observation, Observer, Verdict};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -19,6 +19,8 @@ use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
+use shardlab_sql::shard::Change;
+use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +49,10 @@ pub(super) struct BufferObserver {
     flushes: u64,
     /// The flushes that found their row.
     committed_flushes: u64,
+    /// The flushes that were sent and are not known to have had no effect.
+    possible_commits: usize,
+    /// The worker's transactions that changed rows. Each needs a flush of its own.
+    commits: Rc<BTreeSet<TxnId>>,
     flushed_writes: u64,
     delay: Duration,
     violation: Option<Verdict>,
@@ -69,6 +75,7 @@ impl BufferObserver {
             Event::Flushing(counter) => {
                 let batch = self.waiting.remove(counter).ok_or("a flush was repeated")?;
                 self.ledger.in_flight.push((batch, None));
+                self.possible_commits += 1;
                 Ok(())
             }
             Event::Flushed(counter, result) => {
@@ -129,6 +136,7 @@ impl BufferObserver {
         use FlushOutcome::{Committed, NoSuchRow, Rejected, Retryable, Unknown};
         let (batch, change) = self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
         let is_applied = change.is_some();
+        self.possible_commits -= usize::from(!matches!(outcome, Committed | Unknown));
         if let Some(change) = change.filter(|_| !matches!(outcome, Committed | Unknown)) {
             // This flush had no effect, so the change came from an earlier one with the same sum.
             self.ledger.credit(&batch.key, change);
@@ -203,6 +211,11 @@ impl BufferObserver {
                     Some(*seq),
                 )
             }
+            None if self.commits.len() > self.possible_commits => {
+                let flushes = pluralize(self.possible_commits, "flush");
+                let text = format!("{flushes} committed {} times", self.commits.len());
+                Verdict::Violated(text, None)
+            }
             None if checked == 0 => Verdict::Untested("no flush changed a row"),
             None if self.is_stalled(tables.now()) => {
                 Verdict::Untested("buffered increments stopped being flushed")
@@ -242,6 +255,10 @@ impl Observer for BufferObserver {
             }
             _ => {}
         }
+    }
+
+    fn on_own_commit(&mut self, _: EventMeta, txn: TxnId, _: &[Rc<Change>]) {
+        Rc::make_mut(&mut self.commits).insert(txn);
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {

@@ -39,6 +39,7 @@ impl Totals {
 #[derive(Clone, Debug, Default)]
 struct Counter {
     committed: Totals,
+    requested: Totals,
     acknowledged: Totals,
     /// Bounds on the initial value, each with the read that implies it.
     at_least: Option<(i128, u32)>,
@@ -48,6 +49,11 @@ struct Counter {
 }
 
 impl Counter {
+    /// The growth that no request explains. A repeated increment looks like another writer's.
+    fn surplus(&self) -> i128 {
+        (self.committed.added - self.requested.added).max(0)
+    }
+
     fn violation(&self, key: &Value, last: i128) -> Option<Verdict> {
         let (Totals { added, subtracted }, key) = (self.committed, literal(key));
         let lost = (self.acknowledged.added - added).max(self.acknowledged.subtracted - subtracted);
@@ -105,6 +111,7 @@ impl CounterChecker {
         self.pending.remove(&id);
         if has_room && self.column == request.column {
             let counter = Rc::make_mut(&mut self.counters).entry(request.key.clone()).or_default();
+            counter.requested.record(request.increment.unwrap_or(0).into());
             self.pending
                 .insert(id, Pending { request: request.clone(), start: counter.committed, is_hot });
         }
@@ -219,7 +226,12 @@ impl CounterChecker {
             None => {
                 let increments = pluralize(self.increments, "increment");
                 let reads = pluralize(self.reads, "read");
-                let checked = format!("{increments} and {reads} matched the committed rows");
+                let mut checked = format!("{increments} and {reads} matched the committed rows");
+                if let surplus @ 1.. = self.counters.values().map(Counter::surplus).sum::<i128>() {
+                    checked += &format!(
+                        ", which gained {surplus} more from repeated increments or other writers"
+                    );
+                }
                 Verdict::holds_except(checked, self.unchecked, "statement")
             }
         }
