@@ -345,17 +345,18 @@ fn lww_clock_skew_fails_all_freshness_checks() {
 
 #[test]
 fn verdict_counts_writes_lost_on_all_replicas() {
-    // `no-lost-writes` still holds if disk faults destroy every copy, since no protocol could
-    // prevent that loss. Its text must report it, however.
-    let measured = |wiped: &str| -> String {
+    // `no-lost-writes` is not violated if disk faults destroy every copy, since no protocol could
+    // prevent that loss. It is untested then, and its text reports the loss.
+    let measured = |wiped: &str, survives: bool| -> String {
         let actual = verdicts(&format!(
             "quorum 3 nodes, 3 replicas\nend 4s\nat 1s c1: put x 1\nat 2s crash {wiped}\nat 2s wipe {wiped}\nat 3s restart {wiped}\nexpect no-lost-writes\n"
         ));
-        assert_eq!(actual[0].holds, Some(true), "{actual:?}");
+        assert_eq!(actual[0].holds, Some(survives), "{actual:?}");
+        assert_eq!(actual[0].is_untested(), !survives, "{actual:?}");
         actual[0].measured.clone()
     };
-    assert_eq!(measured("n1"), "1 copy lost; all acknowledged writes survived");
-    let all_wiped = measured("n1 n2 n3");
+    assert_eq!(measured("n1", true), "1 copy lost; all acknowledged writes survived");
+    let all_wiped = measured("n1 n2 n3", false);
     assert_eq!(
         all_wiped,
         "3 copies lost; disk faults destroyed every copy of 1 acknowledged write"

@@ -91,6 +91,7 @@ at 500ms crash n2 n3
 at 1s    c1: put x one
 at 3s    wipe n1
 at 3500ms restart n1 n2 n3
+at 4s    c1: put y two
 at 5s    c1: get x by ALL
 expect   durable
 expect   failed = 1
