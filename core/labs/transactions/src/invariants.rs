@@ -7,7 +7,7 @@
 use super::history::{TransactionStatus, TxnRecord};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use super::metrics::DatabaseMetrics;
-use super::verdict::has_conflict;
+use super::verdict::{depends_on_open_transaction, has_conflict};
 use crate::Process;
 use alloc::format;
 use alloc::string::String;
@@ -74,6 +74,8 @@ fn isolation_untested_reason(
         metrics.checker.untested_reason(level)
     } else if metrics.verdict.hit_work_limit {
         Some("the search for dependency cycles exhausted its budget")
+    } else if level != "read-uncommitted" && depends_on_open_transaction(&metrics.history) {
+        Some("a committed transaction read a write of a transaction that is still open")
     } else if level == STRICT_SERIALIZABLE && !committed.clone().any(begins_after_commit) {
         Some("no transaction began after another had committed")
     } else {

@@ -233,6 +233,22 @@ pub(super) fn has_conflict(history: &History) -> bool {
     })
 }
 
+/// Whether a committed transaction saw a write of one that is still open. That read is an aborted
+/// read (G1a) unless the writer goes on to commit, so the history cannot be judged yet.
+pub(super) fn depends_on_open_transaction(history: &History) -> bool {
+    let status = |txn: u32| history.transactions[txn as usize].status;
+    history.steps.iter().any(|step| {
+        let (Some(reader), Some(seen)) = (step.transaction, &step.outcome.examined) else {
+            return false;
+        };
+        let mut writers = seen.iter().filter_map(|(_, version_id)| {
+            history.versions[history.version_index(reader, *version_id)?].writer
+        });
+        status(reader) == TransactionStatus::Committed
+            && writers.any(|writer| status(writer) == TransactionStatus::Open)
+    })
+}
+
 fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
     let name = |index: u32| history.transactions.get(index as usize).map_or("", |it| &*it.session);
     let edges = anomaly.edges.iter().map(|edge| {

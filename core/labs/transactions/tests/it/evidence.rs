@@ -93,3 +93,21 @@ fn snapshot_readers_use_up_no_budget() {
     let verdict = verdict_on(LABS, "serializable", scenario);
     assert_eq!(verdict.outcome(), Outcome::Held, "{}", verdict.reason);
 }
+
+#[test]
+fn read_of_an_uncommitted_write_is_judged_once_the_writer_ends() {
+    for (ending, invariant, expected) in [
+        ("", "read-uncommitted", Outcome::Held),
+        ("", "read-committed", Outcome::Untested),
+        ("", "serializable", Outcome::Untested),
+        ("t1: commit", "serializable", Outcome::Held),
+        ("t1: abort", "read-committed", Outcome::Failed),
+    ] {
+        let scenario = format!(
+            "database like locking read-uncommitted, x = 1\n\
+             t1: write x = 2\nt2: read x\nt2: commit\n{ending}\nend 9s"
+        );
+        let verdict = verdict_on(LABS, invariant, &scenario);
+        assert_eq!(verdict.outcome(), expected, "{invariant}: {}\n{scenario}", verdict.reason);
+    }
+}
