@@ -47,6 +47,21 @@ pub enum QuorumInvariant {
     MembershipConverged,
 }
 
+impl QuorumInvariant {
+    /// Whether this is the durability invariant, and it holds only because the checker has not yet
+    /// counted the corrupt records of running nodes.
+    fn is_undermined_by_corruption(
+        self,
+        input: CheckInput<'_, DiskFaultMonitor, QuorumMetrics>,
+    ) -> bool {
+        let checker = &input.metrics.checker;
+        self == Self::Durability
+            && input.monitor.has_corrupted_last_copy
+            && checker.holds(self)
+            && checker.coverage.excused_lost_writes == 0
+    }
+}
+
 impl Invariant<Process> for QuorumInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
         Some(match keyword {
@@ -74,6 +89,9 @@ impl Invariant<Process> for QuorumInvariant {
         self,
         input: CheckInput<'_, DiskFaultMonitor, QuorumMetrics>,
     ) -> Option<&'static str> {
+        if self.is_undermined_by_corruption(input) {
+            return Some("disk faults destroyed every acknowledged copy of a write");
+        }
         input.metrics.checker.untested_reason(self)
     }
 
@@ -83,7 +101,11 @@ impl Invariant<Process> for QuorumInvariant {
         _: &NodeTable,
     ) -> String {
         let reported = inputs.iter().find(|input| !self.holds(**input)).or(inputs.first());
-        reported.map_or_else(String::new, |input| input.metrics.checker.summary(self))
+        let Some(input) = reported else { return String::new() };
+        if self.is_undermined_by_corruption(*input) {
+            return String::from("corruption destroyed the last stored copy of a write");
+        }
+        input.metrics.checker.summary(self)
     }
 
     /// The trace sequence number of the event that exposed the first violation, if any.

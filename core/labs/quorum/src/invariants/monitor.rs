@@ -17,7 +17,11 @@ use shardlab_storage::Item;
 
 /// Updates the ledger, on which `durable` and `replicated` rest, from a damaged disk.
 #[derive(Clone, Debug, Default)]
-pub struct DiskFaultMonitor;
+pub struct DiskFaultMonitor {
+    /// Corruption has destroyed the last stored copy of a write, and no disk has it again. The
+    /// `QuorumChecker` does not see this while the node still runs and holds the write in memory.
+    pub(super) has_corrupted_last_copy: bool,
+}
 
 impl Monitor<Process> for DiskFaultMonitor {
     fn observe(
@@ -28,6 +32,8 @@ impl Monitor<Process> for DiskFaultMonitor {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         let EventMeta { node, at, .. } = meta;
+        let lost_before = common.ledger.lost();
+        self.has_corrupted_last_copy &= lost_before > 0;
         let Observation::Fault(fault) = observation else { return MonitorResult::default() };
         let Some(disk) = damaged_disk(cluster, node, fault) else {
             return MonitorResult::default();
@@ -39,6 +45,8 @@ impl Monitor<Process> for DiskFaultMonitor {
                 common.ledger.record_hint(node, hint.id, &item, at);
             }
         }
+        self.has_corrupted_last_copy |=
+            matches!(fault, Fault::Corrupted) && common.ledger.lost() > lost_before;
         MonitorResult { metrics_changed: true, ..MonitorResult::default() }
     }
 }

@@ -49,6 +49,9 @@ const RUNS: &[EmptiestRun<'_>] = &[
             WIPED_AT_END,
             UNSYNCED_AT_END,
             "quorum 3 nodes\nat 1s c1: put x 1\nat 1.5s wipe n1 n2 n3\nat 2s restart n1 n2 n3\nend 3s",
+            // One lost copy is rebuilt, but then the write survives only in the nodes' memory.
+            "quorum 3 nodes\nat 0.1s c1: put x 1\nat 0.3s wipe n1\nat 0.4s restart n1\n\
+             at 3s corrupt n1 n2 n3\nend 4s",
         ],
     },
     EmptiestRun {
