@@ -248,6 +248,13 @@ impl MetricsCollector for DatabaseMetrics {
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
+        if keyword == "anomalies" {
+            let mut scripted = self.history.transactions.iter();
+            let has_commits = self.workload.committed > 0
+                || scripted.any(|txn| txn.status == TransactionStatus::Committed);
+            return (!has_commits && self.verdict.findings.is_empty())
+                .then_some("no transaction was committed");
+        }
         let lacks_samples =
             matches!(keyword, "latency" | "p50" | "p99") && self.workload.committed == 0;
         lacks_samples.then_some("no client transaction committed")

@@ -111,3 +111,10 @@ fn read_of_an_uncommitted_write_is_judged_once_the_writer_ends() {
         assert_eq!(verdict.outcome(), expected, "{invariant}: {}\n{scenario}", verdict.reason);
     }
 }
+
+#[test]
+fn anomaly_count_needs_a_commit() {
+    let outcome = |scenario: &str| verdict_on(LABS, "anomalies = 0", scenario).outcome();
+    assert_eq!(outcome("database x = 1\nt1: write x = 2\nend 3s"), Outcome::Untested);
+    assert_eq!(outcome(WRITE_THEN_READ), Outcome::Held);
+}
