@@ -78,6 +78,11 @@ impl MetricsCollector for IdMetrics {
         }
     }
 
+    fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
+        let compares_ids = matches!(metric, "collisions" | "out-of-order");
+        (compares_ids && self.generated < 2).then_some("fewer than two IDs were generated")
+    }
+
     /// The trace event that best explains a metric.
     fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
         match metric {

@@ -1,6 +1,6 @@
 //! The least evidence that each invariant of this lab accepts.
 
-use shardlab_testkit::evidence::{EmptiestRun, assert_all_need_evidence};
+use shardlab_testkit::evidence::{EmptiestRun, assert_all_need_evidence, verdict_on};
 
 use crate::LABS;
 
@@ -18,4 +18,15 @@ fn invariants_need_evidence() {
         ],
     }];
     assert_all_need_evidence(LABS, &runs);
+}
+
+#[test]
+fn metrics_that_compare_ids_need_two_of_them() {
+    for assertion in ["collisions = 0", "out-of-order = 0"] {
+        let verdict_at = |end: &str| {
+            verdict_on(LABS, assertion, &format!("ids snowflake, 1 nodes, 10/s each\nend {end}"))
+        };
+        assert!(verdict_at("150ms").is_untested(), "{assertion}");
+        assert_eq!(verdict_at("250ms").holds, Some(true), "{assertion}");
+    }
 }
