@@ -31,6 +31,7 @@ const FORMATS: &str = concat!(
     "\
 A file lists the events of one history in order. Each operation has an invocation (invoke) and a \
 completion: ok, fail (no effect) or info (outcome unknown). A process runs one operation at a time. \
+A cas that fails without an error is taken to have compared and found another value. \
 Events of the nemesis process are ignored. Every format accepts Jepsen's history.edn, history.txt and \
 jepsen.log, and JSON. If every value is a [key value] pair, the keys are independent. Values of \
 different types, such as 1 and \"1\", are different.

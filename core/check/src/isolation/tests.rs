@@ -49,6 +49,16 @@ fn anomaly_names(report: &IsolationReport) -> Vec<&'static str> {
 }
 
 #[test]
+fn an_indeterminate_transaction_cannot_be_half_applied() {
+    let half = check_history(&["- info a1:1 a2:1", "- ok r1:[1] r2:[]"], LISTS);
+    assert_eq!(half.verdict("serializable"), Some(false));
+    for reads in ["- ok r1:[1] r2:[1]", "- ok r1:[] r2:[]"] {
+        let atomic = check_history(&["- info a1:1 a2:1", reads], LISTS);
+        assert_eq!(atomic.verdict("strict-serializable"), Some(true), "{reads}");
+    }
+}
+
+#[test]
 fn detects_each_anomaly_and_violated_level() {
     for (lines, is_list_append, anomaly, weakest) in [
         (

@@ -340,17 +340,21 @@ impl<'h> Analyzer<'h> {
 
     fn infer_list_edges(&mut self) {
         let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
-        let mut appends: BTreeMap<Symbol, Vec<(u32, Symbol)>> = BTreeMap::new();
         for (txn_index, transaction) in self.acknowledged_transactions() {
             for (statement_index, access) in transaction.accesses.iter().enumerate() {
-                match access {
-                    MicroOp::ReadList { key, values } => {
-                        reads.entry(*key).or_default().push((txn_index, statement_index, values));
-                    }
-                    MicroOp::Append { key, value } => {
-                        appends.entry(*key).or_default().push((txn_index, *value));
-                    }
-                    MicroOp::Write { .. } | MicroOp::ReadRegister { .. } => {}
+                if let MicroOp::ReadList { key, values } = access {
+                    reads.entry(*key).or_default().push((txn_index, statement_index, values));
+                }
+            }
+        }
+        // The reads of an inferred commit are unknown, but all of its appends took effect.
+        let mut appends: BTreeMap<Symbol, Vec<(u32, Symbol)>> = BTreeMap::new();
+        for (txn_index, transaction) in (0..).zip(&self.history.transactions) {
+            for access in &transaction.accesses {
+                if let MicroOp::Append { key, value } = access
+                    && self.committed[txn_index as usize]
+                {
+                    appends.entry(*key).or_default().push((txn_index, *value));
                 }
             }
         }

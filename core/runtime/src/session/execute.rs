@@ -49,7 +49,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             run.world.start(node, out);
             // `eventually` expectations measure their deadline from the last fault, and a restart
             // counts as one.
-            run.expectation_checker.record_fault(run.world.now());
+            run.record_fault(script, node, run.world.now());
         }),
         // `EnableTornWrites` makes the next crash tear in-flight writes. `Disk` and `SetNodeCosts` change the simulated
         // hardware: the disk, or processing costs and network card bandwidth.

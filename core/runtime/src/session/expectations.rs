@@ -131,10 +131,14 @@ impl ExpectationChecker {
         }
     }
 
-    /// Restarts the deadlines of `eventually` expectations.
-    pub fn record_fault(&mut self, at: Time) {
-        for monitor in &mut self.temporal_monitors {
-            monitor.record_fault(at);
+    /// Restarts the deadlines of the `eventually` expectations that a fault in `cluster` concerns.
+    /// `None` stands for a fault that belongs to no cluster, such as a partition.
+    pub fn record_fault(&mut self, scenario: &Scenario, cluster: Option<usize>, at: Time) {
+        for (monitor, expectation) in self.temporal_monitors.iter_mut().zip(&scenario.expectations)
+        {
+            if cluster.is_none_or(|cluster| concerns(scenario, &expectation.assertion, cluster)) {
+                monitor.record_fault(at);
+            }
         }
     }
 
@@ -161,11 +165,22 @@ impl ExpectationChecker {
             self.temporal_monitors.iter_mut().zip(assertions).enumerate()
         {
             // End-of-run expectations are evaluated only in `verdicts`.
-            if monitor.operator() != TemporalOperator::AtEnd {
+            // Keys are preloaded one replica at a time, so an invariant about the final state, such
+            // as `replicated`, is not judged until the run has begun.
+            let is_preloading = now == Time::ZERO
+                && monitor.operator() == TemporalOperator::Always
+                && resolved.as_ref().is_some_and(|found| found.invariant.is_checked_at_end());
+            if monitor.operator() != TemporalOperator::AtEnd && !is_preloading {
                 let result = evaluate(&source, &expectation.assertion, resolved.as_ref());
                 // An undefined metric neither violates nor witnesses an assertion.
                 let is_satisfied = match monitor.operator() {
-                    TemporalOperator::Sometimes => result == Some(true),
+                    // Every safety invariant is true before anything has happened.
+                    TemporalOperator::Sometimes => {
+                        result == Some(true)
+                            && resolved.as_ref().is_none_or(|invariant| {
+                                invariant.first_vacuous_cluster(&source).is_none()
+                            })
+                    }
                     TemporalOperator::Always
                     | TemporalOperator::Eventually(_)
                     | TemporalOperator::AtEnd => result != Some(false),
@@ -403,6 +418,23 @@ impl ExpectationChecker {
             .filter(|(index, verdict)| *index < explicit_count || !verdict.is_untested())
             .map(|(_, verdict)| verdict)
             .collect()
+    }
+}
+
+/// Whether an assertion may depend on `cluster`, because it does not name only other clusters.
+fn concerns(scenario: &Scenario, assertion: &Assertion, cluster: usize) -> bool {
+    let is_included = |subject: &Option<String>| {
+        // A subject such as `a.n1` lies in cluster `a`.
+        let prefix = subject.as_deref().and_then(|subject| subject.split('.').next());
+        let named = scenario.cluster_names().position(|name| Some(name) == prefix);
+        named.is_none_or(|named| named == cluster)
+    };
+    match assertion {
+        Assertion::Invariant(_, subject) => is_included(subject),
+        Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
+            is_included(&metric.subject) || is_included(&other.subject)
+        }
+        Assertion::Metric { metric, .. } => is_included(&metric.subject),
     }
 }
 

@@ -563,7 +563,7 @@ impl Run {
             // A node's boot is traced as a `Fault` but is not one. The checker needs the time of
             // the last fault because `eventually` expectations measure their deadline from it.
             SimEventKind::Fault(fault) if *fault != Fault::Started => {
-                self.expectation_checker.record_fault(now);
+                self.record_fault(script, node, now);
             }
             _ => {}
         }
@@ -595,6 +595,12 @@ impl Run {
                 self.execute_statement(script, &statement.command, execution, out);
             }
         }
+    }
+
+    /// Tells the expectations that a fault has affected `node`, which may be the whole world.
+    pub(super) fn record_fault(&mut self, script: &Script, node: NodeId, now: Time) {
+        let cluster = self.nodes.all().get(node.0 as usize).map(|entry| entry.cluster);
+        self.expectation_checker.record_fault(&script.scenario, cluster, now);
     }
 
     fn check_expectations(&mut self, script: &Script, now: Time, seq: u32) {

@@ -21,6 +21,25 @@ fn sometimes_reports_when_it_held() {
 }
 
 #[test]
+fn temporal_operators_are_not_misled_by_the_start_of_a_run_or_by_other_clusters() {
+    let two_rings = "ring a: 3 nodes\nring b: 3 nodes\nload 50 keys \"k{n}\"\nend 9s
+at 2s join a.n4\nat 8s crash b.n1\n";
+    let preloaded = "ring 3 nodes, 3 replicas\nload 10 keys \"k{n}\"\nend 2s\n";
+    // The first two IDs already collide, so `unique` is true only while it is vacuous.
+    let colliding = "ids auto-increment, 2 shards, 100/s each\nend 1s\n";
+    for (scenario, expectation, holds) in [
+        (two_rings, "eventually moved-keys(a) > 0 within 100ms", false),
+        (two_rings, "eventually moved-keys(a) > 0 within 8s", true),
+        (preloaded, "always replicated", true),
+        (colliding, "sometimes unique", false),
+    ] {
+        let session = run_to_end(&format!("{scenario}expect {expectation}\n"));
+        let verdict = session.verdicts().into_iter().find(|verdict| verdict.text == expectation);
+        assert_eq!(verdict.and_then(|verdict| verdict.holds), Some(holds), "{expectation}");
+    }
+}
+
+#[test]
 fn evidence_refers_to_existing_events() {
     let expectations = "expect joins = 1\nexpect always lost = 0\nexpect linearizable\n";
     let session = run_to_end(&format!("{SCENARIO}{expectations}"));
