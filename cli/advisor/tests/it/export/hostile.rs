@@ -217,7 +217,7 @@ fn ordinary_fragments_are_printed_and_kept() {
         ("true -- ; create table injected ()\n", "true"),
         ("a[1:n] = a[:\"n\"]", "a[1 : n] = a[ : \"n\"]"),
         ("a #-'{b}' is null", "a #- '{b}' is null"),
-        ("a #--1", "a #- - 1"),
+        ("a #-/**/-1", "a #- - 1"),
         ("'a'\n'b' < U&'\\0063' collate \"C\"", "'ab' < 'c' collate \"C\""),
         ("a & 0xff", "a & 255"),
         ("to_tsvector('english', a) @@ to_tsquery(b)", ""),
