@@ -96,7 +96,7 @@ fn invariants_need_evidence() {
                 bank!(
                     "two-phase",
                     "at 100ms pay 5 from 1 to 2\nat 1s pay 5 from 1 to 2",
-                    "when decided from 1s crash coordinator",
+                    "when n1 prepared from 1s crash coordinator",
                     "at 2500ms wipe n1 n2\nat 2600ms restart n1 n2",
                 ),
             ],

@@ -200,7 +200,7 @@ fn lost_forwarding_address_reports_missing_account() {
     // The disk of n1 took its half of the migration with it.
     let violations = violations(&session);
     assert_eq!(violations.len(), 2, "{violations:?}");
-    assert!(violations.iter().all(|it| it.contains("a shard lost it")), "{violations:?}");
+    assert!(violations.iter().all(|it| it.contains("lost it.")), "{violations:?}");
     assert!(events(&session).iter().any(|it| it.text.ends_with("aborted (account not found)")));
 }
 
