@@ -34,10 +34,17 @@ fn a_saved_design_fails_when_new_queries_scatter() {
 #[test]
 fn reports_escape_names() {
     let directory = tempfile::tempdir().unwrap();
-    let schema = "create table \"<img src=x>\x1b[2J\" (\"<script>\" int primary key);";
-    fs::write(directory.path().join("schema"), schema).unwrap();
-    let output = advise(directory.path(), "schema --export out");
-    assert!(output.status.success() && !output.stdout.contains(&0x1b), "{output:?}");
+    let advise_on = |table: &str| {
+        let schema = format!("create table \"{table}\" (\"<script>\" int primary key);");
+        fs::write(directory.path().join("schema"), schema).unwrap();
+        advise(directory.path(), "schema --export out")
+    };
+    // A name with a control character is refused, and the error does not pass the character on.
+    let output = advise_on("<img src=x>\x1b[2J");
+    let printed = [&output.stdout[..], &output.stderr[..]].concat();
+    assert!(output.status.code() == Some(2) && !printed.contains(&0x1b), "{output:?}");
+    let output = advise_on("<img src=x>");
+    assert!(output.status.success(), "{output:?}");
     let html = fs::read_to_string(directory.path().join("out/report.html")).unwrap();
     assert!(html.contains("&lt;img") && !html.contains("<img") && !html.contains("<script"));
 }

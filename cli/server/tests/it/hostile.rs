@@ -26,10 +26,10 @@ fn padding_and_json_count_toward_memory_limits() {
         client.run("select length(row(c, c, c, c, c, c, c)::text) from wide"),
         "54000, idle"
     );
-    assert_eq!(
-        client.run("select count(j || to_jsonb(i)) from wide, generate_series(1, 5000) i"),
-        "53200, idle"
-    );
+    let rows = "from wide, generate_series(1, 50000) i";
+    assert_eq!(client.run(&format!("select j || to_jsonb(i) {rows}")), "53200, idle");
+    // Counting keeps no document, so it is stopped by the limit on work instead.
+    assert_eq!(client.run(&format!("select count(j || to_jsonb(i)) {rows}")), "53400, idle");
     server.stop();
 }
 

@@ -29,7 +29,7 @@ pub(super) fn for_each_event(
 ) -> Result<u32, HistoryParseError> {
     let has_loggers = text.lines().any(|line| logged_message(line).is_some_and(is_event));
     let mut last_line = 1;
-    for (line, content) in (1..).zip(text.split('\n')) {
+    for (line, content) in (1..).zip(text.lines()) {
         last_line = line;
         let message = if has_loggers { logged_message(content) } else { Some(content) };
         if let Some(message) = message.filter(|message| is_event(message)) {

@@ -130,7 +130,7 @@ fn malformed_history_reports_line() {
     let mismatched_return = [call, "{:process 0, :type :ok, :f :write, :value 1}"].concat();
     for (text, line) in [
         ("", 1),
-        ("\n\n", 3),
+        ("\n\n", 2),
         (response, 1),
         (&duplicate_return, 3),
         (&overlapping_calls, 2),

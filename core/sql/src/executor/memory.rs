@@ -13,7 +13,7 @@
 //! For example, `SELECT sum(length(repeat('x', i))) …` holds one string at a time, however many
 //! rows it reads, whereas a row of 300 such strings holds them all.
 
-use super::{Executor, OuterRow, PhysicalPlan, RowFlow, RowSink};
+use super::{Executor, OuterRow, PhysicalPlan, RowFlow, RowSink, report_progress};
 use crate::SqlResult;
 use crate::memory::{payload_bytes, row_bytes};
 use crate::value::{Decimal, Value};
@@ -22,6 +22,9 @@ use alloc::vec::Vec;
 
 /// Shorter values are charged only with the rows that keep them.
 const LONG_VALUE_BYTES: u64 = 64;
+/// Longer values also count toward the limit on a statement's work, at this many bytes per row.
+const EXPENSIVE_VALUE_BYTES: u64 = 4096;
+const BYTES_PER_ROW_OF_WORK: u64 = 32;
 /// Garbage is not looked for until the long values take this much.
 const MIN_SWEEP_BYTES: u64 = 1 << 20;
 /// The working memory of a function, as a multiple of its arguments. Parsing `[1,1,1]` needs the
@@ -36,6 +39,8 @@ pub(super) struct LongValues {
     bytes: u64,
     /// `bytes` after the last sweep. Sweeping when that has doubled takes amortized constant time.
     live_bytes: u64,
+    /// The rows of work that equal computing all long values so far, dropped or not.
+    work_rows: u64,
 }
 
 impl LongValues {
@@ -107,7 +112,16 @@ impl Executor<'_> {
         }
         long_values.values.push((value.clone(), bytes));
         long_values.bytes += bytes;
-        Ok(())
+        if bytes < EXPENSIVE_VALUE_BYTES {
+            return Ok(());
+        }
+        // Dropped values take no memory, but computing them without end would hang the process.
+        let work_rows = bytes / BYTES_PER_ROW_OF_WORK;
+        long_values.work_rows += work_rows;
+        if long_values.work_rows > self.meter.max_rows {
+            return Err(self.row_limit_error());
+        }
+        report_progress(self.meter.budget, work_rows)
     }
 
     /// Fails unless there is room to compute with these arguments. A result can only be charged

@@ -139,6 +139,14 @@ fn memory_that_is_no_longer_used_returns_to_the_budget() {
 }
 
 #[test]
+fn long_values_that_are_dropped_still_count_as_work() {
+    let mut cluster = Cluster::new(Settings { work_limit: 100_000, ..Settings::default() });
+    let sql = "select count(repeat('x', 100000 + i)) from generate_series(1, 1000) i";
+    let state = cluster.run(sql).err().map(|error| error.state);
+    assert_eq!(state, Some(SqlState::ConfigurationLimitExceeded));
+}
+
+#[test]
 fn each_statement_has_a_fresh_budget_apart_from_open_cursors() {
     let (mut cluster, query) = (small_cluster(1), "select repeat('x', 1000 + a) from t");
     for _ in 0..5 {
