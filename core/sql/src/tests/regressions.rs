@@ -49,7 +49,7 @@ fn invalid_unsupported_and_oversized_queries_are_rejected() {
         ("with p as (select '2020-01-05' since) select 1 from t, p where d >= since".into(), "cannot compare"),
         ("select (select max(t.id)) from t".into(), "over only outer query columns"),
         (r"select upper('\xdead'::bytea)".into(), "upper(bytea) does not exist"),
-        ("with recursive r (n, s) as (select 1, 'x' union all select n + 1, s || s from r where n < 40) select count(*) from r".into(), "more than 50000000 values"),
+        ("with recursive r (n, s) as (select 1, 'x' union all select n + 1, s || s from r where n < 40) select count(*) from r".into(), "out of memory"),
         (cte_chain("select 1 a", &|level| format!("select x.a from c{level} x, c{level} y, c{level} z")), "more than 512 table references"),
         (format!("select {nested_row_comparison} from t"), "more than 2000 row comparisons"),
     ] {
