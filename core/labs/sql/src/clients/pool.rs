@@ -37,7 +37,12 @@ impl ClientId {
     /// Whether the session called `name` belongs to the workload, or is shared by the parts that
     /// act on its behalf. A scripted client's name has no spaces.
     pub(crate) fn serves_workload(name: &str) -> bool {
-        name.starts_with("client ") || name.starts_with("part session ")
+        name.starts_with("client ") || Self::is_shared(name)
+    }
+
+    /// Whether the session called `name` is one of those that the parts share.
+    pub(crate) fn is_shared(name: &str) -> bool {
+        name.starts_with("part session ")
     }
 }
 

@@ -3,6 +3,7 @@
 use super::egress::Charge;
 use super::lifecycle::PartitionSizes;
 use super::{Deployment, PartId, Payload};
+use crate::clients::ClientId;
 use crate::geography::Geography;
 use crate::invariants::Tables;
 use crate::service::LogOutput;
@@ -33,6 +34,8 @@ pub enum Observation<'a> {
     Committed {
         shard: usize,
         changes: &'a [Rc<Change>],
+        /// The transaction, if it is an autocommit statement that a part ran with `query`.
+        part_query: Option<TxnId>,
     },
     /// The catalog at deployment, and each later version.
     Catalog(&'a Rc<Catalog>),
@@ -178,6 +181,7 @@ impl Observers {
                     Observation::Committed {
                         shard: it.call.shard.index(),
                         changes: &it.effects.changes,
+                        part_query: ClientId::is_shared(&txn.client).then_some(txn.id),
                     },
                 );
             }

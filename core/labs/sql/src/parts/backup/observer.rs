@@ -192,7 +192,7 @@ impl Observer for BackupObserver {
                     self.on_event(meta, event);
                 }
             }
-            Observation::Committed { shard, changes } => {
+            Observation::Committed { shard, changes, .. } => {
                 changes.iter().for_each(|change| self.on_change(shard, change));
             }
             Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),

@@ -63,6 +63,13 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
+    /// Whether a change is what a current flush should write, even if that has committed already.
+    pub(super) fn expects(&self, key: &Key, change: &KeyedChange) -> bool {
+        let in_flight = self.in_flight.iter().map(|(batch, _)| batch);
+        let unapplied = self.unapplied.iter().map(|(batch, _)| batch);
+        in_flight.chain(unapplied).any(|batch| batch.explains(key, change))
+    }
+
     pub(super) fn credit(&mut self, key: &Key, change: KeyedChange) {
         let explains = |batch: &Batch| batch.explains(key, &change);
         if let Some(index) = self.unapplied.iter().position(|it| explains(&it.0)) {

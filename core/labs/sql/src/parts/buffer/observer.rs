@@ -19,7 +19,6 @@ use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
-use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
@@ -51,7 +50,7 @@ pub(super) struct BufferObserver {
     committed_flushes: u64,
     /// The flushes that were sent and are not known to have had no effect.
     possible_commits: usize,
-    /// The worker's transactions that changed rows. Each needs a flush of its own.
+    /// The transactions that committed the sum of a batch. Each needs a flush of its own.
     commits: Rc<BTreeSet<TxnId>>,
     flushed_writes: u64,
     delay: Duration,
@@ -238,9 +237,13 @@ impl Observer for BufferObserver {
                     self.violation.get_or_insert(Verdict::Violated(text.into(), Some(meta.seq)));
                 }
             }
-            Observation::Committed { shard, changes } => {
+            Observation::Committed { shard, changes, part_query } => {
                 for (key, change) in changes.iter().flat_map(|it| self.watcher.attribute(shard, it))
                 {
+                    // A script may add the same sum, so only the parts' own statements count.
+                    if let Some(txn) = part_query.filter(|_| self.ledger.expects(&key, &change)) {
+                        Rc::make_mut(&mut self.commits).insert(txn);
+                    }
                     self.ledger.credit(&key, change);
                 }
             }
@@ -255,10 +258,6 @@ impl Observer for BufferObserver {
             }
             _ => {}
         }
-    }
-
-    fn on_own_commit(&mut self, _: EventMeta, txn: TxnId, _: &[Rc<Change>]) {
-        Rc::make_mut(&mut self.commits).insert(txn);
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {

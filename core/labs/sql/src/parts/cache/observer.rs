@@ -153,7 +153,7 @@ impl Observer for CacheObserver {
             Observation::Own(payload) if let Some(event) = payload.get::<Event>() => {
                 self.on_event(meta, event);
             }
-            Observation::Committed { shard, changes } => {
+            Observation::Committed { shard, changes, .. } => {
                 changes.iter().for_each(|it| self.history.record(meta.at, shard, it));
             }
             Observation::Catalog(catalog) => self.history.watcher.catalog = Rc::clone(catalog),

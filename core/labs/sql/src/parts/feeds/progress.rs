@@ -67,7 +67,7 @@ impl Progress {
                 }
                 self.catalog = Rc::clone(catalog);
             }
-            Observation::Committed { shard, changes } => {
+            Observation::Committed { shard, changes, .. } => {
                 for change in changes {
                     if self.is_change_of(&self.source, shard, change) {
                         self.on_source_change(at, shard, change);

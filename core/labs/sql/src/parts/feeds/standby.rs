@@ -248,7 +248,9 @@ impl Observer for StandbyObserver {
                     self.source_seen_at = Some(*source_seen_at);
                 }
             }
-            Observation::Committed { shard, changes } => self.on_changes(meta.at, shard, changes),
+            Observation::Committed { shard, changes, .. } => {
+                self.on_changes(meta.at, shard, changes)
+            }
             Observation::Other(SqlEvent::Acknowledged(trace)) => self.on_acknowledged(trace),
             Observation::Other(SqlEvent::Completed(outcome))
                 if outcome.result.reply().is_some() =>

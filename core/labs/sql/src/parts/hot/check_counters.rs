@@ -49,9 +49,9 @@ struct Counter {
 }
 
 impl Counter {
-    /// The growth that no request explains. A repeated increment looks like another writer's.
-    fn surplus(&self) -> i128 {
-        (self.committed.added - self.requested.added).max(0)
+    /// Whether the count grew more than requested. A repeated increment looks like another writer's.
+    fn has_surplus(&self) -> bool {
+        self.committed.added > self.requested.added
     }
 
     fn violation(&self, key: &Value, last: i128) -> Option<Verdict> {
@@ -227,10 +227,8 @@ impl CounterChecker {
                 let increments = pluralize(self.increments, "increment");
                 let reads = pluralize(self.reads, "read");
                 let mut checked = format!("{increments} and {reads} matched the committed rows");
-                if let surplus @ 1.. = self.counters.values().map(Counter::surplus).sum::<i128>() {
-                    checked += &format!(
-                        ", which gained {surplus} more from repeated increments or other writers"
-                    );
+                if self.counters.values().any(Counter::has_surplus) {
+                    checked += ", which also grew through repeated increments or other writers";
                 }
                 Verdict::holds_except(checked, self.unchecked, "statement")
             }
