@@ -249,7 +249,7 @@ impl Observer for StandbyObserver {
                 }
             }
             Observation::Committed { shard, changes, .. } => {
-                self.on_changes(meta.at, shard, changes)
+                self.on_changes(meta.at, shard, changes);
             }
             Observation::Other(SqlEvent::Acknowledged(trace)) => self.on_acknowledged(trace),
             Observation::Other(SqlEvent::Completed(outcome))
