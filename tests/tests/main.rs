@@ -24,6 +24,7 @@ mod sql_data;
 mod sql_placement;
 mod sql_prepared;
 mod sql_workloads;
+mod verdicts;
 
 use std::fs;
 use std::path::Path;
