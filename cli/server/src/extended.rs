@@ -14,6 +14,7 @@ use pgwire::messages::extendedquery::{
 use pgwire::messages::response::EmptyQueryResponse;
 use shardlab_sql::gateway::PreparedStatement;
 use shardlab_sql::limits::MAX_SESSION_OBJECTS;
+use shardlab_sql::memory::MemoryBudget;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::value::Type;
@@ -28,6 +29,8 @@ pub(crate) struct Portal {
     fields: Vec<Field>,
     reply: Option<Reply>,
     rows_sent: usize,
+    /// The memory of the rows in `reply` while the client has yet to fetch some of them.
+    suspended_bytes: u64,
 }
 
 impl Connection<'_> {
@@ -105,6 +108,7 @@ impl Connection<'_> {
             fields: result_fields(&prepared, &request.result_column_format_codes)?,
             reply: None,
             rows_sent: 0,
+            suspended_bytes: 0,
         };
         let name = request.portal_name.unwrap_or_default();
         if !name.is_empty() && self.portals.contains_key(&name) {
@@ -166,18 +170,38 @@ impl Connection<'_> {
             none => none
                 .insert(self.run_statement(statement, &portal.text, /* is_batched */ true).await?),
         };
+        if portal.rows_sent == 0 && reply.rows.len() >= max_rows {
+            portal.suspended_bytes = self.charge_suspended(reply)?;
+        }
         let remaining = &reply.rows[portal.rows_sent..];
         let rows = &remaining[..max_rows.min(remaining.len())];
         portal.rows_sent += rows.len();
         self.send_rows(rows, &portal.fields).await?;
         if rows.len() == max_rows {
             self.send(&PortalSuspended::new());
-        } else if matches!(statement, Statement::Query(_)) {
+            return Ok(());
+        }
+        if matches!(statement, Statement::Query(_)) {
             self.send_tag(&format!("SELECT {}", rows.len()));
         } else {
             self.send_tag(&reply.command_tag);
         }
+        // A finished portal stays until its transaction ends, but no longer needs its rows.
+        reply.rows = Vec::new();
+        (portal.rows_sent, portal.suspended_bytes) = (0, 0);
         Ok(())
+    }
+
+    /// Returns the memory of a result that is about to be suspended, or fails if it does not fit.
+    ///
+    /// A suspended portal keeps its whole result, and a client can suspend any number of them. They
+    /// therefore share one budget, of the size that a single statement gets.
+    fn charge_suspended(&self, reply: &Reply) -> SqlResult<u64> {
+        let budget = MemoryBudget::new(self.cluster().memory_limit());
+        let other_portals = self.portals.values().map(|portal| portal.suspended_bytes).sum();
+        budget.charge(other_portals)?;
+        budget.charge_rows(&reply.rows)?;
+        Ok(budget.used() - other_portals)
     }
 }
 

@@ -81,7 +81,7 @@ impl MemoryBudget {
     }
 
     /// Charges rows one by one, so that measuring them stops as soon as the budget is spent.
-    pub(crate) fn charge_rows(&self, rows: &[Row]) -> SqlResult<()> {
+    pub fn charge_rows(&self, rows: &[Row]) -> SqlResult<()> {
         rows.iter().try_for_each(|row| self.charge(row_bytes(row)))
     }
 

@@ -44,3 +44,23 @@ fn temporary_tables_are_dropped_after_other_transactions_end() {
     assert_eq!(other.run("create temp table scratch (n int)"), "CREATE TABLE, idle");
     server.stop();
 }
+
+#[test]
+fn suspended_portals_share_one_memory_budget() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    // The result is charged 200 MB, but is cheap to compute, because its rows share one value.
+    let large = "select s from (select '' s union all \
+                 select repeat('x', 1000000) from generate_series(1, 200)) q order by s";
+    client.run("begin");
+    client.send(&frame("P", format!("\0{large}\0\0\0").as_bytes()));
+    let mut fetch_one_row = |portal: &str| {
+        let bind = frame("B", format!("{portal}\0\0\0\0\0\0\0\0").as_bytes());
+        let execute = frame("E", format!("{portal}\0\0\0\0\x01").as_bytes());
+        client.exchange(&[bind, execute, frame("S", &[])].concat())
+    };
+    assert!(fetch_one_row("a").ends_with("suspended, in block"));
+    assert!(fetch_one_row("b").ends_with("suspended, in block"));
+    assert_eq!(fetch_one_row("c"), "53200, failed");
+    server.stop();
+}

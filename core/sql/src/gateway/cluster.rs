@@ -63,6 +63,12 @@ impl Cluster {
         )
     }
 
+    /// The number of bytes that one statement may hold on one node.
+    #[must_use]
+    pub fn memory_limit(&self) -> u64 {
+        self.gateway.settings.memory_limit
+    }
+
     /// Changes `Settings::memory_limit` for later statements, and returns the previous limit.
     pub fn set_memory_limit(&mut self, bytes: u64) -> u64 {
         core::mem::replace(&mut self.gateway.settings.memory_limit, bytes)
