@@ -18,7 +18,8 @@ pub fn identifiers<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String 
     join(names, ", ", |name| identifier(name.as_ref()))
 }
 
-/// A string literal for the simulated database. Files and servers need `postgres_literal`.
+/// A string literal in standard SQL, which every target reads alike as long as `text` has no
+/// backslash or unprintable character. Other text needs the function for the target's dialect.
 #[must_use]
 pub fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))

@@ -7,6 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql::quote_literal;
 use shardlab_sql::schema_import::Definitions;
 use shardlab_sql::schema_import::draft::ColumnDraft;
 use shardlab_sql::schema_import::lexer::TokenKind;
@@ -151,7 +152,7 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
     };
     let default = draft.default.as_ref().map(|tokens| match &tokens[..] {
         // MySQL allows double quotes around strings.
-        [text] if text.kind == TokenKind::QuotedIdent => quote::literal(&text.text),
+        [text] if text.kind == TokenKind::QuotedIdent => quote_literal(&text.text),
         _ => definitions.translate_default(tokens),
     });
     let default = binary_default(draft).or(default).and_then(|it| portable_default(it, kind));

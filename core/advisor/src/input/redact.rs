@@ -5,13 +5,13 @@ use super::sampler::Sampler;
 use super::scanner::{Class, Syntax, scan};
 use super::statistics::quantiles;
 use super::template::{expects_sequence, rewrite};
-use crate::export::quote;
 use crate::model::{ColumnStats, Input, Table, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use core::mem::take;
 use shardlab_sql::parse::LiteralContext;
+use shardlab_sql::quote_literal;
 
 const MAX_TRANSACTIONS: usize = 500;
 /// Counts calls and their arguments.
@@ -174,11 +174,11 @@ fn replace_literals(sql: &mut String, replace: Replace<'_>) {
         let replacement = match token.class {
             Class::Text if expects_sequence(&sql[..token.start]) => None,
             Class::Text | Class::Unterminated => {
-                Some(quote::literal(&replace(&token.value(Syntax::Postgres))))
+                Some(quote_literal(&replace(&token.value(Syntax::Postgres))))
             }
             Class::Number if context.keeps_number() => None,
             Class::Number => Some(replace(token.text))
-                .map(|it| if it.parse::<f64>().is_ok() { it } else { quote::literal(&it) }),
+                .map(|it| if it.parse::<f64>().is_ok() { it } else { quote_literal(&it) }),
             _ => None,
         };
         context.advance(token.text);

@@ -1,13 +1,13 @@
 //! Separates a statement into a template and its values, and joins them again.
 
 use super::scanner::{Class, Scanner, Syntax, Token, scan};
-use crate::export::quote;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Write;
 use shardlab_sql::parse::LiteralContext;
+use shardlab_sql::quote_literal;
 
 pub(super) const TIME_UNITS: [&str; 9] =
     ["epoch", "year", "quarter", "month", "week", "day", "hour", "minute", "second"];
@@ -129,7 +129,7 @@ impl Builder {
             (Class::Text, _) if self.context.previous() == "as" || expects_sequence(&self.sql) => {
                 return None;
             }
-            (Class::Text, _) => Slot::Literal(quote::literal(&token.value(self.syntax))),
+            (Class::Text, _) => Slot::Literal(quote_literal(&token.value(self.syntax))),
             (Class::Number, _) if !self.context.keeps_number() => Slot::Literal(token.text.into()),
             (Class::Parameter, _) => Slot::Placeholder(token.text.into()),
             (Class::Unterminated, _) => anonymous(),

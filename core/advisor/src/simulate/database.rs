@@ -5,12 +5,12 @@
 use super::definitions::{Indexes, UsedNames, identifiers, vendor_hash};
 use super::scope::Scope;
 use super::{Dataset, comma_separated, describe_failure};
-use crate::export::{migrated_schema, quote};
+use crate::export::migrated_schema;
 use crate::model::{Cell, Column, Design, Placement, Schema, Table, TableDesign, Target};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
-use shardlab_sql::quote_identifier;
 use shardlab_sql::{Cluster, Settings};
+use shardlab_sql::{quote_identifier, quote_literal};
 
 /// Rows per statement and node. Stops joins that explode on generated values.
 const WORK_LIMIT: u64 = 50_000;
@@ -213,7 +213,7 @@ pub(super) fn insert_head(table: &Table) -> (String, Vec<usize>) {
 
 pub(super) fn insert_rows(table: &Table, rows: &[Vec<Cell>]) -> String {
     let (head, columns) = insert_head(table);
-    let literal = |cell: &Cell| cell.as_deref().map_or_else(|| "null".into(), quote::literal);
+    let literal = |cell: &Cell| cell.as_deref().map_or_else(|| "null".into(), quote_literal);
     let tuple =
         |row: &Vec<Cell>| Vec::from_iter(columns.iter().map(|it| literal(&row[*it]))).join(",");
     format!("{head} values ({})", Vec::from_iter(rows.iter().map(tuple)).join("),("))

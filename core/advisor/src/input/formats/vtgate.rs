@@ -1,7 +1,6 @@
 //! The tab-separated query log of Vitess's VTGate.
 
 use super::{Contents, Detected, Format, quantity, starts_with_date};
-use crate::export::quote;
 use crate::input::Result;
 use crate::input::recorder::Event;
 use crate::input::scanner::{Syntax, unescape};
@@ -12,6 +11,7 @@ use alloc::string::String;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use serde_json::Value;
+use shardlab_sql::quote_literal;
 
 struct VtGateLog {
     lines: u64,
@@ -35,7 +35,7 @@ fn bindings(json: &str) -> Bindings {
     let literal = |variable: &Value| match &variable["value"] {
         _ if variable["type"] == "NULL_TYPE" => Some("NULL".into()),
         // The log has only the length of a tuple.
-        Value::String(text) if variable["type"] != "TUPLE" => Some(quote::literal(text)),
+        Value::String(text) if variable["type"] != "TUPLE" => Some(quote_literal(text)),
         Value::Number(number) => Some(number.to_string()),
         _ => None,
     };
