@@ -85,6 +85,19 @@ impl PropertyMonitor {
         self.holds_now && true_since > self.last_fault + limit
     }
 
+    /// Whether the predicate is late only because it was first observed after its deadline. It may
+    /// have held all along.
+    #[must_use]
+    pub fn is_first_sample_late(&self) -> bool {
+        self.is_late() && self.first_false.is_none()
+    }
+
+    /// Whether the predicate has been observed at all.
+    #[must_use]
+    pub fn has_samples(&self) -> bool {
+        self.has_samples
+    }
+
     /// The verdict, if already decided. Always `Some` once the run has ended.
     #[must_use]
     pub fn decision(&self, ended: Option<TracePosition>) -> Option<Decision> {

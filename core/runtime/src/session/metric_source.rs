@@ -108,9 +108,39 @@ impl MetricSource<'_> {
         };
         let client_reason =
             || client::metrics::vacuous_reason(keyword, &per_cluster.iter().map(|m| &m.client));
-        let client_reason =
-            if indexes.iter().any(has_lab_clients) { None } else { client_reason() };
+        // An overdue operation has not completed, but already counts against availability.
+        let has_overdue_samples =
+            |index: &usize| keyword == "available" && self.overdue_op_count(*index) > 0;
+        let has_other_samples =
+            indexes.iter().any(|index| has_lab_clients(index) || has_overdue_samples(index));
+        let client_reason = if has_other_samples { None } else { client_reason() };
         client_reason.or_else(lab_reason).or_else(key_reason)
+    }
+
+    /// Whether the metric's value only stands in for a missing measurement. A count without samples
+    /// really is zero, whereas a latency or a ratio without samples is unknown.
+    pub(super) fn is_placeholder(&self, name: &MetricName) -> bool {
+        self.vacuous_reason(name).is_some()
+            && self.evaluate(name).is_none_or(|number| number.unit != DisplayUnit::Count)
+    }
+
+    /// For a latency of all clusters, a cluster that is missing from it because all its operations
+    /// failed or are overdue.
+    pub(super) fn cluster_without_answers(&self, name: &MetricName) -> Option<&str> {
+        let is_latency = matches!(name.keyword.as_str(), "latency" | "p50" | "p99" | "p999");
+        if !is_latency || name.subject.is_some() {
+            return None;
+        }
+        self.scenario.cluster_names().enumerate().find_map(|(index, cluster)| {
+            let of_cluster = |keyword: &str| MetricName {
+                keyword: keyword.into(),
+                subject: Some(cluster.into()),
+            };
+            let failed = self.evaluate(&of_cluster("failed")).map_or(0, |count| count.millionths);
+            let was_asked = failed > 0 || self.overdue_op_count(index) > 0;
+            let has_no_answers = self.vacuous_reason(&of_cluster(&name.keyword)).is_some();
+            (was_asked && has_no_answers).then_some(cluster)
+        })
     }
 
     /// The metric's value; `None` if it is undefined for its subject.

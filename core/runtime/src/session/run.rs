@@ -187,16 +187,6 @@ impl Run {
             run.world.config(NodeId(first_node as u32)).map(|config| config.new_monitor())
         };
         run.monitors = (0..scenario.cluster_names().count()).map(new_monitor).collect();
-        let (metrics, monitors, nodes, world) =
-            (&run.metrics, &run.monitors[..], &run.nodes, &run.world);
-        run.expectation_checker.observe_initial(MetricSource {
-            metrics,
-            monitors,
-            nodes,
-            world,
-            scenario,
-            now: Time::ZERO,
-        });
         run
     }
 
@@ -237,10 +227,11 @@ impl Run {
     /// ended.
     pub fn step(&mut self, script: &Script, out: &mut Vec<Event<Process>>) -> bool {
         let first_new_event = out.len();
-        if self.next_event_time(script).is_none() || self.is_at_limit() {
+        let Some(next_at) = self.next_event_time(script).filter(|_| !self.is_at_limit()) else {
             self.finish(script);
             return false;
-        }
+        };
+        self.check_expectations_until(script, next_at);
         if !self.deferred_requests.is_empty() {
             self.step_preparation(out);
             self.observe_events(script, out, first_new_event);
@@ -447,6 +438,7 @@ impl Run {
             let at_limit = self.is_at_limit();
             let end = if at_limit { self.now() } else { script.end.max(self.now()) };
             if !at_limit {
+                self.check_expectations_until(script, end);
                 // Nothing is due before the end, so nothing is skipped.
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
@@ -519,7 +511,8 @@ impl Run {
         if matches!(event.kind, SimEventKind::Fault(Fault::Partitioned { .. } | Fault::Healed)) {
             self.observe_partition_change(event);
         }
-        let metrics_changed = self.metrics.revision() != revision_before;
+        let metrics_changed = self.metrics.revision() != revision_before
+            || self.expectation_checker.needs_event(event.seq);
         // Fast path: most messages and timers affect no expectation or trigger.
         let is_routine_io = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
         if !is_routine_io || violated || metrics_changed || !script.triggers.is_empty() {
@@ -610,6 +603,20 @@ impl Run {
             MetricSource { metrics, monitors, nodes, world, scenario: &script.scenario, now },
             seq,
         );
+    }
+
+    /// Lets the expectations see the time that passes before the next event, which is at `until`.
+    #[inline]
+    fn check_expectations_until(&mut self, script: &Script, until: Time) {
+        if self.expectation_checker.follows_metrics() {
+            let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
+            let (world, now) = (&self.world, self.world.now());
+            self.expectation_checker.observe_gap(
+                MetricSource { metrics, monitors, nodes, world, scenario: &script.scenario, now },
+                until,
+                world.next_event_seq().saturating_sub(1),
+            );
+        }
     }
 
     /// The delayed triggers and the indexes of all triggers fired so far.

@@ -183,6 +183,7 @@ impl Startup {
                 out,
             );
         }
+        run.expectation_checker.begin_at(run.world.next_event_seq().saturating_sub(1));
         execute_initial_statements(run, script, out);
     }
 }

@@ -34,6 +34,21 @@ struct IssuedCommand<'s> {
     goal: Option<CommandGoal>,
 }
 
+/// Whether the command is a fault that a scenario would use to show fault tolerance.
+fn is_disruptive(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Crash(_)
+            | Command::Pause(_)
+            | Command::Wipe(_)
+            | Command::Corrupt(_)
+            | Command::Partition { .. }
+            | Command::Link { .. }
+            | Command::Intercept { .. }
+            | Command::Mutate { .. }
+    )
+}
+
 impl Session {
     /// Empty until the run has ended.
     #[must_use]
@@ -41,7 +56,7 @@ impl Session {
         let mut warnings = Vec::new();
         if self.is_complete() {
             self.warn_no_ops(&mut warnings);
-            self.warn_unfired_crashes(&mut warnings);
+            self.warn_unexecuted_faults(&mut warnings);
             self.warn_rejected(&mut warnings);
             self.warn_incomplete(&mut warnings);
             self.warn_unit_mismatches(&mut warnings);
@@ -73,7 +88,21 @@ impl Session {
             let mut parts = expectation.text.split([' ', '.']).rev();
             let is_share = |token: &str| token.ends_with('%') || token.ends_with("ppm");
             let bound = match expected {
-                Expected::Metric(_) => continue,
+                Expected::Metric(other) => {
+                    let unit = |name| source.evaluate(name).map(|number| number.unit);
+                    if let (Some(left), Some(right)) = (unit(metric), unit(other))
+                        && (left == DisplayUnit::Time) != (right == DisplayUnit::Time)
+                    {
+                        let (left, right) = (&metric.keyword, &other.keyword);
+                        let message = format!(
+                            "only one of `{left}` and `{right}` is a duration, so comparing them \
+                             is meaningless"
+                        );
+                        let line = self.line_of(expectation.span);
+                        push_warning(warnings, (expectation.span, line), message);
+                    }
+                    continue;
+                }
                 Expected::Number(bound) | Expected::Range(_, bound) => *bound,
             };
             let measured = source.evaluate(metric);
@@ -149,20 +178,31 @@ impl Session {
         }
     }
 
-    /// A crash that never happened would make the run look fault tolerant.
-    fn warn_unfired_crashes(&self, warnings: &mut Vec<Diagnostic>) {
-        for (index, statement) in (0..).zip(&self.script.scenario.statements) {
-            if let (When::On { event, .. }, Command::Crash(_)) =
-                (&statement.when, &statement.command)
-                && !self.timeline.frontier().has_fired(&self.script, index)
-                && group_misuse_warning(&self.script.scenario, statement).is_none()
+    /// A fault that never happened would make the run look fault tolerant.
+    fn warn_unexecuted_faults(&self, warnings: &mut Vec<Diagnostic>) {
+        let (scenario, run) = (&self.script.scenario, self.timeline.frontier());
+        let nemeses = self.nemesis_lines();
+        let statements = scenario.statements.iter().zip(run.execution_counts(&self.script));
+        for (index, (statement, (executions, _))) in (0..).zip(statements) {
+            if executions > 0
+                || !is_disruptive(&statement.command)
+                || nemeses.contains(&statement.line)
+                || group_misuse_warning(scenario, statement).is_some()
             {
-                warn(
-                    warnings,
-                    statement,
-                    format!("statement never ran: no matching `{event}` event occurred"),
-                );
+                continue;
             }
+            let reason = match &statement.when {
+                When::On { event, .. } if !run.has_fired(&self.script, index) => {
+                    format!("no matching `{event}` event occurred")
+                }
+                When::On { .. } => String::from("the run ended during its delay"),
+                // A static check covers times after the planned end, and a truncated run says so.
+                When::At(at) if *at <= self.script.end && run.truncation.is_none() => {
+                    String::from("the run was stopped earlier")
+                }
+                _ => continue,
+            };
+            warn(warnings, statement, format!("statement never ran: {reason}"));
         }
     }
 

@@ -51,7 +51,7 @@ fn warns_on_statement_without_effect() {
         ("at 1s edit n1 -> c9 term 7", Some("or the message has no such field")),
         ("every 1s drop n1 -> c9", Some("no message was in flight")),
         ("when n2 crashed  drop n1 -> c9", Some("no message was in flight")),
-        ("when n3 crashed  drop n1 -> c9", None),
+        ("when n3 crashed  drop n1 -> c9", Some("never ran: no matching `crashed` event")),
         ("at 3s crash n2", Some("already down")),
         ("at 3s pause n2", Some("was not running")),
         ("at 1s resume n1", Some("was not paused")),

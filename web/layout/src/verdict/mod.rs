@@ -67,8 +67,8 @@ impl Check<'_> {
             (Status::Undefined, _) => {
                 return format!("“{}” cannot be checked in this scenario.", self.text);
             }
-            (Status::Untested, _) => self.claim().prefix("the run did not test whether"),
-            (Status::Undecided, _) => self.claim().prefix("it is still open whether"),
+            (Status::Untested, _) => self.timed_claim().prefix("the run did not test whether"),
+            (Status::Undecided, _) => self.timed_claim().prefix("it is still open whether"),
             (_, None) => self.invariant_result(),
             (Status::AsExpected, Some(condition)) => self.metric_result(condition),
             (Status::Failed, Some(condition)) => {
@@ -89,6 +89,15 @@ impl Check<'_> {
             None => Clause::invariant(&self.operand, true, ""),
             Some(Condition { other: Some(_), .. }) => Clause::new(format!("“{}” holds", self.text)),
             Some(condition) => Clause::metric(&self.operand, &self.bound(condition)),
+        }
+    }
+
+    /// The claim with its deadline, which may be the only part that the run left open.
+    fn timed_claim(&self) -> Clause {
+        let quotes_text = matches!(self.condition, Some(Condition { other: Some(_), .. }));
+        match self.deadline() {
+            Some(deadline) if !quotes_text => self.claim().suffix(&format!(" within {deadline}")),
+            _ => self.claim(),
         }
     }
 

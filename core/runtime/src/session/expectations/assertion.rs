@@ -1,0 +1,224 @@
+//! Evaluates an assertion on one state of a run, without its temporal operator or negation.
+
+use crate::lab::metrics::ClusterMetrics;
+use crate::lab::{ErasedCheckInput, InvariantRef};
+use crate::scenario::{Assertion, Comparison, Expected, MetricName, Scenario};
+use crate::session::metric_source::{MetricSource, Number};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// A cluster that has not exercised an invariant.
+pub(super) struct VacuousCluster {
+    pub(super) index: usize,
+    pub(super) reason: String,
+}
+
+/// An expectation's invariant, looked up once in the registry.
+#[derive(Clone, Debug)]
+pub(super) struct ResolvedInvariant {
+    pub(super) invariant: InvariantRef,
+    /// The targeted clusters that define the invariant.
+    pub(super) cluster_ids: Vec<usize>,
+}
+
+impl ResolvedInvariant {
+    /// Returns `None` for a metric assertion.
+    pub(super) fn new(scenario: &Scenario, assertion: &Assertion) -> Option<Self> {
+        let Assertion::Invariant(keyword, subject) = assertion else { return None };
+        let names = scenario.cluster_names().enumerate();
+        let targets =
+            names.filter(|(_, name)| subject.as_deref().is_none_or(|subject| subject == *name));
+        let supporting =
+            targets.map(|(index, _)| index).filter(|index| scenario.has_invariant(*index, keyword));
+        Some(Self {
+            invariant: scenario.labs.invariant(keyword)?,
+            cluster_ids: supporting.collect(),
+        })
+    }
+
+    /// The state to check in each targeted cluster. `source.monitors` holds each cluster's
+    /// lab-specific invariant state, and is unrelated to the temporal monitors.
+    pub(super) fn inputs<'s>(
+        &self,
+        source: &MetricSource<'s>,
+    ) -> impl Iterator<Item = ErasedCheckInput<'s>> {
+        let (monitors, metrics, scenario) = (source.monitors, source.metrics, source.scenario);
+        self.cluster_ids.iter().filter_map(move |index| {
+            let replicas =
+                scenario.clusters.get(*index).map_or(1, |spec| spec.common.replicas as usize);
+            let monitor = monitors.get(*index)?.as_ref()?;
+            let (metrics, now) = (metrics.clusters().get(*index)?, source.now);
+            let (world, nodes, cluster_index) = (source.world, source.nodes, *index);
+            Some(ErasedCheckInput { monitor, metrics, world, nodes, cluster_index, replicas, now })
+        })
+    }
+
+    /// Whether the invariant holds so far; `None` if no cluster defines it.
+    pub(super) fn holds(&self, source: &MetricSource<'_>) -> Option<bool> {
+        let mut inputs = self.inputs(source).peekable();
+        inputs.peek()?;
+        Some(inputs.all(|cluster| self.invariant.holds(&cluster)))
+    }
+
+    /// The first cluster that has not exercised the invariant.
+    pub(super) fn first_vacuous_cluster(
+        &self,
+        source: &MetricSource<'_>,
+    ) -> Option<VacuousCluster> {
+        let invariant = &self.invariant;
+        let applies_nowhere = !self.inputs(source).any(|input| invariant.is_applicable(&input));
+        let inputs = self.cluster_ids.iter().zip(self.inputs(source));
+        let mut relevant =
+            inputs.filter(|(_, input)| applies_nowhere || invariant.is_applicable(input));
+        relevant.find_map(|(index, input)| {
+            let reason = invariant.vacuous_reason(&input)?;
+            let detail = invariant.vacuous_detail(&input);
+            let reason = detail.map_or(reason.into(), |detail| format!("{reason} ({detail})"));
+            Some(VacuousCluster { index: *index, reason })
+        })
+    }
+
+    pub(super) fn describe(&self, source: &MetricSource<'_>) -> String {
+        let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
+        match inputs.is_empty() {
+            true => String::from("undefined"),
+            false => self.invariant.describe(&inputs, source.nodes),
+        }
+    }
+
+    pub(super) fn evidence(&self, source: &MetricSource<'_>) -> Vec<u32> {
+        let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
+        self.invariant.evidence(&inputs)
+    }
+}
+
+/// Whether a value equal to the bound satisfies the comparison.
+fn is_inclusive(comparison: Comparison) -> bool {
+    match comparison {
+        Comparison::AtMost | Comparison::Equal | Comparison::AtLeast | Comparison::InRange => true,
+        Comparison::Less | Comparison::NotEqual | Comparison::Greater => false,
+    }
+}
+
+/// Evaluates an assertion on the current state. `None` if its subject or metric is undefined.
+pub(super) fn evaluate(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    resolved: Option<&ResolvedInvariant>,
+) -> Option<bool> {
+    match assertion {
+        Assertion::Invariant(..) => resolved?.holds(source),
+        Assertion::Metric { metric, comparison, expected } => {
+            let number = source.evaluate(metric)?.millionths;
+            let compare_with = |other: i64| match comparison {
+                Comparison::Less => number < other,
+                Comparison::AtMost => number <= other,
+                Comparison::Equal => number == other,
+                Comparison::NotEqual => number != other,
+                Comparison::AtLeast => number >= other,
+                Comparison::Greater => number > other,
+                // Always paired with `Expected::Range`, which is handled below.
+                Comparison::InRange => false,
+            };
+            Some(match expected {
+                Expected::Number(other) => compare_with(*other),
+                Expected::Metric(other) => compare_with(source.evaluate(other)?.millionths),
+                Expected::Range(low, high) => (*low..=*high).contains(&number),
+            })
+        }
+    }
+}
+
+/// The reason a metric assertion is vacuous, if either operand has no samples.
+pub(super) fn metric_vacuous_reason(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+) -> Option<&'static str> {
+    operands(assertion).find_map(|metric| source.vacuous_reason(metric))
+}
+
+/// The metrics that an assertion compares. An invariant has none.
+pub(super) fn operands(assertion: &Assertion) -> impl Iterator<Item = &MetricName> {
+    let operands = match assertion {
+        Assertion::Invariant(..) => [None, None],
+        Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
+            [Some(metric), Some(other)]
+        }
+        Assertion::Metric { metric, .. } => [Some(metric), None],
+    };
+    operands.into_iter().flatten()
+}
+
+fn subject_metrics<'s>(
+    source: &MetricSource<'s>,
+    subject: Option<&str>,
+) -> impl Iterator<Item = &'s ClusterMetrics> {
+    let named = source.scenario.cluster_names().zip(source.metrics.clusters());
+    named
+        .filter(move |(cluster, _)| subject.is_none_or(|name| *cluster == name))
+        .map(|(_, metrics)| metrics)
+}
+
+pub(super) fn format_measurement(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    resolved: Option<&ResolvedInvariant>,
+) -> String {
+    match assertion {
+        Assertion::Metric { metric, comparison, expected } => {
+            let value = source.evaluate(metric);
+            // Rounding can make a value look equal to the bound. If an equal value would give the
+            // opposite result, print enough digits to tell them apart.
+            let format_against_bound = |number: Option<Number>, bound: Option<i64>| {
+                let bound = bound.filter(|_| {
+                    evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison))
+                });
+                let format_number = |number: Number| match bound {
+                    Some(bound) => number.format_distinct_from(bound),
+                    None => number.format(),
+                };
+                number.map_or_else(|| String::from("undefined"), format_number)
+            };
+            match expected {
+                Expected::Metric(other) => {
+                    let other = source.evaluate(other);
+                    let millionths =
+                        |number: Option<Number>| number.map(|number| number.millionths);
+                    format!(
+                        "{} vs {}",
+                        format_against_bound(value, millionths(other)),
+                        format_against_bound(other, millionths(value))
+                    )
+                }
+                Expected::Number(other) => format_against_bound(value, Some(*other)),
+                Expected::Range(low, high) => {
+                    let below = value.is_some_and(|value| value.millionths < *low);
+                    format_against_bound(value, Some(if below { *low } else { *high }))
+                }
+            }
+        }
+        Assertion::Invariant(..) => {
+            resolved.map_or_else(|| String::from("undefined"), |resolved| resolved.describe(source))
+        }
+    }
+}
+
+/// Sequence numbers of the events that best support the verdict.
+pub(super) fn evidence(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    resolved: Option<&ResolvedInvariant>,
+) -> Vec<u32> {
+    let metric = match assertion {
+        Assertion::Invariant(..) => {
+            return resolved.map_or_else(Vec::new, |resolved| resolved.evidence(source));
+        }
+        Assertion::Metric { metric, .. } => metric,
+    };
+    let inputs = subject_metrics(source, metric.subject.as_deref());
+    let mut events: Vec<u32> =
+        inputs.flat_map(|metrics| metrics.evidence(&metric.keyword)).collect();
+    events.sort();
+    events
+}

@@ -1,0 +1,282 @@
+//! Turns what was observed of one expectation into its verdict.
+//!
+//! The temporal monitor's decision is only the first step. An assertion that is undefined fails,
+//! and one for which the run offers no evidence is untested. Negation changes neither, because
+//! `expect not` would otherwise pass whenever nothing was measured.
+
+use super::assertion::{self, ResolvedInvariant, VacuousCluster};
+use super::undecided_reason;
+use crate::lab::Registry;
+use crate::scenario::{self, Assertion, Comparison, Expectation};
+use crate::session::metric_source::MetricSource;
+use crate::session::run::Truncation;
+use crate::session::view_model::{Verdict, VerdictBasis};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_check::{Decision, PropertyMonitor, TemporalOperator};
+
+/// Everything that is known about one expectation.
+pub(super) struct VerdictInput<'a> {
+    pub(super) source: &'a MetricSource<'a>,
+    pub(super) expectation: &'a Expectation,
+    pub(super) resolved: Option<&'a ResolvedInvariant>,
+    pub(super) monitor: &'a PropertyMonitor,
+    /// The measurement at the first violation of an `always` expectation.
+    pub(super) first_violation: Option<&'a str>,
+    /// The sequence number at which the run ended; `None` if it is unfinished or truncated.
+    pub(super) end_seq: Option<u32>,
+    pub(super) truncated: Option<Truncation>,
+}
+
+/// An assertion's value in the latest state of the run.
+struct Reading {
+    /// `None` if the assertion has no value.
+    holds: Option<bool>,
+    /// The scenario has no such metric, invariant or subject.
+    is_undefined: bool,
+    /// The reason why a compared metric has no samples.
+    no_samples_reason: Option<&'static str>,
+    measured: String,
+}
+
+impl VerdictInput<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let reading = self.reading();
+        let decision = self.decision(&reading);
+        let missing_evidence = self.missing_evidence(&reading, decision);
+        let cannot_pass =
+            missing_evidence.is_some() || (reading.is_undefined && self.end_seq.is_some());
+        let holds = match cannot_pass {
+            true => Some(false),
+            false => decision.map(|decision| decision.holds != self.expectation.negated),
+        };
+        let basis = match holds {
+            _ if reading.is_undefined => VerdictBasis::UnknownName,
+            _ if missing_evidence.is_some() => VerdictBasis::Vacuous,
+            None if self.truncated.is_some() => VerdictBasis::Truncated,
+            _ => VerdictBasis::Measured,
+        };
+        let special_reason = missing_evidence
+            .map(|problem| format!("{problem}. This does not count as a pass."))
+            .or_else(|| self.temporal_reason(&reading, decision?));
+        let has_short_reason = special_reason.is_none() && holds.is_some() && !reading.is_undefined;
+        let labs = self.source.scenario.labs;
+        Verdict {
+            text: self.expectation.text.clone(),
+            span: self.expectation.span,
+            negated: self.expectation.negated,
+            holds,
+            reason: special_reason.unwrap_or_else(|| self.plain_reason(&reading, holds)),
+            short_reason: has_short_reason.then(|| describe_assertion(labs, self.assertion())),
+            measured: String::from(self.earlier_violation(&reading).unwrap_or(&reading.measured)),
+            at: decision.map(|decision| decision.at),
+            evidence: self.evidence(decision),
+            basis,
+        }
+    }
+
+    fn assertion(&self) -> &Assertion {
+        &self.expectation.assertion
+    }
+
+    fn reading(&self) -> Reading {
+        let holds = assertion::evaluate(self.source, self.assertion(), self.resolved);
+        let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion());
+        // A subject may disappear, as a node does that leaves. `always` and `sometimes` can still
+        // be decided from the time in which it existed.
+        let is_decided_by_past = self.monitor.has_samples()
+            && matches!(
+                self.monitor.operator(),
+                TemporalOperator::Always | TemporalOperator::Sometimes
+            );
+        let measured = match (holds, no_samples_reason) {
+            (None, Some(_)) => String::from("no samples"),
+            _ => assertion::format_measurement(self.source, self.assertion(), self.resolved),
+        };
+        let is_undefined = holds.is_none() && no_samples_reason.is_none() && !is_decided_by_past;
+        Reading { holds, is_undefined, no_samples_reason, measured }
+    }
+
+    /// The result before negation, if it is already certain.
+    fn decision(&self, reading: &Reading) -> Option<Decision> {
+        let at = self.source.now;
+        match self.monitor.operator() {
+            TemporalOperator::AtEnd => {
+                self.end_seq.map(|seq| Decision { holds: reading.holds == Some(true), at, seq })
+            }
+            _ => self.monitor.decision(self.end_seq.map(|seq| (at, seq))),
+        }
+    }
+
+    /// Explains why a finished run neither confirms nor refutes the expectation.
+    fn missing_evidence(&self, reading: &Reading, decision: Option<Decision>) -> Option<String> {
+        let decision = decision.filter(|_| self.end_seq.is_some() && !reading.is_undefined)?;
+        if let Some(reason) = reading.no_samples_reason {
+            return Some(format!("The metric has no samples: {reason}"));
+        }
+        match (self.monitor.operator(), decision.holds) {
+            // The monitor of `sometimes` is only shown states that exercised the assertion.
+            (TemporalOperator::Sometimes, _) if self.monitor.has_samples() => None,
+            (TemporalOperator::Sometimes, _) | (_, true) => {
+                self.unexercised_invariant().or_else(|| self.unanswered_cluster())
+            }
+            (TemporalOperator::Eventually(Some(within)), false) => {
+                self.unobserved_deadline(within, &reading.measured)
+            }
+            // A violation in one cluster stands, even if another cluster was idle.
+            (_, false) => None,
+        }
+    }
+
+    fn unexercised_invariant(&self) -> Option<String> {
+        let resolved = self.resolved?;
+        let VacuousCluster { index, reason } = resolved.first_vacuous_cluster(self.source)?;
+        let in_cluster = match self.source.scenario.cluster(index) {
+            Some(spec) if resolved.cluster_ids.len() > 1 && !spec.name.is_empty() => {
+                format!(" in cluster {}", spec.name)
+            }
+            _ => String::new(),
+        };
+        Some(format!("The invariant was never exercised{in_cluster}: {reason}"))
+    }
+
+    /// The latency of several clusters is that of the worst, so an upper bound on it is unproven
+    /// while one of them has left all its operations unanswered.
+    fn unanswered_cluster(&self) -> Option<String> {
+        let Assertion::Metric { metric, comparison, .. } = self.assertion() else { return None };
+        if matches!(comparison, Comparison::Greater | Comparison::AtLeast) {
+            return None;
+        }
+        let name = self.source.cluster_without_answers(metric)?;
+        Some(format!("The metric has no samples in cluster {name}: no operation was answered"))
+    }
+
+    /// A deadline counts as missed only if the assertion was seen to be false too late.
+    fn unobserved_deadline(&self, within: Duration, measured: &str) -> Option<String> {
+        let deadline = format!("the deadline, {within} after {}", self.deadline_origin());
+        if self.monitor.is_first_sample_late() {
+            Some(format!("The metric had no samples yet at {deadline}"))
+        } else if self.source.now < self.monitor.last_fault() + within {
+            Some(format!("Measured {measured}, but the run ended before {deadline}"))
+        } else {
+            None
+        }
+    }
+
+    fn deadline_origin(&self) -> String {
+        match self.monitor.last_fault() {
+            Time::ZERO => String::from("the start"),
+            fault_at => format!("the last fault at {}", Duration(fault_at.0)),
+        }
+    }
+
+    /// The measurement at the first violation, if it says more than the current one. An invariant
+    /// that is still violated is described as it is now.
+    fn earlier_violation(&self, reading: &Reading) -> Option<&str> {
+        let is_informative = self.resolved.is_none() || reading.holds == Some(true);
+        self.first_violation.filter(|measured| is_informative && *measured != reading.measured)
+    }
+
+    /// The reason for a verdict that an earlier state decided, and that the current measurement
+    /// therefore does not explain.
+    fn temporal_reason(&self, reading: &Reading, decision: Decision) -> Option<String> {
+        let at = Duration(decision.at.0);
+        let past = match self.monitor.operator() {
+            TemporalOperator::Always => {
+                format!("Measured {} at {at}", self.earlier_violation(reading)?)
+            }
+            TemporalOperator::Sometimes if decision.holds && reading.holds != Some(true) => {
+                format!("Satisfied at {at}")
+            }
+            TemporalOperator::Eventually(Some(within))
+                if self.monitor.is_late() && !reading.is_undefined =>
+            {
+                let delay = decision.at.since(self.monitor.last_fault());
+                let origin = self.deadline_origin();
+                format!(
+                    "Satisfied only since {at}, {delay} after {origin}, and not within {within}"
+                )
+            }
+            _ => return None,
+        };
+        let description = keyword_description(self.source.scenario.labs, self.assertion());
+        Some(format!("{past}. Now {}: {description}.", reading.measured))
+    }
+
+    fn plain_reason(&self, reading: &Reading, holds: Option<bool>) -> String {
+        let (labs, assertion) = (self.source.scenario.labs, self.assertion());
+        let reason =
+            default_reason(labs, assertion, &reading.measured, holds, reading.is_undefined);
+        match self.truncated {
+            Some(truncated) if holds.is_none() => undecided_reason(&truncated, &reason),
+            _ => reason,
+        }
+    }
+
+    fn evidence(&self, decision: Option<Decision>) -> Vec<u32> {
+        let mut evidence = assertion::evidence(self.source, self.assertion(), self.resolved);
+        if evidence.is_empty() {
+            // Fall back to the deciding event, unless it was the end of the run that decided.
+            let deciding_seq = decision.map(|decision| decision.seq);
+            evidence.extend(deciding_seq.filter(|seq| Some(*seq) != self.end_seq));
+        }
+        evidence
+    }
+}
+
+fn keyword_description(labs: Registry, assertion: &Assertion) -> &'static str {
+    let matches = |(known, _): &(&str, &str)| *known == assertion_keyword(assertion);
+    let description = match assertion {
+        Assertion::Invariant(..) => scenario::keywords::invariants(labs).find(matches),
+        Assertion::Metric { .. } => scenario::keywords::metrics(labs).find(matches),
+    };
+    description.map_or("", |(_, description)| description)
+}
+
+fn assertion_keyword(assertion: &Assertion) -> &str {
+    match assertion {
+        Assertion::Invariant(invariant, _) => invariant,
+        Assertion::Metric { metric, .. } => &metric.keyword,
+    }
+}
+
+fn default_reason(
+    labs: Registry,
+    assertion: &Assertion,
+    measured: &str,
+    holds: Option<bool>,
+    is_undefined: bool,
+) -> String {
+    if is_undefined {
+        return match assertion_keyword(assertion) {
+            // These metrics measure a node's processing queue and utilization.
+            keyword @ ("queue" | "busy") => format!(
+                "`{keyword}` is undefined because processing takes no time. Set a cost, such as \
+                 `node message 50us`."
+            ),
+            "nic-queue" => String::from(
+                "`nic-queue` is undefined because no network card has a rate limit. Set one, \
+                 such as `node nic 10MB/s`.",
+            ),
+            invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
+                format!("No cluster of that name defines the invariant `{invariant}`.")
+            }
+            keyword => format!("`{keyword}` is undefined in this scenario."),
+        };
+    }
+    match holds {
+        None => format!("So far {measured}: {}.", keyword_description(labs, assertion)),
+        Some(_) if matches!(assertion, Assertion::Invariant(..)) => {
+            format!("Measured: {measured}. {}", describe_assertion(labs, assertion))
+        }
+        Some(_) => format!("Measured {measured}: {}", describe_assertion(labs, assertion)),
+    }
+}
+
+/// The description that follows the measurement in a verdict's reason.
+fn describe_assertion(labs: Registry, assertion: &Assertion) -> String {
+    let prefix = if matches!(assertion, Assertion::Invariant(..)) { "Invariant: " } else { "" };
+    format!("{prefix}{}.", keyword_description(labs, assertion))
+}
