@@ -8,6 +8,12 @@ use shardlab_raft::host::GroupId;
 pub struct AppliedIndexes(BTreeMap<GroupId, Index>);
 
 impl AppliedIndexes {
+    /// The highest index that any replica of the group has applied.
+    #[must_use]
+    pub fn highest(&self, group: GroupId) -> Index {
+        self.0.get(&group).copied().unwrap_or_default()
+    }
+
     /// Returns true for the first replica to apply `index`.
     pub fn advance(&mut self, group: GroupId, index: Index) -> bool {
         let highest = self.0.entry(group).or_default();

@@ -21,7 +21,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Limit on each client's records. Unfinished attempts are never evicted.
+/// Beyond this many records of a client, finished attempts are evicted once later ones supersede them.
 const MAX_TRACKED_ATTEMPTS: usize = 32;
 
 #[derive(Clone, Debug, Default)]
@@ -71,6 +71,23 @@ impl TransferRecord {
         participants.iter().all(|shard| self.applied_shards.contains(shard))
     }
 
+    /// Whether a shard cannot lose this transfer without losing one of the `later` ones, which would
+    /// violate the same invariants. A log loses its newest records first, so it suffices to remember
+    /// each shard's latest transfers.
+    fn is_superseded_by<'r>(&self, later: &(impl Iterator<Item = &'r Self> + Clone)) -> bool {
+        let is_acked = |record: &Self| record.reported_committed == Some(true);
+        let spans_shards = |record: &Self| {
+            record.applied_shards.iter().any(|shard| Some(shard) != record.applied_shards.first())
+        };
+        self.applied_shards.iter().all(|shard| {
+            later.clone().any(|other| {
+                other.applied_shards.contains(shard)
+                    && (is_acked(other) || !is_acked(self))
+                    && (spans_shards(other) || !spans_shards(self))
+            })
+        })
+    }
+
     /// Whether the client was told of a commit, which every participant has since performed.
     fn is_confirmed(&self, ledger: &GlobalLedger<'_>) -> bool {
         self.reported_committed == Some(true) && self.is_applied_everywhere(ledger)
@@ -114,13 +131,17 @@ impl AtomicityChecker {
         let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
         let index = existing.unwrap_or_else(|| {
             // A forced commit is judged only at the end of the run.
-            let is_finished = |(attempt, record): &(u32, TransferRecord)| {
-                !record.is_forced && !ledger.is_in_flight(AttemptId { attempt: *attempt, ..txn })
+            let is_evictable = |index: &usize| {
+                let (attempt, record) = &attempts[*index];
+                let later = attempts.range(index + 1..).map(|(_, record)| record);
+                !record.is_forced
+                    && !ledger.is_in_flight(AttemptId { attempt: *attempt, ..txn })
+                    && record.is_superseded_by(&later)
             };
-            if attempts.len() >= MAX_TRACKED_ATTEMPTS
-                && let Some(finished_index) = attempts.iter().position(is_finished)
-            {
-                attempts.remove(finished_index);
+            // The newest records stay, because events about them may still arrive.
+            let old_count = (attempts.len() + 1).saturating_sub(MAX_TRACKED_ATTEMPTS);
+            if let Some(evicted_index) = (0..old_count).find(is_evictable) {
+                attempts.remove(evicted_index);
             }
             attempts.push_back((txn.attempt, TransferRecord::default()));
             attempts.len() - 1

@@ -1,8 +1,8 @@
-//! Black-box audit checker, which uses only the order of client-visible events and no timestamps.
+//! Checks what each audit saw. The checker uses the order of events and no timestamps.
 //!
 //! An audit is a read-only transaction that sums the account balances on all shards.
 //!
-//! An audit is *fractured* if it saw part of a transfer, or if it and the previous audit each saw a
+//! An audit is *fractured* if it saw part of a transfer, or if it and another audit each saw a
 //! write that the other missed. The sum alone does not reveal every partial transfer: an audit that
 //! sees the debit of one payment of 5 and the credit of another still finds the right total. Shards
 //! therefore also report a sum in which each transfer has a weight of its own
@@ -10,17 +10,22 @@
 //!
 //! An audit is *stale* if a shard lacks a transfer that had been acknowledged when the audit began,
 //! or reports fewer writes than clients had observed by then.
+//!
+//! Whether the audits suffice for a verdict is decided in `audit_coverage.rs`.
 
+use super::audit_coverage::AuditCoverage;
 use super::auditors::AuditResult;
 use super::display::audit_name;
 use super::invariants::FirstViolation;
-use super::message::{BankEvent, BankEventKind, TransferOutcome};
-use super::settings::BankSettings;
+use super::ledger::GlobalLedger;
+use super::message::{AttemptId, BankEvent, BankEventKind, Transfer, TransferOutcome};
 use super::snapshot::record_attempt;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::cow_log::CowLog;
+use shardlab_runtime::lab::EventMeta;
 
 /// What clients knew at some moment, and what an audit that begins then must therefore see.
 /// Per-shard vectors are ordered by shard index.
@@ -30,10 +35,14 @@ struct Knowledge {
     min_writes: Vec<u64>,
     /// For each shard: each client's latest attempt there that was acknowledged as committed.
     acked_attempts: Vec<BTreeMap<u32, u32>>,
-    /// Number of transfers acknowledged as committed.
-    commit_count: u64,
-    /// Number of times that a disk has lost data.
-    disk_loss_count: u64,
+    /// Acknowledged sagas with credits still to come. A client's later transfers can overtake these
+    /// credits, so the counters above do not reveal that one is missing.
+    unfinished_sagas: Vec<Rc<Transfer>>,
+}
+
+fn has_unapplied_step(transfer: &Transfer, ledger: &GlobalLedger<'_>) -> bool {
+    let applied_legs = ledger.applied_saga_legs(transfer.txn, &transfer.legs);
+    applied_legs.is_some_and(|count| count < transfer.legs.len())
 }
 
 impl Knowledge {
@@ -48,6 +57,20 @@ impl Knowledge {
     }
 }
 
+/// The number of writes that a completed audit saw on each shard.
+#[derive(Clone, Debug)]
+struct AuditView {
+    audit: AttemptId,
+    write_counts: Vec<u64>,
+    /// Each shard's highest count in this view and all earlier ones.
+    max_write_counts: Vec<u64>,
+}
+
+/// Whether `counts` includes a write that `other_counts` lacks.
+fn is_ahead(counts: &[u64], other_counts: &[u64]) -> bool {
+    counts.iter().zip(other_counts).any(|(count, other_count)| count > other_count)
+}
+
 /// Checks each completed audit of one bank.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AuditChecker {
@@ -56,12 +79,12 @@ pub(super) struct AuditChecker {
     known: Knowledge,
     /// For each client's latest bank transfer: each shard's index and its `min_writes` then.
     min_writes_at_transfer_start: BTreeMap<u32, Vec<(usize, u64)>>,
+    latest_transfers: BTreeMap<u32, Rc<Transfer>>,
     /// For each auditing client: `known` when its current audit began.
     known_at_audit_start: BTreeMap<u32, Knowledge>,
-    previous_audit: Option<Rc<AuditResult>>,
-    /// The highest `commit_count` and `disk_loss_count` at the start of a completed audit.
-    audited_commits: u64,
-    audited_disk_losses: u64,
+    /// What each audit saw, in order of completion.
+    views: CowLog<AuditView>,
+    pub(super) coverage: AuditCoverage,
     has_applied_write: bool,
     /// Number of audits that ended after some shard had applied a write. No other can be fractured.
     pub(super) audits_after_write: u64,
@@ -74,14 +97,20 @@ pub(super) struct AuditChecker {
 }
 
 impl AuditChecker {
-    /// `seq` is the event's trace index.
-    pub(super) fn observe(&mut self, seq: u32, event: &BankEvent, settings: &BankSettings) {
+    pub(super) fn observe(
+        &mut self,
+        meta: EventMeta,
+        event: &BankEvent,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        let settings = ledger.settings;
         self.acked_commits.resize(settings.shards.len(), 0);
         self.known.min_writes.resize(settings.shards.len(), 0);
         self.known.acked_attempts.resize(settings.shards.len(), BTreeMap::new());
         let client = event.txn.client;
         match &event.kind {
             BankEventKind::Requested(transfer) => {
+                self.latest_transfers.insert(client, transfer.clone());
                 let participants = settings.shards_of(&transfer.legs);
                 let indexes = (0..self.known.min_writes.len())
                     .filter(|index| participants.contains(&settings.shards[*index]));
@@ -90,9 +119,21 @@ impl AuditChecker {
                     indexes.map(|index| (index, self.known.min_writes[index])).collect(),
                 );
             }
-            BankEventKind::Applied { .. } => self.has_applied_write = true,
+            BankEventKind::Applied { .. } => {
+                self.has_applied_write = true;
+                // A transfer can commit without its client ever being told.
+                let is_acked = self.known.acked_attempts.iter().any(|attempts| {
+                    attempts.get(&client).is_some_and(|acked| *acked >= event.txn.attempt)
+                });
+                if !is_acked {
+                    self.coverage.record_commit(meta);
+                }
+            }
             BankEventKind::Completed(TransferOutcome::Committed, _) => {
-                self.known.commit_count += 1;
+                self.coverage.record_commit(meta);
+                let sagas = &mut self.known.unfinished_sagas;
+                sagas.extend(self.latest_transfers.remove(&client));
+                sagas.retain(|transfer| has_unapplied_step(transfer, ledger));
                 for &(index, writes_at_start) in
                     self.min_writes_at_transfer_start.get(&client).into_iter().flatten()
                 {
@@ -106,31 +147,51 @@ impl AuditChecker {
                 }
             }
             BankEventKind::AuditStarted => {
+                self.coverage.record_start(client, meta);
                 self.known_at_audit_start.insert(client, self.known.clone());
             }
-            BankEventKind::AuditFailed => self.failed_audits += 1,
+            BankEventKind::AuditFailed => {
+                self.coverage.record_failure(client);
+                self.failed_audits += 1;
+            }
             BankEventKind::AuditCompleted(audit) => {
-                self.check_audit(seq, event, audit, settings.initial_total);
+                self.coverage.record_completion(client);
+                self.check_audit(meta.seq, event, audit, ledger);
             }
             _ => {}
         }
     }
 
-    pub(super) fn record_disk_loss(&mut self) {
-        self.known.disk_loss_count += 1;
+    /// Records what `audit` saw, and returns an earlier audit that saw transfers in another order.
+    fn record_view(&mut self, audit: AttemptId, result: &AuditResult) -> Option<AttemptId> {
+        let write_counts: Vec<u64> =
+            result.subtotals.iter().map(|subtotal| subtotal.write_count).collect();
+        // The search can stop once no remaining view has a write that this audit lacks.
+        let conflicting = self
+            .views
+            .iter_from(0)
+            .rev()
+            .take_while(|view| is_ahead(&view.max_write_counts, &write_counts))
+            .find(|view| {
+                is_ahead(&view.write_counts, &write_counts)
+                    && is_ahead(&write_counts, &view.write_counts)
+            })
+            .map(|view| view.audit);
+        let earlier_counts = self.views.last().map_or(&write_counts, |view| &view.max_write_counts);
+        let max_write_counts =
+            write_counts.iter().zip(earlier_counts).map(|(new, old)| *new.max(old)).collect();
+        self.views.push(AuditView { audit, write_counts, max_write_counts });
+        conflicting
     }
 
-    /// Whether a disk has lost data since the start of the last completed audit.
-    pub(super) fn has_unaudited_disk_loss(&self) -> bool {
-        self.known.disk_loss_count > self.audited_disk_losses
-    }
-
-    /// The number of commits acknowledged since the start of the last completed audit.
-    pub(super) fn unaudited_commits(&self) -> u64 {
-        self.known.commit_count - self.audited_commits
-    }
-
-    fn check_audit(&mut self, seq: u32, event: &BankEvent, audit: &Rc<AuditResult>, total: i64) {
+    fn check_audit(
+        &mut self,
+        seq: u32,
+        event: &BankEvent,
+        audit: &AuditResult,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        let total = ledger.settings.initial_total;
         let (name, sum) = (audit_name(event.txn), audit.sum());
         if sum != total {
             self.fractured_audit
@@ -141,20 +202,16 @@ impl AuditChecker {
             let description = format!("{name} saw parts of transfers whose amounts cancel out");
             self.fractured_audit.get_or_insert((seq, description));
         }
-        let is_ahead = |one: &AuditResult, other: &AuditResult| {
-            one.subtotals
-                .iter()
-                .zip(&other.subtotals)
-                .any(|(one, other)| one.write_count > other.write_count)
-        };
-        let previous_audit = self.previous_audit.replace(audit.clone());
-        if previous_audit.is_some_and(|last| is_ahead(&last, audit) && is_ahead(audit, &last)) {
+        if let Some(other) = self.record_view(event.txn, audit) {
             let description =
-                format!("{name} and the previous audit saw transfers in different orders");
+                format!("{name} and {} saw transfers in different orders", audit_name(other));
             self.fractured_audit.get_or_insert((seq, description));
         }
         let at_start = self.known_at_audit_start.remove(&event.txn.client).unwrap_or_default();
-        if at_start.is_missed_by(audit) {
+        // The audit cannot have seen a step that has not run even now.
+        let has_missed_step =
+            at_start.unfinished_sagas.iter().any(|transfer| has_unapplied_step(transfer, ledger));
+        if has_missed_step || at_start.is_missed_by(audit) {
             let description =
                 format!("{name} missed a transfer that committed before the audit began");
             self.stale_audit.get_or_insert((seq, description));
@@ -165,7 +222,5 @@ impl AuditChecker {
         let saw_write = audit.subtotals.iter().any(|subtotal| subtotal.write_count > 0);
         self.audits_after_write += u64::from(self.has_applied_write || saw_write);
         self.audits_after_commit += u64::from(at_start.min_writes.iter().any(|writes| *writes > 0));
-        self.audited_commits = self.audited_commits.max(at_start.commit_count);
-        self.audited_disk_losses = self.audited_disk_losses.max(at_start.disk_loss_count);
     }
 }

@@ -65,13 +65,15 @@ impl BankNode {
             [debit, credit] if debit.account == SHARED_ACCOUNT => (-debit.delta, credit),
             _ => return,
         };
-        if debit > available {
-            self.respond(from, txn, TransferOutcome::InsufficientFunds, ctx);
-            return self.emit(
-                txn,
-                BankEventKind::Rejected(TransferOutcome::InsufficientFunds),
-                ctx,
-            );
+        // The payee's account is missing only if this shard has lost its disk.
+        let refusal = if self.state.accounts.contains_key(&credit.account) {
+            (debit > available).then_some(TransferOutcome::InsufficientFunds)
+        } else {
+            Some(TransferOutcome::AccountMissing)
+        };
+        if let Some(reason) = refusal {
+            self.respond(from, txn, reason, ctx);
+            return self.emit(txn, BankEventKind::Rejected(reason), ctx);
         }
         self.log_forced(WalRecord::Withdrawn(transfer.clone()), ctx);
         self.respond(from, txn, TransferOutcome::Committed, ctx);

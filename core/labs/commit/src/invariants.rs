@@ -116,9 +116,10 @@ impl Invariant<Process> for BankInvariant {
     fn vacuous_reason(self, input: BankCheckInput<'_>) -> Option<&'static str> {
         let monitor = input.monitor;
         match self {
-            Self::TotalConserved | Self::NoOverdraft => {
+            Self::TotalConserved => {
                 (monitor.shard_commit_count == 0).then_some("no money was moved")
             }
+            Self::NoOverdraft => (!monitor.has_applied_payment).then_some("no money was moved"),
             Self::Atomic => (!monitor.atomicity.has_cross_shard_commit)
                 .then_some("no shard committed a transfer that spans shards"),
             Self::TruthfulResponses if monitor.response_count == 0 => {
@@ -141,10 +142,7 @@ impl Invariant<Process> for BankInvariant {
             Self::FreshAudits if monitor.audits.audits_after_commit == 0 => {
                 Some("no audit began after a commit")
             }
-            Self::ConsistentAudits | Self::FreshAudits => monitor
-                .audits
-                .has_unaudited_disk_loss()
-                .then_some("no audit has run since a shard's disk lost data"),
+            Self::ConsistentAudits | Self::FreshAudits => monitor.audits.coverage.gap(input.now),
             Self::Serializable if monitor.has_shared_account => {
                 Some("serializability does not apply to an account split into shares")
             }
@@ -168,6 +166,14 @@ impl Invariant<Process> for BankInvariant {
         let sum = |counter: fn(&BankMonitor) -> u64| {
             clusters.iter().map(|it| counter(it.monitor)).sum::<u64>()
         };
+        let relies_on_final_state = clusters.iter().any(|input| {
+            let coverage = &input.monitor.audits.coverage;
+            coverage.unaudited_commit().is_some() && coverage.gap(input.now).is_none()
+        });
+        let audits_checked = |count: u64| {
+            let final_state = if relies_on_final_state { " and the final state" } else { "" };
+            format!("{}{final_state}", pluralize(count, "audit"))
+        };
         let checked = match self {
             Self::TotalConserved => {
                 let totals = clusters.iter().filter_map(|input| input.monitor.initial_totals);
@@ -183,11 +189,9 @@ impl Invariant<Process> for BankInvariant {
                 format!("{} acquired", pluralize(sum(|monitor| monitor.prepare_count), "lock"))
             }
             Self::ConsistentAudits => {
-                pluralize(sum(|monitor| monitor.audits.audits_after_write), "audit")
+                audits_checked(sum(|monitor| monitor.audits.audits_after_write))
             }
-            Self::FreshAudits => {
-                pluralize(sum(|monitor| monitor.audits.audits_after_commit), "audit")
-            }
+            Self::FreshAudits => audits_checked(sum(|monitor| monitor.audits.audits_after_commit)),
             Self::Serializable => {
                 let transfers = sum(|monitor| monitor.serializability.completed_transfers);
                 let audits = sum(|monitor| monitor.audits.audits_after_write);
@@ -202,10 +206,7 @@ impl Invariant<Process> for BankInvariant {
             Self::TruthfulResponses => {
                 &[unfinished, (sum(|monitor| monitor.unanswered_count), "unanswered request")]
             }
-            Self::ConsistentAudits | Self::FreshAudits => &[
-                failed_audits,
-                (sum(|monitor| monitor.audits.unaudited_commits()), "later commit"),
-            ],
+            Self::ConsistentAudits | Self::FreshAudits => &[failed_audits],
             Self::Serializable => &[unfinished, failed_audits],
         };
         let gaps = gaps.iter().filter(|(count, _)| *count > 0);

@@ -128,7 +128,7 @@ pub const INVARIANTS: &[KeywordDoc] = &[
     ),
     (
         "consistent-audits",
-        "every audit sees only whole transfers, and agrees with the previous audit on their order",
+        "every audit sees only whole transfers, and agrees with all other audits on their order",
     ),
     ("fresh-audits", "every audit sees the transfers that were committed before it began"),
     ("serializable-transfers", "transfers and audits are equivalent to some serial execution"),

@@ -28,6 +28,7 @@ extern crate alloc;
 
 mod atomicity_checker;
 mod audit_checker;
+mod audit_coverage;
 pub mod auditors;
 pub mod bugs;
 pub mod build;

@@ -8,8 +8,9 @@ use super::atomicity_checker::AtomicityChecker;
 use super::audit_checker::AuditChecker;
 use super::display::txn_name;
 use super::invariants::FirstViolation;
-use super::ledger::{GlobalLedger, NodeState};
-use super::message::{BankEvent, BankEventKind, Leg, TransferOutcome};
+use super::ledger::GlobalLedger;
+use super::machine::ProcessConfig;
+use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use super::serializability::SerializabilityChecker;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -37,6 +38,9 @@ pub struct BankMonitor {
     pub(super) imbalance_event: u32,
     /// Acquisition time of the oldest lock on a running shard.
     pub(super) oldest_lock_since: Option<Time>,
+    /// When each shard's current locks were first seen. The time that a shard itself records is of no
+    /// use here, because its clock may drift.
+    locked_since: BTreeMap<(NodeId, AttemptId), Time>,
     /// Set at the end: a shard that is down or has no leader holds a lock.
     pub(super) has_lock_on_down_shard: bool,
     /// A lock, which may have been orphaned, vanished with the data on a shard's disk.
@@ -45,6 +49,8 @@ pub struct BankMonitor {
     pub(super) last_event: u32,
     pub(super) prepare_count: u64,
     pub(super) shard_commit_count: u64,
+    /// Some shard has applied a payment. A migration, in contrast, changes no balance.
+    pub(super) has_applied_payment: bool,
     pub(super) response_count: u64,
     /// Attempts whose client gave up without learning the outcome.
     pub(super) unanswered_count: u64,
@@ -78,7 +84,7 @@ impl BankMonitor {
     }
 
     fn track_event(&mut self, meta: EventMeta, event: &BankEvent, ledger: &GlobalLedger<'_>) {
-        self.audits.observe(meta.seq, event, ledger.settings);
+        self.audits.observe(meta, event, ledger);
         if let BankEventKind::BecameLeader(_) = event.kind {
             // If disks have lied about syncing, the new leader may lack committed entries.
             self.atomicity.recheck_all(meta.seq, ledger);
@@ -89,7 +95,10 @@ impl BankMonitor {
         self.atomicity.observe(meta.seq, ledger.settings.group_address(meta.node), event, ledger);
         match event.kind {
             BankEventKind::Prepared => self.prepare_count += 1,
-            BankEventKind::Applied { .. } => self.shard_commit_count += 1,
+            BankEventKind::Applied { .. } => {
+                self.shard_commit_count += 1;
+                self.has_applied_payment |= !event.txn.is_migration();
+            }
             BankEventKind::Completed(TransferOutcome::Unknown, _) => self.unanswered_count += 1,
             BankEventKind::Completed(..) => self.response_count += 1,
             _ => {}
@@ -144,6 +153,35 @@ impl BankMonitor {
         }
     }
 
+    fn update_lock_ages(&mut self, now: Time, ledger: &GlobalLedger<'_>) {
+        let previous = core::mem::take(&mut self.locked_since);
+        self.oldest_lock_since = None;
+        for node in &ledger.nodes {
+            for txn in node.state.prepared.keys() {
+                let since = previous.get(&(node.address, *txn)).copied().unwrap_or(now);
+                self.locked_since.insert((node.address, *txn), since);
+                if node.running_on.is_some() {
+                    self.oldest_lock_since = Time::earlier(self.oldest_lock_since, Some(since));
+                }
+            }
+        }
+    }
+
+    /// Checks the final state in place of the audit that background auditors no longer start.
+    fn check_final_state(&mut self, cluster: &ClusterView<'_, Process>, ledger: &GlobalLedger<'_>) {
+        let settings = ledger.settings;
+        let mut shards = ledger.nodes.iter().filter(|node| settings.shards.contains(&node.address));
+        let coverage = &mut self.audits.coverage;
+        coverage.has_background_auditors = matches!(
+            cluster.config(settings.client_node),
+            Some(ProcessConfig::Clients(config)) if config.auditors > 0
+        );
+        coverage.is_final_state_correct = shards.all(|shard| shard.running_on.is_some())
+            && self.imbalance == Totals::default()
+            && self.atomicity.partial_commit.is_none()
+            && self.atomicity.false_response.is_none();
+    }
+
     fn update_totals(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
         // "Eventual" totals are those that result once all transfers in flight have finished.
         let (money, accounts) = (ledger.eventual_total(), ledger.eventual_account_count());
@@ -180,26 +218,18 @@ impl Monitor<Process> for BankMonitor {
             }
             Observation::Fault(fault) => {
                 self.atomicity.recheck_all(meta.seq, ledger);
-                let settings = ledger.settings;
-                if matches!(fault, Fault::Wiped | Fault::UnsyncedWritesLost { .. })
-                    && settings.shards.contains(&settings.group_address(meta.node))
-                {
-                    self.audits.record_disk_loss();
+                if matches!(
+                    fault,
+                    Fault::Wiped | Fault::Corrupted | Fault::UnsyncedWritesLost { .. }
+                ) {
+                    self.audits.coverage.record_disk_loss(meta);
                     self.has_lost_lock |= self.atomicity.has_lost_prepare();
                 }
             }
             Observation::WriteCompleted | Observation::Client(_) => {}
         }
         self.update_totals(meta.seq, ledger);
-        let oldest_lock = |node_state: &NodeState<'_>| {
-            let since =
-                node_state.state.prepared.values().map(|prepared| prepared.prepared_at).min()?;
-            // Convert to simulated time from the clock of `running_on`, which is the node itself
-            // or, for a replicated shard, its leader.
-            let age = cluster.clock(node_state.running_on?).since(since);
-            Some(Time(meta.at.0.saturating_sub(age.0)))
-        };
-        self.oldest_lock_since = ledger.nodes.iter().filter_map(oldest_lock).min();
+        self.update_lock_ages(meta.at, ledger);
         self.last_event = meta.seq;
         MonitorResult {
             violated: self.violation_count() > violations_before,
@@ -210,6 +240,7 @@ impl Monitor<Process> for BankMonitor {
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
         let Some(ledger) = &GlobalLedger::from_cluster(cluster) else { return };
         self.atomicity.finish(self.last_event, ledger);
+        self.check_final_state(cluster, ledger);
         self.has_lock_on_down_shard = ledger
             .nodes
             .iter()

@@ -7,6 +7,7 @@
 mod atomicity;
 mod checkers;
 mod final_state;
+mod locks;
 mod snapshots;
 
 use self::checkers::DualOwnership;
@@ -35,7 +36,7 @@ pub enum ShardInvariant {
     /// A transaction, which in this lab writes a primary and a secondary key as in Percolator,
     /// writes both at one timestamp or neither.
     TxnAtomicity,
-    /// At the end every lock was committed or rolled back.
+    /// At the end every lock was committed or rolled back, unless its transaction is in flight.
     LocksReleased,
 }
 
@@ -87,6 +88,11 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
     ))
 }
 
+fn lock_violation(input: CheckerInput<'_>) -> Option<String> {
+    // A skipped log entry may have released the lock.
+    input.monitor.locks.violation(input.now).filter(|_| !input.monitor.has_skipped_entries)
+}
+
 /// What a reader of a `settled` verdict should know besides the number of migrations.
 fn settled_caveats(input: &CheckerInput<'_>) -> Vec<String> {
     let (state, config) = (&input.monitor.final_state, input.metrics.latest_config());
@@ -97,6 +103,19 @@ fn settled_caveats(input: &CheckerInput<'_>) -> Vec<String> {
         .map(|command| format!("\"{}\" was never executed", controller_command(command)))
         .chain(down_groups.map(|group| format!("{} is down", group_name(*group))))
         .collect()
+}
+
+fn describe_released_locks(clusters: &[CheckerInput<'_>]) -> String {
+    let acquired: u64 = clusters.iter().map(|input| input.metrics.locks.acquired).sum();
+    let held: usize = clusters.iter().map(|input| input.monitor.locks.held_count()).sum();
+    let has_abandoned =
+        clusters.iter().any(|input| input.monitor.locks.has_abandoned_lock(input.now));
+    let acquired = pluralize(acquired, "lock");
+    match held {
+        0 => format!("{acquired} acquired, all released"),
+        _ if has_abandoned => format!("{acquired} acquired, {held} still held"),
+        _ => format!("{acquired} acquired, all released except {held} still in flight"),
+    }
 }
 
 impl Invariant<Process> for ShardInvariant {
@@ -121,7 +140,7 @@ impl Invariant<Process> for ShardInvariant {
             Self::Settled => convergence_failure(input).is_none(),
             Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
             Self::TxnAtomicity => input.monitor.atomicity.violation.is_none(),
-            Self::LocksReleased => input.metrics.locks.outstanding.is_empty(),
+            Self::LocksReleased => lock_violation(input).is_none(),
         }
     }
 
@@ -130,6 +149,12 @@ impl Invariant<Process> for ShardInvariant {
         let (monitor, metrics) = (input.monitor, input.metrics);
         if !self.holds(input) {
             return None;
+        }
+        if monitor.has_skipped_entries {
+            return Some(
+                "a group carried on after losing committed log entries, and the entries that \
+                 replaced them could not be checked",
+            );
         }
         match self {
             Self::OneOwner if metrics.migrations.is_empty() => {
@@ -166,7 +191,12 @@ impl Invariant<Process> for ShardInvariant {
             Self::TxnAtomicity => monitor
                 .has_lost_keys
                 .then_some("keys were lost with a disk, and may have been half of a transaction"),
-            Self::LocksReleased => (metrics.locks.acquired == 0).then_some("no key was locked"),
+            Self::LocksReleased if metrics.locks.acquired == 0 => Some("no key was locked"),
+            Self::LocksReleased if monitor.locks.has_abandoned_lock(input.now) => {
+                Some("the run ended before an abandoned lock could expire and be resolved")
+            }
+            Self::LocksReleased => (metrics.locks.acquired == monitor.locks.held_count() as u64)
+                .then_some("no lock was released"),
         }
     }
 
@@ -239,19 +269,10 @@ impl Invariant<Process> for ShardInvariant {
                     }
                 }
             }
-            Self::LocksReleased => match clusters
-                .iter()
-                .find_map(|input| input.metrics.locks.outstanding.first())
-            {
-                Some(lock) => {
-                    format!("the lock on {} was neither committed nor rolled back", lock.key.text())
-                }
-                None => {
-                    let locks: u64 =
-                        clusters.iter().map(|input| input.metrics.locks.acquired).sum();
-                    format!("{} acquired, all released", pluralize(locks, "lock"))
-                }
-            },
+            Self::LocksReleased => {
+                let violation = clusters.iter().find_map(|input| lock_violation(*input));
+                violation.unwrap_or_else(|| describe_released_locks(clusters))
+            }
         }
     }
 

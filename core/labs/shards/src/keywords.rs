@@ -206,7 +206,11 @@ pub const INVARIANTS: &[KeywordDoc] = &[
         "a two-key transaction writes both keys at one timestamp or neither, and no snapshot \
          sees only one",
     ),
-    ("unlocked", "at the end, every lock has been committed or rolled back"),
+    (
+        "unlocked",
+        "at the end, every lock has been committed or rolled back, unless its transaction is still \
+         in flight",
+    ),
 ];
 
 /// The `expect` line to suggest when a scenario has none.

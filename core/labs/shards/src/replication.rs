@@ -3,7 +3,8 @@
 //! The ledger treats a Raft group as one holder and learns only from trace events. That is not
 //! enough once a disk is lost. For example, if n3 is down during a write and the disks of n1 and n2
 //! are then wiped, the group still has a replica, but not the write. Copies are therefore counted
-//! on the disks. The disk of a crashed node still counts.
+//! on the disks. The disk of a crashed node still keeps a write from being lost, but it does not
+//! count as a running replica.
 
 use super::configuration::CONTROLLER;
 use super::data::ShardData;
@@ -15,9 +16,9 @@ use shardlab_raft::host::GroupId;
 use shardlab_raft::{App, Durable, EntryData, Index, Log};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
-use shardlab_storage::{Key, Version};
+use shardlab_storage::{Item, Key, Value, Version};
 
-/// The number of live keys whose acknowledged version no group stores on enough disks.
+/// The number of live keys whose acknowledged version no group stores on enough running nodes.
 pub(super) fn under_replicated(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
@@ -38,11 +39,11 @@ pub(super) fn under_replicated(
     Some(ledger.live_versions().filter(lacks_copies).count() as u64)
 }
 
-/// The persistent state of each data replica, without its corrupt records.
+/// The persistent state of each running data replica, without its corrupt records.
 fn disks_by_group(cluster: ClusterView<'_, Process>) -> BTreeMap<GroupId, Vec<Durable<ShardsApp>>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let replicas =
-        cluster.nodes().filter_map(|node| cluster.durable(node)).flat_map(|it| &it.groups);
+    let running = cluster.nodes().filter(|node| cluster.machine(*node).is_some());
+    let replicas = running.filter_map(|node| cluster.durable(node)).flat_map(|disk| &disk.groups);
     for (group, storage) in replicas.filter(|(group, _)| **group != CONTROLLER) {
         groups.entry(*group).or_default().push(storage.disk.recover().durable);
     }
@@ -83,18 +84,51 @@ impl SurvivingLogs {
         self.data_groups().filter_map(newest_state).collect()
     }
 
-    /// The live keys whose acknowledged version no replica has.
-    pub(super) fn lost_keys(&self, ledger: &ReplicaLedger) -> Vec<Key> {
-        let states: Vec<_> = self.data_groups().flat_map(|group| self.states(group)).collect();
-        let is_lost = |(key, version): &(&Key, Version)| {
-            !states.iter().any(|state| stores(state, key, *version))
-        };
-        ledger.live_versions().filter(is_lost).map(|(key, _)| key.clone()).collect()
+    /// The last index of the group's most up-to-date log; zero if it has none.
+    pub(super) fn last_index(&self, group: GroupId) -> Index {
+        let last_entries = self.0.get(&group).into_iter().flatten().map(|disk| disk.log.last());
+        last_entries.max().map_or(Index(0), |entry| entry.index)
+    }
+
+    /// The state of every surviving replica of every data group.
+    pub(super) fn data_states(&self) -> Vec<Rc<ReplicaState>> {
+        self.data_groups().flat_map(|group| self.states(group)).collect()
     }
 
     fn data_groups(&self) -> impl Iterator<Item = GroupId> {
         self.0.keys().copied().filter(|group| *group != CONTROLLER)
     }
+}
+
+/// The live keys whose acknowledged version none of the `states` has.
+pub(super) fn lost_keys(states: &[Rc<ReplicaState>], ledger: &ReplicaLedger) -> Vec<Key> {
+    let is_lost =
+        |(key, version): &(&Key, Version)| !states.iter().any(|state| stores(state, key, *version));
+    ledger.live_versions().filter(is_lost).map(|(key, _)| key.clone()).collect()
+}
+
+/// An acknowledged delete that no replica has, so that the deleted value has come back.
+pub(super) struct LostDelete {
+    pub(super) tombstone: Item,
+    pub(super) old_value: Item,
+}
+
+pub(super) fn lost_deletes(states: &[Rc<ReplicaState>], ledger: &ReplicaLedger) -> Vec<LostDelete> {
+    let lost_delete = |item: &Item| {
+        let ack = ledger.latest_ack(&item.key).filter(|ack| ack.is_tombstone)?;
+        let is_lost = item.value != Value::Tombstone
+            && !states.iter().any(|state| stores(state, &item.key, ack.version));
+        is_lost.then(|| LostDelete {
+            tombstone: Item {
+                key: item.key.clone(),
+                version: ack.version,
+                value: Value::Tombstone,
+            },
+            old_value: item.clone(),
+        })
+    };
+    let shards = states.iter().flat_map(|state| shard_contents(state));
+    shards.flat_map(ShardData::items).filter_map(lost_delete).collect()
 }
 
 /// The shards that a replica serves or has yet to hand over.

@@ -181,7 +181,9 @@ fn verdict_says_what_was_not_checked() {
     let scenario = format!(
         "{AUDITED}\nat 1100ms pay 5 from 1 to 2\nat 1200ms partition c | n2\nat 1200ms audit"
     );
-    let measured =
-        assert_outcome("fresh-audits", &scenario.replace("end 3s", "end 9s"), Outcome::Held);
-    assert_eq!(measured, "1 audit; not checked: 1 failed audit, 1 later commit");
+    let scenario = scenario.replace("end 3s", "end 9s");
+    assert_outcome("fresh-audits", &scenario, Outcome::Untested);
+    let audited_again = format!("{scenario}\nat 7s heal\nat 8s audit");
+    let measured = assert_outcome("fresh-audits", &audited_again, Outcome::Held);
+    assert_eq!(measured, "2 audits; not checked: 1 failed audit");
 }

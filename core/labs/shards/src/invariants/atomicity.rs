@@ -21,6 +21,8 @@ type PrimaryCommit = (MvccTimestamp, u32);
 pub(super) struct AtomicityChecker {
     /// Each lock held on a secondary key, with its primary's commit once that has happened.
     secondaries: Vec<(Rc<TxnLock>, Option<PrimaryCommit>)>,
+    /// Locks that were lost after their primary had committed, until the monitor takes them.
+    pub(super) lost_writes: Vec<Rc<TxnLock>>,
     /// The first violation's message, and the trace sequence numbers of the commit and of the event
     /// that exposed it.
     pub(super) violation: Option<(Rc<str>, [u32; 2])>,
@@ -62,6 +64,7 @@ impl AtomicityChecker {
                      of {key} is lost"
                 );
                 self.violation.get_or_insert((message.into(), [commit_seq, commit_seq]));
+                self.lost_writes.push(lock.clone());
             }
         }
     }
@@ -115,6 +118,7 @@ impl AtomicityChecker {
                 if self.secondaries[index].0.key == *key =>
             {
                 if self.secondaries[index].1.is_some() {
+                    self.lost_writes.push(self.secondaries[index].0.clone());
                     self.check_missed_write(
                         &|secondary, _| secondary == key,
                         "the owning group lost",

@@ -5,18 +5,19 @@
 
 use super::atomicity::AtomicityChecker;
 use super::final_state::{FinalState, unexecuted_commands};
+use super::locks::LockChecker;
 use super::snapshots::SnapshotChecker;
 use crate::app::{ApplyResult, KvOutput};
-use crate::configuration::ShardId;
+use crate::configuration::{ConfigChange, ShardId};
 use crate::controller::ControllerCommand;
 use crate::message::ShardingEvent;
 use crate::metrics::ledger_id;
-use crate::replication::{SurvivingLogs, shard_contents};
-use crate::{Process, ShardEvent};
+use crate::replication::{LostDelete, SurvivingLogs, lost_deletes, lost_keys, shard_contents};
+use crate::{Config, Process, ReplicaState, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+use shardlab_base::{NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
@@ -24,6 +25,7 @@ use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Obse
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sim::Fault;
+use shardlab_storage::{Item, Version};
 
 /// Two groups that served one shard at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +47,7 @@ pub struct ShardCheckers {
     /// `None` without MVCC.
     pub(super) snapshot_checker: Option<SnapshotChecker>,
     pub(super) atomicity: AtomicityChecker,
+    pub(super) locks: LockChecker,
     /// The operator commands that controllers have received, by ID.
     commands: Rc<BTreeMap<u64, Rc<ControllerCommand>>>,
     /// Some disk has been wiped, has been corrupted or has lost acknowledged writes.
@@ -56,6 +59,11 @@ pub struct ShardCheckers {
     has_silent_loss: bool,
     /// Leaders elected since such a loss that have not yet written their first entry.
     new_leaders: BTreeSet<NodeId>,
+    /// Groups whose most up-to-date log has lost entries that were already applied.
+    truncated_groups: BTreeSet<GroupId>,
+    /// Such a group has carried on. Its new entries reuse indexes, so the checkers have taken them
+    /// for repetitions and skipped them.
+    pub(super) has_skipped_entries: bool,
     pub(super) has_lost_keys: bool,
     pub(super) final_state: FinalState,
 }
@@ -88,6 +96,9 @@ impl ShardCheckers {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
+        if let Some(Config::Server(config)) = cluster.config(node) {
+            self.locks.configure(config.lock_ttl, config.sharding.layout.round_trip);
+        }
         match fault {
             Fault::Started | Fault::Paused | Fault::Resumed => {
                 self.update_liveness(cluster, common);
@@ -118,12 +129,49 @@ impl ShardCheckers {
     /// After damage to a disk, marks as lost each key whose acknowledged version no replica has.
     fn drop_lost_keys(&mut self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         self.has_damaged_disk = true;
-        for key in SurvivingLogs::read(cluster).lost_keys(&common.ledger) {
+        let (logs, now) = (SurvivingLogs::read(cluster), cluster.now());
+        let states = logs.data_states();
+        for key in lost_keys(&states, &common.ledger) {
             for group in self.group_nodes.keys() {
-                common.ledger.drop_key(ledger_id(*group), &key, cluster.now());
+                common.ledger.drop_key(ledger_id(*group), &key, now);
             }
         }
+        for LostDelete { tombstone, old_value } in lost_deletes(&states, &common.ledger) {
+            // The ledger counts a delete as lost if a tombstone was stored and only older values
+            // remain. Which group holds them does not matter for that.
+            for holder in self.group_nodes.keys().copied().map(ledger_id) {
+                common.ledger.record_versioned_replica(holder, &tombstone, now);
+                common.ledger.drop_key(holder, &tombstone.key, now);
+            }
+            if let Some(group) = self.group_nodes.keys().next() {
+                common.ledger.record_replica(ledger_id(*group), &old_value, now);
+            }
+        }
+        self.check_pending_writes(&states);
+        self.record_lost_writes(now, common);
         self.has_lost_keys |= common.ledger.lost() > 0;
+        for group in self.group_nodes.keys() {
+            if logs.last_index(*group) < self.applied.highest(*group) {
+                self.truncated_groups.insert(*group);
+            }
+        }
+    }
+
+    fn check_pending_writes(&mut self, states: &[Rc<ReplicaState>]) {
+        self.atomicity.check_pending_writes(|lock| {
+            states.iter().any(|state| shard_contents(state).any(|data| data.has_write_of(lock)))
+        });
+    }
+
+    /// Tells the ledger of committed transactions whose secondary write was lost. Such a write never
+    /// got a version, so it is recorded as the key's next one, which no replica has.
+    fn record_lost_writes(&mut self, now: Time, common: &mut CommonMetrics) {
+        for lock in self.atomicity.lost_writes.drain(..) {
+            let previous = common.ledger.latest_ack(&lock.key).map_or(0, |ack| ack.version.0);
+            let (key, value) = (lock.key.clone(), lock.value.clone());
+            let item = Item { key, version: Version(previous + 1), value };
+            common.ledger.record_acked_write(&item, now, now);
+        }
     }
 
     /// Marks a group's keys as lost if none of its nodes still has the group's replica on disk.
@@ -144,7 +192,8 @@ impl ShardCheckers {
         }
     }
 
-    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, seq: u32) {
+    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
+        let seq = meta.seq;
         self.atomicity.on_applied(result, seq);
         match result {
             // The controller issued a new configuration, which groups adopt later.
@@ -176,6 +225,7 @@ impl ShardCheckers {
                 self.snapshot_checker.iter_mut().for_each(|it| it.check_read(read, seq));
             }
             ApplyResult::Service(KvOutput::TxnStep(step)) => {
+                self.locks.on_step(group, step, meta.at);
                 if let Some((snapshots, (item, at))) =
                     self.snapshot_checker.as_mut().zip(step.written())
                 {
@@ -193,8 +243,11 @@ impl ShardCheckers {
             }
             // In a migration, the target installs the shard and the source releases (deletes) its
             // copy. If the migration is aborted, the source keeps the shard.
-            ApplyResult::Installed(installed) if installed.starts_serving => {
-                self.start_serving(installed.chunk.shard, group, seq);
+            ApplyResult::Installed(installed) => {
+                self.locks.on_migration(group, installed.data.locks(), meta.at);
+                if installed.starts_serving {
+                    self.start_serving(installed.chunk.shard, group, seq);
+                }
             }
             ApplyResult::Released { outgoing, was_serving: true } => {
                 self.stop_serving(outgoing.shard, group);
@@ -238,6 +291,7 @@ impl Monitor<Process> for ShardCheckers {
                 index,
                 result,
             })) => {
+                self.has_skipped_entries |= self.truncated_groups.contains(group);
                 if !self.applied.advance(*group, *index) {
                     return MonitorResult::default();
                 }
@@ -249,18 +303,31 @@ impl Monitor<Process> for ShardCheckers {
                     )
                 };
                 let before = violations(self);
-                self.on_applied(*group, result, meta.seq);
-                MonitorResult { violated: before != violations(self), metrics_changed: false }
+                self.on_applied(*group, result, meta);
+                // A split divides the locks without an event that says where each has gone.
+                if let ApplyResult::Adopted(transition) = result
+                    && matches!(transition.configuration.reason, ConfigChange::Split { .. })
+                    && self.atomicity.unresolved_secondary_count() > 0
+                {
+                    self.check_pending_writes(&SurvivingLogs::read(cluster).data_states());
+                }
+                let metrics_changed = !self.atomicity.lost_writes.is_empty();
+                self.record_lost_writes(meta.at, common);
+                MonitorResult { violated: before != violations(self), metrics_changed }
             }
             Observation::Lab(ShardEvent::CommandReceived { id, command }) => {
                 Rc::make_mut(&mut self.commands).insert(*id, command.clone());
                 MonitorResult::default()
             }
             Observation::Lab(ShardEvent::Sharding(ShardingEvent::RoleChanged {
+                group,
                 role: Role::Leader,
                 ..
-            })) if self.has_silent_loss => {
-                self.new_leaders.insert(meta.node);
+            })) => {
+                self.locks.on_election(*group, meta.at);
+                if self.has_silent_loss {
+                    self.new_leaders.insert(meta.node);
+                }
                 MonitorResult::default()
             }
             Observation::WriteCompleted if self.new_leaders.contains(&meta.node) => {
@@ -281,14 +348,14 @@ impl Monitor<Process> for ShardCheckers {
         self.final_state.down_groups = down.map(|(group, _)| *group).collect();
         self.final_state.unexecuted_commands = unexecuted_commands(&self.commands, cluster, &logs);
         // Replaying the logs takes time, and shows nothing new if all that they lack is traced.
-        if self.has_damaged_disk || self.atomicity.unresolved_secondary_count() > 0 {
+        if self.has_damaged_disk || self.locks.held_count() > 0 {
             let states = logs.newest_states();
             let epochs = states.iter().map(|(group, state)| (*group, state.store.epoch()));
             self.final_state.stored_epochs = Some(epochs.collect());
-            self.atomicity.check_pending_writes(|lock| {
-                states
-                    .values()
-                    .any(|state| shard_contents(state).any(|data| data.has_write_of(lock)))
+            let states: Vec<Rc<ReplicaState>> = states.into_values().collect();
+            self.check_pending_writes(&states);
+            self.locks.mark_lost(|lock| {
+                states.iter().any(|state| shard_contents(state).any(|data| data.remembers(lock)))
             });
         }
     }
