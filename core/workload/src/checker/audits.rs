@@ -7,6 +7,10 @@
 //!
 //! For example, suppose that an audit passes at 0.5 s, a disk is wiped at 1 s, and all later audits
 //! time out. The first audit says nothing about the rows that are left, so it cannot make a pass.
+//!
+//! A `final-audit` need only hold once the traffic has stopped, and the end of the run stops it too.
+//! The exception is a request of several transactions, which the end may have cut in half. While
+//! such a request is open, a `final-audit` that fails on the final state proves nothing.
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;
@@ -14,7 +18,7 @@ use super::{EvidenceGap, Violation};
 use crate::driver::error_text;
 use crate::script::Row;
 use crate::{Outcome, TrafficEvent, Workload};
-use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
+use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
 use shardlab_sql::SqlResult;
 
@@ -27,6 +31,9 @@ struct Subject {
     commits: u64,
     /// A complete audit has passed, and nothing has changed since it began.
     is_audited: bool,
+    /// These templates passed their final audit and the next set-up has begun, so later changes do
+    /// not concern them.
+    is_closed: bool,
     /// The failure of the latest audit.
     failure: Option<EvidenceGap>,
     /// A discrepancy that need not be the database's fault.
@@ -48,6 +55,8 @@ pub(super) struct Audits {
     /// The current subject comes last.
     subjects: Vec<Subject>,
     setup_error: Option<Rc<str>>,
+    /// The clients with an open request that consists of several transactions.
+    clients_mid_request: BTreeSet<u32>,
     audit_start_seq: u32,
     /// The running audit is a final one, and nothing has changed since it began.
     is_audit_conclusive: bool,
@@ -67,10 +76,22 @@ impl Audits {
         foreign: &ForeignWrites,
     ) {
         match event {
+            TrafficEvent::SetupStarted => self.update_current(|subject| {
+                subject.is_closed = subject.is_audited && !subject.workload.is_built_in();
+            }),
             TrafficEvent::SetupFailed { error } => self.setup_error = Some(Rc::clone(error)),
             TrafficEvent::Started { workload, .. } => self.start(&workload.0),
+            TrafficEvent::Began { client, kind, .. } => {
+                let current = self.subjects.last();
+                if current.is_some_and(|subject| subject.workload.commits_in_parts(kind)) {
+                    self.clients_mid_request.insert(*client);
+                }
+            }
             TrafficEvent::Committing { txn, effects } => self.ledger.on_committing(*txn, effects),
-            TrafficEvent::Ended { txn, outcome, .. } => {
+            TrafficEvent::Ended { client, txn, outcome, .. } => {
+                if !matches!(outcome, Outcome::Retrying(_)) {
+                    self.clients_mid_request.remove(client);
+                }
                 self.ledger.on_ended(*txn, outcome);
                 self.update_current(|subject| {
                     subject.commits += u64::from(*outcome == Outcome::Committed);
@@ -111,11 +132,13 @@ impl Audits {
         let earlier = self.subjects.iter().position(is_continued);
         let earlier = earlier.map(|position| self.subjects.remove(position));
         self.setup_error = None;
+        self.clients_mid_request.clear();
         self.subjects.push(Subject {
             workload: Rc::clone(workload),
             has_audit: !workload.audit(None).is_empty(),
             commits: earlier.as_ref().map_or(0, |subject| subject.commits),
             is_audited: false,
+            is_closed: false,
             failure: earlier.as_ref().and_then(|subject| subject.failure.clone()),
             doubt: earlier.and_then(|subject| subject.doubt),
         });
@@ -141,7 +164,7 @@ impl Audits {
         self.is_audit_conclusive = false;
         let built_in = self.subjects.iter_mut().filter(|subject| subject.workload.is_built_in());
         built_in.for_each(|subject| subject.is_audited = false);
-        self.update_current(|subject| subject.is_audited = false);
+        self.update_current(|subject| subject.is_audited &= subject.is_closed);
     }
 
     fn report_current(
@@ -209,24 +232,26 @@ impl Audits {
                 AuditError::Inconclusive(EvidenceGap::with_detail(reason, &*error_text(&error)))
             })?;
             let Err(problem) = audit_query.read(&rows, &mut totals) else { continue };
-            if workload.is_built_in() || periodic.contains(&audit_query) {
+            if self.clients_mid_request.is_empty()
+                || workload.is_built_in()
+                || periodic.contains(&audit_query)
+            {
                 return Err(AuditError::Violated(problem));
             }
-            // A user's `final-audit` need only hold once the traffic has stopped. The run may have
-            // ended in the middle of a request, or gone on to change the tables.
-            let reason = "the `final-audit` fails at the end of the run, which is not the moment \
-                          when the traffic stopped";
+            let reason = "the `final-audit` fails, but the run ended in the middle of a request \
+                          of several transactions";
             premature.get_or_insert(EvidenceGap::with_detail(reason, problem));
         }
         self.ledger.check(&totals).map_err(AuditError::Violated)?;
         premature.map_or(Ok(()), |gap| Err(AuditError::Inconclusive(gap)))
     }
 
-    /// The queries of the audits that users wrote.
-    pub(super) fn user_queries(&self) -> Vec<String> {
-        let current = self.subjects.last().filter(|subject| !subject.workload.is_built_in());
-        let queries = current.into_iter().flat_map(|subject| subject.workload.audit(None));
-        queries.map(|query| query.sql().into()).collect()
+    /// The queries of the audits that users wrote, by workload.
+    pub(super) fn user_queries(&self) -> Vec<Vec<String>> {
+        let queries_of = |subject: &Subject| -> Vec<String> {
+            subject.workload.audit(None).iter().map(|query| query.sql().into()).collect()
+        };
+        self.audited().filter(|subject| !subject.workload.is_built_in()).map(queries_of).collect()
     }
 
     fn audited(&self) -> impl Iterator<Item = &Subject> {

@@ -1,6 +1,12 @@
 //! Records one history per dataset and passes it to the isolation checker.
+//!
+//! Successive workloads may use the same dataset at different isolation levels. The whole history
+//! then need only satisfy the weakest of them. Each phase at a stronger level is also checked on its
+//! own (see `projection`), so that a few READ COMMITTED transactions cannot excuse an anomaly among
+//! serializable ones.
 
 use super::foreign_writes::ForeignWrites;
+use super::projection::Projection;
 use super::{EvidenceGap, Violation};
 use crate::script::join;
 use crate::{Access, Effects, Isolation, Outcome, TrafficEvent};
@@ -16,9 +22,17 @@ use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 /// Recording stops here to bound memory. The prefix can still show a violation, but not a pass.
 const MAX_ACCESSES: usize = 2_000_000;
 
+/// A period in which the workloads used one dataset at one level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Phase {
+    dataset: &'static str,
+    level: Isolation,
+}
+
 #[derive(Clone, Debug)]
 struct Attempt {
-    dataset: &'static str,
+    /// A position in `Histories::phases`.
+    phase: usize,
     txn: u64,
     begin_seq: u32,
     end_seq: Option<u32>,
@@ -36,7 +50,8 @@ pub(super) struct Verdict {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Histories {
-    current_dataset: &'static str,
+    /// The current phase comes last.
+    phases: Vec<Phase>,
     /// The weakest level declared for each dataset.
     levels: BTreeMap<&'static str, Isolation>,
     open: BTreeMap<u64, Attempt>,
@@ -56,13 +71,16 @@ impl Histories {
             }
             _ if self.is_full() => return,
             TrafficEvent::Started { dataset, level, .. } => {
-                self.current_dataset = dataset;
+                let phase = Phase { dataset, level: *level };
+                if self.phases.last() != Some(&phase) {
+                    self.phases.push(phase);
+                }
                 let weakest = self.levels.entry(dataset).or_insert(*level);
                 *weakest = (*weakest).min(*level);
             }
             &TrafficEvent::Began { txn, .. } => {
                 let attempt = Attempt {
-                    dataset: self.current_dataset,
+                    phase: self.phases.len().saturating_sub(1),
                     txn,
                     begin_seq: seq,
                     end_seq: None,
@@ -109,7 +127,14 @@ impl Histories {
         self.verdict.get_or_init(|| {
             let mut verdict = Verdict::default();
             for (dataset, level) in &self.levels {
-                self.check(dataset, checker_level(*level), foreign, &mut verdict);
+                let whole = Phase { dataset, level: *level };
+                check(whole, self.attempts_on(dataset).collect(), foreign, &mut verdict);
+            }
+            for (position, phase) in self.phases.iter().enumerate() {
+                if Some(&phase.level) > self.levels.get(phase.dataset) {
+                    let attempts = self.project_phase(position);
+                    check(*phase, attempts.iter().collect(), foreign, &mut verdict);
+                }
             }
             verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
             if self.commits_without_accesses > 0 {
@@ -133,33 +158,63 @@ impl Histories {
         })
     }
 
-    fn check(&self, dataset: &str, level: Level, foreign: &ForeignWrites, verdict: &mut Verdict) {
-        let all = self.ended.iter_from(0).chain(self.open.values());
-        let mut attempts: Vec<_> = all.filter(|attempt| attempt.dataset == dataset).collect();
-        attempts.sort_by_key(|attempt| attempt.call_time());
-        let mut symbols = SymbolTable::default();
-        let transactions =
-            attempts.iter().map(|attempt| attempt.to_transaction(&mut symbols)).collect();
-        let report = isolation::check(&TxnHistory { transactions, symbols });
-        if report.hit_work_limit || report.undecided.contains(&level) {
-            let reason = "the isolation checker could not decide within its work limit";
-            verdict.gap.get_or_insert(EvidenceGap::new(reason));
-        }
-        for anomaly in report.anomalies.iter().filter(|anomaly| violates(anomaly, level)) {
-            let violation = explain(anomaly, level, &attempts);
-            let last_seq = violation.evidence.last().copied().unwrap_or(u32::MAX);
-            let Some(write) = foreign.first(dataset).filter(|write| write.seq < last_seq) else {
-                verdict.violation.get_or_insert(violation);
-                return;
-            };
-            verdict.gap.get_or_insert_with(|| write.excuse(&violation.description));
-        }
-        // Every level allows a lone transaction, and any number of readers of unchanging rows.
-        if report.committed_count > 1 && attempts.iter().any(|attempt| attempt.committed_a_write())
-        {
-            let count = pluralize(report.committed_count, "committed transaction");
-            verdict.passed.push(format!("no violation of {level} in {count} of {dataset}"));
-        }
+    fn attempts(&self) -> impl Iterator<Item = &Attempt> {
+        self.ended.iter_from(0).chain(self.open.values())
+    }
+
+    fn attempts_on(&self, dataset: &'static str) -> impl Iterator<Item = &Attempt> {
+        self.attempts().filter(move |attempt| {
+            self.phases.get(attempt.phase).is_some_and(|phase| phase.dataset == dataset)
+        })
+    }
+
+    /// The attempts of the phase at `position`, as a history that needs no other transactions.
+    fn project_phase(&self, position: usize) -> Vec<Attempt> {
+        let members = || self.attempts().filter(move |attempt| attempt.phase == position);
+        let in_doubt = self.attempts().filter(|attempt| attempt.outcome == TxnOutcome::Unknown);
+        let projection = Projection {
+            members: members().map(|attempt| attempt.txn).collect(),
+            in_doubt: in_doubt.map(|attempt| attempt.txn).collect(),
+        };
+        members()
+            .map(|attempt| Attempt {
+                effects: Rc::new(projection.apply(&attempt.effects)),
+                ..attempt.clone()
+            })
+            .collect()
+    }
+}
+
+/// Adds to `verdict` whether `attempts` satisfy the level of `phase`.
+fn check(
+    phase: Phase,
+    mut attempts: Vec<&Attempt>,
+    foreign: &ForeignWrites,
+    verdict: &mut Verdict,
+) {
+    let (dataset, level) = (phase.dataset, checker_level(phase.level));
+    attempts.sort_by_key(|attempt| attempt.call_time());
+    let mut symbols = SymbolTable::default();
+    let transactions =
+        attempts.iter().map(|attempt| attempt.to_transaction(&mut symbols)).collect();
+    let report = isolation::check(&TxnHistory { transactions, symbols });
+    if report.hit_work_limit || report.undecided.contains(&level) {
+        let reason = "the isolation checker could not decide within its work limit";
+        verdict.gap.get_or_insert(EvidenceGap::new(reason));
+    }
+    for anomaly in report.anomalies.iter().filter(|anomaly| violates(anomaly, level)) {
+        let violation = explain(anomaly, level, &attempts);
+        let last_seq = violation.evidence.last().copied().unwrap_or(u32::MAX);
+        let Some(write) = foreign.first(dataset).filter(|write| write.seq < last_seq) else {
+            verdict.violation.get_or_insert(violation);
+            return;
+        };
+        verdict.gap.get_or_insert_with(|| write.excuse(&violation.description));
+    }
+    // Every level allows a lone transaction, and any number of readers of unchanging rows.
+    if report.committed_count > 1 && attempts.iter().any(|attempt| attempt.committed_a_write()) {
+        let count = pluralize(report.committed_count, "committed transaction");
+        verdict.passed.push(format!("no violation of {level} in {count} of {dataset}"));
     }
 }
 

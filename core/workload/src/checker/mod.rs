@@ -4,6 +4,7 @@ mod audits;
 mod foreign_writes;
 mod history;
 mod ledger;
+mod projection;
 
 pub use foreign_writes::Writer;
 
@@ -109,9 +110,9 @@ impl TrafficChecker {
         self.audits.audit_final_state(query, &self.foreign_writes);
     }
 
-    /// The `audit` and `final-audit` queries of the current workload.
+    /// The `audit` and `final-audit` queries of each workload of templates that has some.
     #[must_use]
-    pub fn user_audit_queries(&self) -> Vec<String> {
+    pub fn user_audit_queries(&self) -> Vec<Vec<String>> {
         self.audits.user_queries()
     }
 

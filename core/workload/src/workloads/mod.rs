@@ -137,6 +137,11 @@ impl Workload {
         !matches!(self, Self::Templates(_))
     }
 
+    /// Whether a request of this kind consists of several transactions, and so can be half done.
+    pub(crate) fn commits_in_parts(&self, kind: &str) -> bool {
+        matches!(self, Self::Templates(templates) if templates.commits_in_parts(kind))
+    }
+
     pub(crate) fn summary(&self) -> String {
         let (name, size, noun) = match self {
             Self::Tpcc(tpcc) => ("tpcc", tpcc.warehouses, "warehouse"),

@@ -75,7 +75,18 @@ impl Templates {
 
     pub(super) fn audit(&self, is_final: bool) -> Vec<AuditQuery> {
         let due = self.audits.iter().filter(|(_, only_final)| is_final || !only_final);
-        due.map(|(sql, _)| AuditQuery::Violations("the workload's `audit`", sql.clone())).collect()
+        due.map(|(sql, only_final)| {
+            let condition =
+                if *only_final { "the workload's `final-audit`" } else { "the workload's `audit`" };
+            AuditQuery::Violations(condition, sql.clone())
+        })
+        .collect()
+    }
+
+    /// Whether a request of the template `name` consists of several transactions.
+    pub(super) fn commits_in_parts(&self, name: &str) -> bool {
+        let mut templates = self.templates.iter();
+        templates.any(|template| *template.name == *name && template.transactions.len() > 1)
     }
 
     pub(crate) fn names(&self) -> Vec<&str> {

@@ -1,6 +1,7 @@
 //! Read access to the checker's copy of the database.
 
 use super::commits::CommitChecker;
+use super::versions::TableVersions;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql::catalog::{Catalog, Table};
@@ -38,6 +39,16 @@ impl<'a> Tables<'a> {
     pub fn at(self, table: &str, snapshot: Timestamp) -> Option<(&'a Table, Vec<&'a Row>)> {
         let (epoch, _) = self.commits.history.epochs_at(snapshot, Time::ZERO);
         epoch.tables.get(table).map(|versions| (&*versions.table, versions.rows_at(snapshot)))
+    }
+
+    /// The last rows that a table had under the catalog `version`, whatever later schema changes did.
+    pub fn rows_under(
+        self,
+        table: &str,
+        version: Timestamp,
+    ) -> impl Iterator<Item = &'a Row> + use<'a> {
+        let (epoch, _) = self.commits.history.epochs_at(version, Time::ZERO);
+        epoch.tables.get(table).into_iter().flat_map(TableVersions::rows)
     }
 
     /// Whether a schema change after the catalog `version` replaced the table or changed its rows.

@@ -12,7 +12,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Time};
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::find_identifier;
 use shardlab_sql::shard::TablePartition;
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, SqlResult, Value};
@@ -46,7 +45,7 @@ impl FinalTables<'_> {
         if needs_final_state && self.audit.unavailable_shards > 0 {
             return Some(EvidenceGap::new("a shard was unavailable for the final audit"));
         }
-        self.reads_only_unused_tables(&workload.user_audit_queries())
+        self.has_vacuous_audit(&workload.user_audit_queries())
             .then(|| EvidenceGap::new("the audited tables never had a row"))
     }
 
@@ -74,12 +73,21 @@ impl FinalTables<'_> {
         Ok(database)
     }
 
-    fn reads_only_unused_tables(self, queries: &[String]) -> bool {
-        let is_read =
-            |name: &&String| queries.iter().any(|sql| !find_identifier(sql, name).is_empty());
-        let mut tables = self.catalog().tables.keys().filter(is_read).peekable();
-        tables.peek().is_some()
-            && tables.all(|name| !self.history.has_had_rows(name))
-            && self.catalog().views.keys().filter(is_read).count() == 0
+    /// Whether some workload has no audit query that reads a table that ever had a row. One such query
+    /// is enough, because another may well watch a table of errors that should stay empty.
+    ///
+    /// A query reads no such table if it still runs when they are all removed from the catalog. This
+    /// test leaves views, partitions and aliases to the SQL engine, whereas they would mislead a search
+    /// of the query's text.
+    fn has_vacuous_audit(self, audits: &[Vec<String>]) -> bool {
+        if audits.is_empty() {
+            return false;
+        }
+        let mut catalog = self.catalog().clone();
+        catalog.tables.retain(|name, _| !self.history.has_had_rows(name));
+        let mut database = Cluster::unsharded(&catalog);
+        database.set_budget(self.budget);
+        database.set_wall_clock(self.now);
+        audits.iter().any(|queries| queries.iter().all(|sql| database.run(sql).is_ok()))
     }
 }

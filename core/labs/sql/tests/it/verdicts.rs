@@ -48,7 +48,7 @@ fn the_final_state_is_audited_if_the_traffic_never_stops() {
         assert_verdict("consistent-tables", &(increments(audit) + "end 400ms"), outcome, text);
     };
     check(r#"final-audit "select id from t where v < 0""#, Outcome::Held, "on the final state");
-    check(r#"final-audit "select id from t""#, Outcome::Untested, "an audit found (1)");
+    check(r#"final-audit "select id from t""#, Outcome::Failed, "an audit found (1)");
     check(r#"audit "select id from t where v > 1""#, Outcome::Failed, "at the end of the run");
 }
 

@@ -1,4 +1,9 @@
 //! Restores each backup into an empty database, and searches the history for a state that equals it.
+//!
+//! States are compared by a checksum that is a sum over rows, so a commit can be subtracted from it.
+//! The search starts from the last rows under the backup's schema, and undoes one commit after another
+//! back to the start of the backup. For example, a backup with the debit of a transfer but not its
+//! credit matches neither the state after that commit nor the one before it.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
 use crate::invariants::Tables;
@@ -27,6 +32,14 @@ fn checksum<'r>(table: &str, rows: impl IntoIterator<Item = &'r Row>) -> Checksu
     rows.into_iter().map(|row| Wrapping(StableHasher::of(&(table, row)))).sum()
 }
 
+/// The effect of one committed row change on the checksum.
+#[derive(Clone, Copy, Debug)]
+struct ChecksumChange {
+    timestamp: Timestamp,
+    catalog_version: Timestamp,
+    difference: Checksum,
+}
+
 #[derive(Clone, Debug)]
 struct Restore {
     checksum: SqlResult<Checksum>,
@@ -46,7 +59,7 @@ pub(super) struct BackupObserver {
     /// The catalog under which the latest shard was copied.
     dump_catalog: Rc<Catalog>,
     /// The change of the checksum by each commit since the deployment.
-    commits: CowLog<(Timestamp, Checksum)>,
+    commits: CowLog<ChecksumChange>,
     last_commit: Timestamp,
     started: (Time, Timestamp),
     copied_shards: usize,
@@ -71,7 +84,11 @@ impl BackupObserver {
         let is_copy =
             shard > 0 && self.catalog.tables.get(&**table).is_some_and(|it| it.is_reference());
         if !is_copy && self.spec.tables.iter().any(|it| **it == **table) {
-            self.commits.push((*timestamp, checksum(table, after.row()) - checksum(table, before)));
+            self.commits.push(ChecksumChange {
+                timestamp: *timestamp,
+                catalog_version: self.catalog.version,
+                difference: checksum(table, after.row()) - checksum(table, before),
+            });
         }
     }
 
@@ -140,13 +157,16 @@ impl BackupObserver {
         Ok(())
     }
 
-    /// Undoes the commits after `earliest`, newest first, until the tables have this checksum.
-    fn existed(&self, restored: Checksum, earliest: Timestamp, tables: Tables<'_>) -> bool {
+    /// Whether the tables had the checksum `restored` at some time since the backup began.
+    fn existed(&self, restored: Checksum, restore: &Restore, tables: Tables<'_>) -> bool {
+        let version = restore.catalog_version;
         let mut commits = BTreeMap::<Timestamp, Checksum>::new();
-        for (timestamp, change) in self.commits.iter_from(0).filter(|(at, _)| *at > earliest) {
-            *commits.entry(*timestamp).or_default() += *change;
+        for change in self.commits.iter_from(0) {
+            if change.timestamp > restore.earliest && change.catalog_version <= version {
+                *commits.entry(change.timestamp).or_default() += change.difference;
+            }
         }
-        let current = |table: &String| checksum(table, tables.rows(table).map(|(_, row)| row));
+        let current = |table: &String| checksum(table, tables.rows_under(table, version));
         let mut state: Checksum = self.spec.tables.iter().map(current).sum();
         state == restored
             || commits.values().rev().any(|change| {
@@ -156,8 +176,6 @@ impl BackupObserver {
     }
 
     fn check(&self, restore: &Restore, tables: Tables<'_>) -> Verdict {
-        let mut names = self.spec.tables.iter();
-        let is_altered = names.any(|name| tables.is_rewritten_since(name, restore.catalog_version));
         let violated = |text| Verdict::Violated(text, Some(restore.seq));
         match &restore.checksum {
             Err(error) if error.state == SqlState::FeatureNotSupported => {
@@ -167,8 +185,7 @@ impl BackupObserver {
                 Verdict::Untested("the restore test exceeded its execution budget")
             }
             Err(error) => violated(format!("the restore test failed: {}", error.message)),
-            Ok(_) if is_altered => Verdict::Untested("a table was altered after its backup"),
-            Ok(sum) if !self.existed(*sum, restore.earliest, tables) => {
+            Ok(sum) if !self.existed(*sum, restore, tables) => {
                 violated("the restored rows match no snapshot".into())
             }
             Ok(_) if restore.rows == 0 => Verdict::Untested("the backup was empty"),

@@ -1,4 +1,9 @@
 //! Follows each increment from the buffer to a shard. The worker's own sums are not consulted.
+//!
+//! The observer adds up each batch itself, and the `ledger` looks for a committed change of that row
+//! by that sum. A flush that reports success without such a change violates `exact-flushes`, as do
+//! more commits than flushes. A flush that leaves its row as it was, such as one that adds to NULL,
+//! is no evidence, because any sum would have looked the same.
 
 use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
@@ -21,6 +26,9 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
+
+/// How late the timer of an idle worker may fire.
+const TIMER_SLACK: Duration = Duration::millis(200);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Progress {
@@ -52,6 +60,8 @@ pub(super) struct BufferObserver {
     possible_commits: usize,
     /// The transactions that committed the sum of a batch. Each needs a flush of its own.
     commits: Rc<BTreeSet<TxnId>>,
+    has_changed_row: bool,
+    last_flush_ended_at: Time,
     flushed_writes: u64,
     delay: Duration,
     violation: Option<Verdict>,
@@ -135,6 +145,7 @@ impl BufferObserver {
         use FlushOutcome::{Committed, NoSuchRow, Rejected, Retryable, Unknown};
         let (batch, change) = self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
         let is_applied = change.is_some();
+        self.last_flush_ended_at = meta.at;
         self.possible_commits -= usize::from(!matches!(outcome, Committed | Unknown));
         if let Some(change) = change.filter(|_| !matches!(outcome, Committed | Unknown)) {
             // This flush had no effect, so the change came from an earlier one with the same sum.
@@ -179,6 +190,15 @@ impl BufferObserver {
         batches.any(|batch| now.since(batch.opened_at) > self.interval + STALL_TIME)
     }
 
+    /// Whether a batch is overdue although no flush holds it up. The worker has then lost it or stopped.
+    fn has_missed_flush(&self, now: Time) -> bool {
+        self.ledger.in_flight.is_empty()
+            && self.waiting.values().any(|batch| {
+                let idle_since = batch.opened_at.max(self.last_flush_ended_at);
+                now.since(idle_since) > self.interval + TIMER_SLACK
+            })
+    }
+
     fn describe_checked(&self, checked: u64) -> String {
         let mut text = format!("{} checked", pluralize(checked, "flush"));
         for (count, label) in [(self.unflushed(), "not yet flushed"), (self.lost(), "lost")] {
@@ -215,8 +235,10 @@ impl BufferObserver {
                 let text = format!("{flushes} committed {} times", self.commits.len());
                 Verdict::Violated(text, None)
             }
-            None if checked == 0 => Verdict::Untested("no flush changed a row"),
-            None if self.is_stalled(tables.now()) => {
+            None if checked == 0 || !self.has_changed_row => {
+                Verdict::Untested("no flush changed a row")
+            }
+            None if self.is_stalled(tables.now()) || self.has_missed_flush(tables.now()) => {
                 Verdict::Untested("buffered increments stopped being flushed")
             }
             None => Verdict::Holds(self.describe_checked(checked)),
@@ -240,8 +262,10 @@ impl Observer for BufferObserver {
             Observation::Committed { shard, changes, part_query } => {
                 for (key, change) in changes.iter().flat_map(|it| self.watcher.attribute(shard, it))
                 {
+                    let is_expected = self.ledger.expects(&key, &change);
+                    self.has_changed_row |= is_expected && change.alters_row();
                     // A script may add the same sum, so only the parts' own statements count.
-                    if let Some(txn) = part_query.filter(|_| self.ledger.expects(&key, &change)) {
+                    if let Some(txn) = part_query.filter(|_| is_expected) {
                         Rc::make_mut(&mut self.commits).insert(txn);
                     }
                     self.ledger.credit(&key, change);

@@ -1,4 +1,8 @@
 //! A consumer runs SQL for each batch of changes, to maintain read tables, timelines and rankings.
+//!
+//! `exactly-once-effects` adds up the checksums of the batches that committed. Whenever the cursor
+//! moves, the sum must have grown by the source's changes over that span, and at the end it must equal
+//! the source as of the cursor (see `progress`). A repeated batch counts twice, and so breaks the sum.
 
 use super::FeedEvent;
 use super::delta::{Checksum, Column, Delta, column_list, values_clause};
@@ -13,18 +17,21 @@ use crate::parts::{
     Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Verdict,
 };
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Time;
+use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
+use shardlab_sql::shard::Change;
+use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::{Dialect, SqlResult, Value};
 
 const INVARIANT: &str = "exactly-once-effects";
@@ -149,14 +156,28 @@ impl PartSpec for Consumer {
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
-        let (in_doubt, delivered) = Default::default();
         Box::new(ConsumerObserver {
             progress: Progress::new(&self.subscription),
             spec: self,
-            in_doubt,
-            delivered,
+            in_doubt: BTreeMap::new(),
+            delivered: Checksum::default(),
+            delivered_at_cursor: Checksum::default(),
+            wrong_move_seq: None,
+            latest_attempt: Time::ZERO,
+            commits: CowLog::default(),
         })
     }
+}
+
+/// One shard's share of a commit by the consumer.
+#[derive(Clone, Copy, Debug)]
+struct Commit {
+    txn: TxnId,
+    timestamp: Timestamp,
+    seq: u32,
+    /// The batch whose COMMIT was the last to be sent.
+    attempt: Time,
+    writes_cursor: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -166,28 +187,78 @@ struct ConsumerObserver {
     /// The batches whose COMMIT was sent. The reply or the cursor's row proves that one committed.
     in_doubt: BTreeMap<Time, Checksum>,
     delivered: Checksum,
+    /// The value of `delivered` when the cursor last changed its position.
+    delivered_at_cursor: Checksum,
+    /// The first trace event at which the cursor moved over other changes than were delivered.
+    wrong_move_seq: Option<u32>,
+    latest_attempt: Time,
+    commits: CowLog<Commit>,
 }
 
 impl ConsumerObserver {
     fn on_committed(&mut self, attempt: Time) {
         self.delivered.add(self.in_doubt.remove(&attempt).unwrap_or_default(), 1);
     }
+
+    /// Checks the moves of the cursor from number `first` on against the batches delivered meanwhile.
+    fn check_moves(&mut self, first: usize, seq: u32) {
+        let mut expected = core::mem::replace(&mut self.delivered_at_cursor, self.delivered);
+        for cursor_move in self.progress.moves.iter_from(first) {
+            expected.add(cursor_move.changes, 1);
+        }
+        // The backfill is no move. Only the comparison at the end covers it.
+        if self.progress.moves.len() > first && expected != self.delivered {
+            self.wrong_move_seq.get_or_insert(seq);
+        }
+    }
+
+    /// A commit of effects that neither the cursor nor a reply recorded. It is missing from
+    /// `delivered`, and the consumer has no choice but to repeat it.
+    fn unrecorded_commit(&self, tables: Tables<'_>) -> Option<&Commit> {
+        let with_cursor = self.commits.iter_from(0).filter(|commit| commit.writes_cursor);
+        let recorded: BTreeSet<TxnId> = with_cursor.map(|commit| commit.txn).collect();
+        let settled_before = tables.settled_before();
+        self.commits.iter_from(0).find(|commit| {
+            commit.timestamp < settled_before
+                && !recorded.contains(&commit.txn)
+                && self.in_doubt.contains_key(&commit.attempt)
+        })
+    }
 }
 
 impl Observer for ConsumerObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        let (position, move_count) = (self.progress.cursor.position, self.progress.moves.len());
         self.progress.observe(meta.at, observation);
         match observation {
             Observation::Own(event) => match event.get::<FeedEvent>().copied() {
                 Some(FeedEvent::Committing { attempt, checksum }) => {
-                    _ = self.in_doubt.insert(attempt, checksum);
+                    self.in_doubt.insert(attempt, checksum);
+                    self.latest_attempt = attempt;
                 }
                 Some(FeedEvent::Committed { attempt }) => self.on_committed(attempt),
                 _ => {}
             },
-            Observation::Committed { .. } => self.on_committed(self.progress.cursor.attempt),
+            Observation::Committed { .. } => {
+                self.on_committed(self.progress.cursor.attempt);
+                if self.progress.cursor.position != position {
+                    self.check_moves(move_count, meta.seq);
+                }
+            }
             _ => {}
         }
+    }
+
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
+        let Some(first) = changes.first() else { return };
+        let cursor_table = &self.progress.cursor_table;
+        self.commits.push(Commit {
+            txn,
+            timestamp: first.timestamp,
+            seq: meta.seq,
+            attempt: self.latest_attempt,
+            writes_cursor: changes.iter().any(|change| *change.table == **cursor_table),
+        });
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
@@ -202,13 +273,26 @@ impl Observer for ConsumerObserver {
         let rows = pluralize(self.delivered.rows, "row");
         Some(match self.progress.source_at_cursor(tables) {
             Err(reason) => Verdict::Untested(reason),
-            Ok(expected) if expected == self.delivered => self.progress.verdict_on_match(
+            Ok(expected) if expected != self.delivered => Verdict::Violated(
+                format!("{name} applied {rows} that differ from the {} of {source}", expected.rows),
+                self.wrong_move_seq,
+            ),
+            Ok(_) if self.wrong_move_seq.is_some() => Verdict::Violated(
+                format!(
+                    "{name} repeated or skipped changes of {source}, which later ones cancelled"
+                ),
+                self.wrong_move_seq,
+            ),
+            Ok(_) if let Some(commit) = self.unrecorded_commit(tables) => Verdict::Violated(
+                format!(
+                    "{name} committed a batch in transaction {} without recording it",
+                    commit.txn
+                ),
+                Some(commit.seq),
+            ),
+            Ok(_) => self.progress.verdict_on_match(
                 format!("the batches of {name} add up to the {rows} of {source}"),
                 tables.now(),
-            ),
-            Ok(Checksum { rows: expected, .. }) => Verdict::Violated(
-                format!("{name} applied {rows} that differ from the {expected} of {source}"),
-                None,
             ),
         })
     }

@@ -1,4 +1,9 @@
 //! Follows the commits of a source table and of its cursor, as the shards apply them.
+//!
+//! A consumer and a standby must both reflect the source *as of the cursor*. Checksums are sums over
+//! rows, so that state is the source's latest one minus the commits beyond the cursor. A comparison
+//! at the end alone would miss an error that a later change cancels, such as a skipped delete of a row
+//! that is inserted again. Each move of the cursor is therefore recorded with the changes it passed.
 
 use super::cursor::Cursor;
 use super::delta::Checksum;
@@ -11,6 +16,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
 use shardlab_sql::catalog::Catalog;
@@ -25,10 +31,19 @@ pub(super) struct PendingCommit {
     checksum: Checksum,
 }
 
+/// A move of the cursor after the backfill.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CursorMove {
+    /// The commit timestamp of the transaction that moved the cursor.
+    pub(super) committed_at: Timestamp,
+    /// The sum of the source's changes between the old position and the new one.
+    pub(super) changes: Checksum,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
     pub(super) source: String,
-    cursor_table: String,
+    pub(super) cursor_table: String,
     catalog: Rc<Catalog>,
     /// The version of the catalog under which the backfill completed.
     backfill_version: Timestamp,
@@ -40,6 +55,7 @@ pub(super) struct Progress {
     /// The commits beyond the cursor, by timestamp and shard.
     pub(super) pending: Rc<BTreeMap<(Timestamp, usize), PendingCommit>>,
     pub(super) applied: u64,
+    pub(super) moves: CowLog<CursorMove>,
     peak_lag: Duration,
 }
 
@@ -102,11 +118,19 @@ impl Progress {
         if self.cursor.is_backfilled() {
             self.peak_lag = self.peak_lag.max(self.lag(at));
         }
+        let is_move = self.cursor.is_backfilled() && cursor.position > self.cursor.position;
         (self.cursor, self.advanced_at) = (cursor, at);
         self.promotion = self.promotion.or(cursor.is_promoted.then_some(change.timestamp));
         let applied = Rc::make_mut(&mut self.pending)
             .extract_if(..=(cursor.position, usize::MAX), |_, _| true);
-        self.applied += applied.map(|(_, it)| it.changes).sum::<u64>();
+        let mut changes = Checksum::default();
+        for (_, commit) in applied {
+            self.applied += commit.changes;
+            changes.add(commit.checksum, 1);
+        }
+        if is_move {
+            self.moves.push(CursorMove { committed_at: change.timestamp, changes });
+        }
     }
 
     /// A promoted standby no longer follows its source.

@@ -1,4 +1,8 @@
 //! A standby is an asynchronous copy of a table that takes over when the table is lost.
+//!
+//! `consistent-standby` compares checksums (see `progress`). Each transaction that moves the cursor
+//! must change the copy as the source changed over that span, and the final copy must equal the source
+//! as of the cursor, apart from the writes that it received after its promotion.
 
 use super::delta::{Checksum, Column, Delta, column_list, values_clause};
 use super::failover::{Follower, Monitor};
@@ -16,10 +20,12 @@ use crate::parts::{
 use crate::spec::parse_interval;
 use crate::{Spec, SqlEvent};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_base::{Duration, Time};
@@ -28,6 +34,7 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::SqlResult;
 use shardlab_sql::gateway::{CommitInfo, TxnTrace};
 use shardlab_sql::shard::Change;
+use shardlab_sql::txn::{Timestamp, TxnId};
 
 const INVARIANT: &str = "consistent-standby";
 
@@ -187,6 +194,10 @@ struct StandbyObserver {
     acknowledged: Rc<Vec<CommitInfo>>,
     /// The writes to the copy after its promotion.
     own_writes: Checksum,
+    /// The changes that the worker's batches made to the copy, with their commit timestamps.
+    batch_changes: CowLog<(Timestamp, Checksum)>,
+    /// The latest trace event at which a shard applied a batch.
+    batch_seq: Option<u32>,
     source_seen_at: Option<Time>,
     recovered_at: Option<Time>,
 }
@@ -205,18 +216,38 @@ impl StandbyObserver {
         commit.shards.iter().any(|it| self.progress.pending.contains_key(&(commit.timestamp, *it)))
     }
 
-    fn on_changes(&mut self, at: Time, shard: usize, changes: &[Rc<Change>]) {
+    fn on_changes(&mut self, meta: EventMeta, shard: usize, changes: &[Rc<Change>]) {
         let progress = &self.progress;
         let is_applied = |commit: &CommitInfo| commit.timestamp <= progress.cursor.position;
         if self.acknowledged.first().is_some_and(is_applied) {
             Rc::make_mut(&mut self.acknowledged).retain(|it| !is_applied(it));
         }
-        for change in changes.iter().filter(|it| progress.is_change_of(&self.copy, shard, it)) {
-            if progress.promotion.is_some_and(|promotion| change.timestamp > promotion) {
+        // Timestamps cannot tell these writes from a late batch, because a shard that assigns its own
+        // may commit them below the promotion.
+        if progress.promotion.is_none() || self.batch_seq == Some(meta.seq) {
+            return;
+        }
+        for change in changes {
+            if progress.is_change_of(&self.copy, shard, change) {
                 self.own_writes.add_change(change);
-                self.recovered_at.get_or_insert(at);
+                self.recovered_at.get_or_insert(meta.at);
             }
         }
+    }
+
+    /// The commit timestamp of the first batch that changed the copy differently than the source.
+    fn first_wrong_batch(&self, tables: Tables<'_>) -> Option<Timestamp> {
+        let mut by_commit = BTreeMap::<Timestamp, Checksum>::new();
+        for (timestamp, change) in self.batch_changes.iter_from(0) {
+            by_commit.entry(*timestamp).or_default().add(*change, 1);
+        }
+        let settled_before = tables.settled_before();
+        let mut moves = self.progress.moves.iter_from(0);
+        let wrong = moves.find(|batch| {
+            let copied = by_commit.get(&batch.committed_at).copied().unwrap_or_default();
+            batch.committed_at < settled_before && copied != batch.changes
+        });
+        wrong.map(|batch| batch.committed_at)
     }
 
     /// Checksums compare values by position and as text, so they need identical definitions.
@@ -249,7 +280,7 @@ impl Observer for StandbyObserver {
                 }
             }
             Observation::Committed { shard, changes, .. } => {
-                self.on_changes(meta.at, shard, changes);
+                self.on_changes(meta, shard, changes);
             }
             Observation::Other(SqlEvent::Acknowledged(trace)) => self.on_acknowledged(trace),
             Observation::Other(SqlEvent::Completed(outcome))
@@ -258,6 +289,17 @@ impl Observer for StandbyObserver {
                 self.on_acknowledged(&outcome.trace);
             }
             _ => {}
+        }
+    }
+
+    fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
+        self.batch_seq = Some(meta.seq);
+        for change in changes {
+            if *change.table == *self.copy {
+                let mut checksum = Checksum::default();
+                checksum.add_change(change);
+                self.batch_changes.push((change.timestamp, checksum));
+            }
         }
     }
 
@@ -282,9 +324,10 @@ impl Observer for StandbyObserver {
         let mut copied = table_checksum(tables, &self.copy);
         copied.add(self.own_writes, -1);
         let rows = format!("the {} copied to {}", pluralize(copied.rows, "row"), self.copy);
+        let wrong_batch = self.first_wrong_batch(tables);
         Some(match self.progress.source_at_cursor(tables) {
             Err(reason) => Verdict::Untested(reason),
-            Ok(expected) if expected == copied => {
+            Ok(expected) if expected == copied && wrong_batch.is_none() => {
                 self.progress.verdict_on_match(format!("{rows} matched"), tables.now())
             }
             Ok(_) if self.progress.is_rewritten(tables, &self.copy) => {
@@ -293,11 +336,18 @@ impl Observer for StandbyObserver {
             Ok(_) if self.has_other_columns(tables) => Verdict::Untested(
                 "the copy's columns differ from the source's in name, type or order",
             ),
-            Ok(_) if !tables.is_settled() => Verdict::Untested("the run ended during a commit"),
-            Ok(expected) => Verdict::Violated(
+            Ok(expected) if expected != copied && tables.is_settled() => Verdict::Violated(
                 format!("{rows} differed from the source's {}", expected.rows),
                 None,
             ),
+            Ok(_) if let Some(timestamp) = wrong_batch => Verdict::Violated(
+                format!(
+                    "the batch at {timestamp} changed {} differently than its source",
+                    self.copy
+                ),
+                None,
+            ),
+            Ok(_) => Verdict::Untested("the run ended during a commit"),
         })
     }
 

@@ -1,4 +1,9 @@
 //! Takes the shards' versions from their Raft logs, and compares the columns in the committed rows.
+//!
+//! The old column is gone by the end of a migration, so the observer notes the latest commit at each
+//! release that relies on the new column. `columns-agree` later reads the table at those snapshots,
+//! and requires the new column to hold the old value, converted to the new type. A new column starts
+//! out as NULL, so only a row with a value is evidence that anything was copied.
 
 use super::{Event, INVARIANT, Migration, Release, Step};
 use crate::SqlEvent;
@@ -107,7 +112,11 @@ impl MigrationObserver {
             if !self.late_rows.is_empty() {
                 text += &format!(", {} unchecked", self.late_rows.len());
             }
-            return (!rows.is_empty()).then_some(Verdict::Holds(text));
+            if self.release < Release::StopOld {
+                text += "; dual writes had not ended";
+            }
+            let has_value = rows.iter().any(|row| !row[source].is_null());
+            return has_value.then_some(Verdict::Holds(text));
         };
         let count = pluralize(1 + different.count(), "row");
         let (expected, actual) = (literal(&first[source]), literal(&first[target]));
@@ -155,7 +164,7 @@ impl Observer for MigrationObserver {
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         let verdicts = self.switches.iter().filter_map(|(at, seq)| self.compare(tables, *at, *seq));
-        let untested = Verdict::Untested("reads never switched to a new column with rows");
+        let untested = Verdict::Untested("reads never switched to a new column with values");
         (keyword == INVARIANT).then(|| verdicts.max().unwrap_or(untested))
     }
 

@@ -182,7 +182,7 @@ impl Execution {
                 if self.progress.state == State::Running { "committed" } else { "compensated" };
             cx.trace(SagaEvent {
                 kind: "saga-advanced",
-                text: format!("{} {verb}", self.describe_step()),
+                text: format!("{} {verb}", self.describe("step")),
             });
         }
         self.progress = self.target;
@@ -194,16 +194,17 @@ impl Execution {
         if is_forward && matches!(&error.state.code()[..2], "22" | "23") {
             cx.trace(SagaEvent {
                 kind: "saga-rejected",
-                text: format!("{} rejected: {error}", self.describe_step()),
+                text: format!("{} rejected: {error}", self.describe("step")),
             });
             return self.send(Phase::Rejecting, "rollback", cx);
         }
-        cx.report_if_permanent(&self.describe_step(), error);
+        let noun = if self.progress.state == State::Undoing { "undo of step" } else { "step" };
+        cx.report_if_permanent(&self.describe(noun), error);
         self.send(Phase::RollingBack, "rollback", cx);
     }
 
-    fn describe_step(&self) -> String {
+    fn describe(&self, noun: &str) -> String {
         let name = self.spec.next(self.progress).map_or("", |(step, _)| &step.name);
-        format!("saga {} ({}), step {name}", self.spec.table, self.key)
+        format!("{}{}), {noun} {name}", self.spec.message_prefix(), self.key)
     }
 }

@@ -188,6 +188,11 @@ impl SagaSpec {
         Ok(())
     }
 
+    /// The start of every message about a single saga. Its key and a closing parenthesis follow.
+    fn message_prefix(&self) -> String {
+        format!("saga {} (", self.table)
+    }
+
     /// The step to run or undo next, and the progress after that.
     fn next(&self, from: Progress) -> Option<(&Step, Progress)> {
         match from.state {

@@ -1,4 +1,12 @@
 //! Follows the sagas through the rows that the shards commit.
+//!
+//! A saga's row records its progress, so `atomic-sagas` needs two checks. Every transaction of the
+//! worker must change that progress, or a crash could repeat its step. Every such change must move by
+//! one step, forward while the saga runs and backward while it is undone.
+//!
+//! These checks say nothing about a step that never commits. The invariant is therefore untested if a
+//! saga is stuck, for example on a compensation that always fails, even while other sagas finish. It
+//! is also untested if another writer edits the progress, which skips or repeats steps.
 
 use super::{Progress, SagaSpec, State};
 use crate::SqlEvent;
@@ -29,6 +37,15 @@ struct Commit {
     has_progress: bool,
 }
 
+/// A saga that is neither done nor undone.
+#[derive(Clone, Copy, Debug)]
+struct OpenSaga {
+    first_seen: Time,
+    progress: Progress,
+    /// When the saga was first seen with this progress.
+    advanced_at: Time,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct SagaObserver {
     spec: Rc<SagaSpec>,
@@ -36,11 +53,16 @@ pub(super) struct SagaObserver {
     standby: Option<Rc<str>>,
     /// The positions of `step` and `state`.
     columns: Option<(usize, usize)>,
-    /// When each unfinished saga was first seen, by row ID.
-    open: Rc<BTreeMap<i64, Time>>,
+    /// The unfinished sagas by row ID.
+    open: Rc<BTreeMap<i64, OpenSaga>>,
     commits: CowLog<Commit>,
     completed: u64,
     compensated: u64,
+    /// A step has ended its saga by deleting the row.
+    has_deleted_saga: bool,
+    has_foreign_progress: bool,
+    /// The latest error of a step or compensation that a retry cannot fix.
+    failed_at: Option<Time>,
     slowest: Option<Duration>,
     advanced_at: Time,
     violation: Option<Verdict>,
@@ -61,6 +83,9 @@ impl SagaObserver {
             standby: None,
             completed: 0,
             compensated: 0,
+            has_deleted_saga: false,
+            has_foreign_progress: false,
+            failed_at: None,
             slowest,
             advanced_at: Time::ZERO,
             violation,
@@ -81,12 +106,36 @@ impl SagaObserver {
             return;
         }
         let progress = self.progress(change.after.row());
-        let open = Rc::make_mut(&mut self.open);
-        if is_open(progress) {
-            open.entry(change.row_id).or_insert(now);
-        } else {
-            self.slowest = self.slowest.max(open.remove(&change.row_id).map(|it| now.since(it)));
+        if let Some(progress) = progress.filter(|progress| is_open(Some(*progress))) {
+            self.track_open(change.row_id, progress, now);
+        } else if let Some(saga) = Rc::make_mut(&mut self.open).remove(&change.row_id) {
+            self.slowest = self.slowest.max(Some(now.since(saga.first_seen)));
         }
+    }
+
+    fn track_open(&mut self, row_id: i64, progress: Progress, now: Time) {
+        let new = OpenSaga { first_seen: now, progress, advanced_at: now };
+        let saga = Rc::make_mut(&mut self.open).entry(row_id).or_insert(new);
+        if saga.progress != progress {
+            (saga.progress, saga.advanced_at) = (progress, now);
+        }
+    }
+
+    fn oldest_open(&self) -> Option<Time> {
+        self.open.values().map(|saga| saga.first_seen).min()
+    }
+
+    /// Whether a change by another writer skips or repeats steps. A cancellation does neither,
+    /// because the worker then undoes exactly the steps that are in effect.
+    fn overrides_progress(&self, change: &Change) -> bool {
+        let (from, to) = (self.progress(change.before.as_ref()), self.progress(change.after.row()));
+        self.is_saga_row(change)
+            && from.zip(to).is_some_and(|(from, to)| {
+                let is_cancellation = matches!(to.state, State::Undoing | State::Undone)
+                    && to.step == from.step
+                    && (to.state == State::Undoing || to.step == 0);
+                from != to && !is_cancellation
+            })
     }
 
     fn is_legal(&self, from: Progress, to: Progress) -> bool {
@@ -106,6 +155,7 @@ impl SagaObserver {
         let from = self.progress(change.before.as_ref());
         if self.is_saga_row(change) && change.after == RowWrite::Delete {
             // A step that deletes its own saga cannot be repeated either.
+            self.has_deleted_saga |= is_open(from);
             return is_open(from);
         }
         let to = self.progress(change.after.row()).filter(|_| self.is_saga_row(change));
@@ -133,7 +183,15 @@ impl SagaObserver {
             None if self.is_stalled(tables.now()) => {
                 Verdict::Untested("unfinished sagas stopped advancing")
             }
-            None if self.completed + self.compensated == 0 => Verdict::Untested("no saga finished"),
+            None if self.completed + self.compensated == 0 && !self.has_deleted_saga => {
+                Verdict::Untested("no saga finished")
+            }
+            None if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) => {
+                Verdict::Untested("a saga is stuck on a step or compensation")
+            }
+            None if self.has_foreign_progress => {
+                Verdict::Untested("the progress of a saga was changed from outside")
+            }
             None => {
                 let mut text = format!("{} checked", pluralize(recorded.len(), "transition"));
                 if !self.open.is_empty() {
@@ -144,9 +202,23 @@ impl SagaObserver {
         }
     }
 
+    /// The time after which a saga should have made its next move.
+    fn patience(&self, saga: &OpenSaga) -> Duration {
+        let next = self.spec.next(saga.progress).filter(|_| saga.progress.state == State::Running);
+        next.map_or(Duration::ZERO, |(step, _)| step.wait) + self.spec.poll + STALL_TIME
+    }
+
+    /// Whether the worker has stopped advancing all sagas.
     fn is_stalled(&self, now: Time) -> bool {
-        let waiting_since = self.open.values().min().map(|oldest| self.advanced_at.max(*oldest));
-        waiting_since.is_some_and(|since| now.since(since) > self.spec.poll + STALL_TIME)
+        let mut sagas = self.open.values();
+        sagas.any(|saga| now.since(self.advanced_at.max(saga.first_seen)) > self.patience(saga))
+    }
+
+    /// Whether a saga remains half done. One that has not begun may merely be waiting for its turn.
+    fn is_stuck(&self, saga: &OpenSaga, now: Time) -> bool {
+        let may_have_failed = self.failed_at.is_some_and(|failure| failure >= saga.advanced_at);
+        saga.progress.step > 0
+            && (may_have_failed || now.since(saga.advanced_at) > self.patience(saga))
     }
 }
 
@@ -159,14 +231,24 @@ impl Observer for SagaObserver {
                     .and_then(|it| it.column_position("step").zip(it.column_position("state")));
             }
             Observation::Committed { changes, .. } => {
-                changes.iter().for_each(|it| self.track(it, meta.at));
+                // The worker's own commit has just been passed to `on_own_commit`.
+                let is_own = self.commits.last().is_some_and(|commit| commit.seq == meta.seq);
+                for change in changes {
+                    self.has_foreign_progress |= !is_own && self.overrides_progress(change);
+                    self.track(change, meta.at);
+                }
+            }
+            Observation::Other(SqlEvent::PartError(message))
+                if message.starts_with(&self.spec.message_prefix()) =>
+            {
+                self.failed_at = Some(meta.at);
             }
             Observation::Other(SqlEvent::Part(_, event)) => {
                 if let Some(event) =
                     event.get::<Redirected>().filter(|it| it.from == self.spec.table)
                 {
                     self.slowest =
-                        self.slowest.max(self.open.values().min().map(|it| meta.at.since(*it)));
+                        self.slowest.max(self.oldest_open().map(|start| meta.at.since(start)));
                     // The copies have other row IDs, so each saga reappears with its next step.
                     (self.standby, self.open) = (Some(Rc::clone(&event.to)), Rc::default());
                 }
@@ -192,9 +274,10 @@ impl Observer for SagaObserver {
         }
         for (_, row) in tables.rows(&self.spec.table) {
             if let Some(Value::Integer(row_id)) = row.last()
-                && is_open(self.progress(Some(row)))
+                && let Some(progress) = self.progress(Some(row))
+                && is_open(Some(progress))
             {
-                Rc::make_mut(&mut self.open).entry(*row_id).or_insert(tables.now());
+                self.track_open(*row_id, progress, tables.now());
             }
         }
     }
@@ -205,7 +288,7 @@ impl Observer for SagaObserver {
             "sagas-compensated" => Some(Number::count(self.compensated)),
             "sagas-open" => Some(Number::count(self.open.len() as u64)),
             "saga-time" => {
-                let oldest = self.open.values().min().map(|it| now.since(*it));
+                let oldest = self.oldest_open().map(|start| now.since(start));
                 self.slowest.max(oldest).map(|it| Number::time(it.0))
             }
             _ => None,
