@@ -31,12 +31,13 @@ const FORMATS: &str = concat!(
     "\
 A file lists the events of one history in order. Each operation has an invocation (invoke) and a \
 completion: ok, fail (no effect) or info (outcome unknown). A process runs one operation at a time. \
-A cas that fails without an error is taken to have compared and found another value. \
+A failed operation is ignored, as in Knossos. Only the etcd format takes a cas that fails without an \
+error to have compared and found another value, so use it only if the client guarantees that. \
 Events of the nemesis process are ignored. Every format accepts Jepsen's history.edn, history.txt and \
 jepsen.log, and JSON. If every value is a [key value] pair, the keys are independent. Values of \
 different types, such as 1 and \"1\", are different.
 
-  etcd          compare-and-set registers:  INFO  jepsen.util - 4<tab>:invoke<tab>:cas<tab>[2 4]
+  etcd          Jepsen's test of etcd:      INFO  jepsen.util - 4<tab>:invoke<tab>:cas<tab>[2 4]
   porcupine-kv  strings that start empty:  {:process 0, :type :invoke, :f :put, :key \"a\", :value \"p\"}
   knossos-cas   compare-and-set registers:  {:process 0, :type :invoke, :f :cas, :value [nil 1]}
   jepsen        all of the functions below; a key that was never written reads as nil

@@ -26,7 +26,8 @@ const INFERENCE_LEVELS: [Level; 3] =
     ["read-committed", "strong-session-snapshot-isolation", "strong-snapshot-isolation"];
 const FLOW_EDGES: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
 
-/// A register whose reads do not determine its version order.
+/// A register whose reads do not determine its version order. The unread end of a list counts as a
+/// register without readers.
 #[derive(Clone, Debug)]
 pub(super) struct Register {
     pub(super) key: Symbol,
@@ -91,7 +92,10 @@ impl BlindWrites<'_> {
             }
         }
         report.undecided.retain(|level| allows(&report.anomalies, level));
-        for kinds in [FLOW_EDGES, FLOW_EDGES.union(EdgeKinds::RW)] {
+        // A topological order of the edges that a level respects is likely to satisfy that level.
+        let data_edges = FLOW_EDGES.union(EdgeKinds::RW);
+        let session_edges = data_edges.union(EdgeKinds::PROCESS);
+        for kinds in [FLOW_EDGES, data_edges, session_edges] {
             let heights = self.graph.heights(kinds);
             self.try_order(&self.sorted_by(|txn| u32::MAX - heights[txn]), report);
         }

@@ -9,7 +9,7 @@
 //! `G-nonadjacent`. `G-cursor`, `G-monotonic`, `G-MSR`, `G-SIb` and `G-SI` are the phenomena by
 //! which Adya defines the levels that forbid them below. The other names mean:
 //! - `duplicate-elements`: a list contains an appended element twice.
-//! - `incompatible-order`: reads disagree on the order of a list.
+//! - `incompatible-order`: reads disagree on the order of a list, with each other or with a writer.
 //! - `cyclic-versions`: a key's inferred version order has a cycle.
 //! - `unwritten-read`: a read returned a value that no transaction wrote.
 //! - `dirty-update`: a write built on an aborted write.

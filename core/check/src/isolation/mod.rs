@@ -6,6 +6,7 @@
 //!
 //! A list read reveals the order of all earlier appends. Register versions are ordered where a
 //! writer read the previous one, and otherwise by `blind_writes`, which may leave levels undecided.
+//! Appends that no read contains are blind writes too.
 //! `check_exact` takes a known version order instead and also handles predicate reads.
 //!
 //! Work is linear for acyclic histories and bounded otherwise.
@@ -159,13 +160,15 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let committed_count = inferred.committed_count;
     let mut report =
         IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
-    if !inferred.unordered.is_empty() && !hit_work_limit {
-        blind_writes::BlindWrites {
-            history,
-            graph: &inferred.graph,
-            registers: &inferred.unordered,
-        }
-        .decide(&mut report);
+    let mut unordered = inferred.unordered;
+    // Appends that nobody read fit into any serial order. Snapshot isolation tolerates some cycles,
+    // however, and every order of the appends may turn one of those into a forbidden cycle.
+    if !report.anomalies.is_empty() && report.allows("snapshot-isolation") {
+        unordered.extend(inferred.unordered_lists);
+    }
+    if !unordered.is_empty() && !hit_work_limit {
+        blind_writes::BlindWrites { history, graph: &inferred.graph, registers: &unordered }
+            .decide(&mut report);
     }
     report
 }

@@ -59,6 +59,22 @@ fn an_indeterminate_transaction_cannot_be_half_applied() {
 }
 
 #[test]
+fn a_list_keeps_the_order_of_one_transactions_appends() {
+    for (read, is_valid) in [("- ok r1:[1,2,3]", true), ("- ok r1:[2,1,3]", false)] {
+        let report = check_history(&["- ok a1:1 a1:2", "- ok a1:3", read], LISTS);
+        assert_eq!(report.verdict("read-committed"), Some(is_valid), "{read}");
+    }
+}
+
+#[test]
+fn write_skew_with_unread_appends_to_one_list_violates_snapshot_isolation() {
+    for (second, is_valid) in [("- ok r2:[] a1:1 a4:2", true), ("- ok r2:[] a1:1 a3:2", false)] {
+        let report = check_history(&["- ok r1:[] a2:1 a3:1", second], LISTS);
+        assert_eq!(report.verdict("snapshot-isolation"), Some(is_valid), "{second}");
+    }
+}
+
+#[test]
 fn detects_each_anomaly_and_violated_level() {
     for (lines, is_list_append, anomaly, weakest) in [
         (

@@ -24,6 +24,8 @@ pub(super) struct InferredDependencies {
     pub(super) anomalies: Vec<Anomaly>,
     pub(super) committed_count: usize,
     pub(super) unordered: Vec<Register>,
+    /// The lists with several unobserved appenders, whose order no read reveals.
+    pub(super) unordered_lists: Vec<Register>,
 }
 
 /// A transaction, with evidence of the last list element it wrote or read.
@@ -36,6 +38,8 @@ type ListRead<'h> = (u32, usize, &'h [Symbol]);
 #[derive(Clone, Copy, Debug)]
 struct Write {
     txn: u32,
+    /// The position among the accesses of its transaction.
+    statement_index: usize,
     is_intermediate: bool,
 }
 
@@ -68,7 +72,11 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
                 writes.resize(writes.len().max(key + 1), Vec::new());
                 writes[key].push((
                     value,
-                    Write { txn, is_intermediate: !is_final_write(access.key(), index) },
+                    Write {
+                        txn,
+                        statement_index: index,
+                        is_intermediate: !is_final_write(access.key(), index),
+                    },
                 ));
             }
         }
@@ -89,7 +97,7 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
     };
     analyzer.infer_commits();
     analyzer.check_transactions();
-    analyzer.infer_list_edges();
+    let unordered_lists = analyzer.infer_list_edges();
     let unordered = analyzer.infer_register_edges();
     analyzer.graph.add_session_and_real_time_edges(&history.transactions, |txn_index| {
         analyzer.committed[txn_index]
@@ -101,6 +109,7 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
         anomalies: analyzer.anomalies,
         committed_count,
         unordered,
+        unordered_lists,
     }
 }
 
@@ -338,7 +347,26 @@ impl<'h> Analyzer<'h> {
         }
     }
 
-    fn infer_list_edges(&mut self) {
+    /// Reports a list that holds two appends of one transaction in reverse order. No cycle shows
+    /// this, because a transaction has no edge to itself.
+    fn check_append_order(&mut self, key: Symbol, order: &[Symbol]) {
+        let writes: Vec<Write> =
+            order.iter().filter_map(|value| self.writer(key, *value)).collect();
+        let reversed = writes.windows(2).find(|pair| {
+            pair[0].txn == pair[1].txn && pair[0].statement_index > pair[1].statement_index
+        });
+        if let Some(pair) = reversed {
+            self.report_once("incompatible-order", |this| {
+                let (list, writer) = (this.symbol(key), this.txn_name(pair[0].txn));
+                format!(
+                    "list {list} holds the appends of {writer} in another order than it made them"
+                )
+            });
+        }
+    }
+
+    /// Returns the lists that end in appends of an unknown order.
+    fn infer_list_edges(&mut self) -> Vec<Register> {
         let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
         for (txn_index, transaction) in self.acknowledged_transactions() {
             for (statement_index, access) in transaction.accesses.iter().enumerate() {
@@ -358,7 +386,11 @@ impl<'h> Analyzer<'h> {
                 }
             }
         }
-        let mut read_modify_writes = Vec::new();
+        // A list that nobody read still has appends to order.
+        for key in appends.keys() {
+            reads.entry(*key).or_default();
+        }
+        let (mut read_modify_writes, mut unordered) = (Vec::new(), Vec::new());
         for (key, reads) in reads {
             // The longest read of a list gives its version order.
             let longest = reads.iter().copied().max_by_key(|(.., values)| values.len());
@@ -372,6 +404,7 @@ impl<'h> Analyzer<'h> {
                 });
                 continue;
             }
+            self.check_append_order(key, order);
             let writers: Vec<Option<u32>> =
                 order.iter().map(|value| self.writer(key, *value).map(|it| it.txn)).collect();
             for (pair, value) in writers.windows(2).zip(order.get(1..).unwrap_or_default()) {
@@ -392,6 +425,10 @@ impl<'h> Analyzer<'h> {
                 .map(|(txn, _)| *txn)
                 .collect();
             unobserved_appenders.dedup();
+            if unobserved_appenders.len() > 1 {
+                let versions = unobserved_appenders.iter().map(|txn| (*txn, Vec::new())).collect();
+                unordered.push(Register { key, versions });
+            }
             let mut longest_list_readers = Vec::new();
             for (txn_index, statement_index, values) in reads {
                 if !order.starts_with(values) {
@@ -441,6 +478,7 @@ impl<'h> Analyzer<'h> {
             );
         }
         self.check_lost_updates(read_modify_writes);
+        unordered
     }
 
     /// Orders unobserved appenders after the last observed writer and the readers of the longest

@@ -11,8 +11,9 @@
 //! These rules affect verdicts:
 //!
 //! - An operation that ends in `info`, or never ends, is indeterminate.
-//! - An operation that ends in `fail` has no effect and says nothing about the state. The exception
-//!   is a failed CAS without an error: it shows that the value was not the expected one.
+//! - An operation that ends in `fail` has no effect and says nothing about the state, as in
+//!   Knossos. Only `Format::Etcd` follows Porcupine instead, for which a failed CAS without an
+//!   error shows that the value was not the expected one.
 //! - Keys and values are equal if they are in Clojure, so `1`, `1.0`, `"1"` and `:1` all differ.
 //! - If every operation is invoked with a `[key value]` pair, the keys are independent registers.
 //!
@@ -40,11 +41,13 @@ use survey::Survey;
 /// The tool whose conventions a history follows. They decide the model and the initial value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// Compare-and-set registers, in Jepsen's log.
+    /// Compare-and-set registers, in the log of Jepsen's etcd test. Its client fails a CAS without
+    /// an error only if the comparison was false. A file does not show which client wrote it, so
+    /// this format is never detected.
     Etcd,
     /// Get, put and append; an absent key reads as the empty string.
     PorcupineKv,
-    /// Compare-and-set registers, in EDN.
+    /// Compare-and-set registers, in EDN or in any Jepsen log.
     KnossosCas,
     /// All key-value operations; an absent key reads as `nil`.
     Jepsen,
@@ -100,8 +103,7 @@ impl Format {
         Ok(match event::notation_of(text) {
             _ if survey.has_transactions => Self::Elle,
             Some(Notation::Edn) if survey.has_key_fields && !survey.reads_nil => Self::PorcupineKv,
-            Some(Notation::Edn) if !survey.needs_store => Self::KnossosCas,
-            None if !survey.needs_store => Self::Etcd,
+            Some(Notation::Edn) | None if !survey.needs_store => Self::KnossosCas,
             _ => Self::Jepsen,
         })
     }

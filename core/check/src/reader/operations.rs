@@ -262,8 +262,9 @@ impl OperationReader {
             // Those versions also reported timeouts as failures, although a write that has timed
             // out may still take effect.
             _ if names_error => Output::Unknown,
-            // A `cas` that failed with no sign of an error ran, and found a different value.
-            Function::Cas => Output::Mismatch,
+            // The etcd client names every error, so its other failures are failed comparisons.
+            // Jepsen itself promises no such thing: a client may fail a `cas` that never ran.
+            Function::Cas if self.format == Format::Etcd => Output::Mismatch,
             _ => Output::Failed,
         }
     }

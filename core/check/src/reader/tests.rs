@@ -44,7 +44,7 @@ fn parses_jepsen_log() {
             (Output::Failed, 6, 10, 11),
         ]
     );
-    assert_eq!(Format::detect(LOG.as_bytes()), Ok(Format::Etcd));
+    assert_eq!(Format::detect(LOG.as_bytes()), Ok(Format::KnossosCas));
 }
 
 #[test]
@@ -208,6 +208,17 @@ fn a_failed_write_has_no_effect_whatever_its_value() {
     }
     let text = sequential_edn(&[["write", "1", "fail", ":timed-out"], ["read", "nil", "ok", "1"]]);
     assert_eq!(is_linearizable(&text), Ok(true));
+}
+
+#[test]
+fn a_failed_cas_shows_a_mismatch_only_in_the_etcd_format() {
+    let edn = sequential_edn(&[["write", "1", "ok", "1"], ["cas", "[1 2]", "fail", "[1 2]"]]);
+    let log = "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :cas [1 2]\n0 :fail :cas [1 2]";
+    for text in [edn.as_str(), log] {
+        assert_eq!(is_linearizable(text), Ok(true), "{text}");
+        let history = Format::Etcd.read(text.as_bytes()).expect("history should parse");
+        assert_eq!(history.operations[1].output, Output::Mismatch, "{text}");
+    }
 }
 
 #[test]
