@@ -60,7 +60,8 @@ impl Filter {
     }
 
     /// Inclusive bounds of the covered keys.
-    pub(super) fn bounds(self) -> (Key, Key) {
+    #[must_use]
+    pub fn bounds(self) -> (Key, Key) {
         match self {
             Self::Key(key) => (key, key),
             Self::Keys(_) => (0, KeySet::CAPACITY - 1),

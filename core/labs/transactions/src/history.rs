@@ -202,6 +202,15 @@ impl History {
             step.completion_step = Some(current_step);
         }
         self.detect_lost_rows(rows);
+        // A lost row that did not come back at all no longer has a value or counts in the total.
+        for row in self.lost_rows.clone() {
+            let latest = self.latest_committed(&row);
+            let has_value = latest.is_some_and(|index| self.versions[index].value.is_some());
+            if has_value && rows.iter().all(|recovered| recovered.row != row) {
+                let tombstone = WrittenVersion { row, version: 0, value: None };
+                self.add_version(current_step, &tombstone, /* writer */ None);
+            }
+        }
         for row in rows {
             // A recovered row keeps its version.
             let last = self

@@ -7,7 +7,7 @@
 use super::history::{TransactionStatus, TxnRecord};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use super::metrics::DatabaseMetrics;
-use super::verdict::{depends_on_open_transaction, has_conflict};
+use super::verdict::has_conflict;
 use crate::Process;
 use alloc::format;
 use alloc::string::String;
@@ -65,17 +65,12 @@ fn isolation_untested_reason(
         |txn: &TxnRecord| first_commit_step.is_some_and(|step| txn.start_step > step);
     if first_commit_step.is_none() && metrics.workload.committed == 0 {
         Some("no transaction was committed")
-    } else if !metrics.history.lost_rows.is_empty() {
-        // The history restarts from the recovered rows, and so hides that later reads are stale.
-        Some("committed writes were lost in a crash, which `recovered` reports")
     } else if metrics.has_workload && level == STRICT_SERIALIZABLE {
         Some("real-time order is checked only for scripted sessions, not for workload clients")
+    } else if let Some(reason) = metrics.incomplete_check_reason(level) {
+        Some(reason)
     } else if metrics.has_workload {
-        metrics.checker.untested_reason(level)
-    } else if metrics.verdict.hit_work_limit {
-        Some("the search for dependency cycles exhausted its budget")
-    } else if level != "read-uncommitted" && depends_on_open_transaction(&metrics.history) {
-        Some("a committed transaction read a write of a transaction that is still open")
+        (!metrics.checker.has_dependency).then_some("no committed transaction depended on another")
     } else if level == STRICT_SERIALIZABLE && !committed.clone().any(begins_after_commit) {
         Some("no transaction began after another had committed")
     } else {
@@ -86,16 +81,9 @@ fn isolation_untested_reason(
 
 /// What the isolation checkers have left out, if anything.
 fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
-    let mut gaps = Vec::new();
     let transactions = clusters.iter().flat_map(|observed| &observed.metrics.history.transactions);
     let open_count = transactions.filter(|txn| txn.status == TransactionStatus::Open).count();
-    if open_count > 0 {
-        gaps.push(pluralize(open_count, "open transaction"));
-    }
-    if clusters.iter().any(|observed| observed.metrics.checker.has_inserts) {
-        gaps.push(String::from("phantoms among the rows inserted during the workload"));
-    }
-    (!gaps.is_empty()).then(|| format!("not checked: {}", gaps.join(", ")))
+    (open_count > 0).then(|| format!("not checked: {}", pluralize(open_count, "open transaction")))
 }
 
 impl Invariant<Process> for DatabaseInvariant {

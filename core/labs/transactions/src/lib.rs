@@ -26,6 +26,7 @@ extern crate alloc;
 
 pub mod bugs;
 pub mod build;
+mod classify;
 pub mod clients;
 pub mod columns;
 pub mod database;
@@ -46,6 +47,7 @@ pub mod online_checker;
 pub mod outcome;
 mod read_cost;
 pub mod replica;
+mod row_catalog;
 mod serial_order;
 mod serve;
 mod session_clients;
@@ -53,6 +55,7 @@ pub mod spec;
 pub mod step;
 pub mod verdict;
 pub mod view_model;
+mod window;
 pub mod workload;
 pub mod workload_metrics;
 

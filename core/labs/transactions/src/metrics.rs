@@ -10,7 +10,7 @@ use super::in_doubt::InDoubtCommits;
 use super::keywords::DURABILITY_INVARIANT;
 use super::message::{StepError, StepOutcome, StepResult, TxnAttemptOutcome};
 use super::online_checker::OnlineChecker;
-use super::verdict::{IsolationVerdict, check_history};
+use super::verdict::{IsolationVerdict, check_history, depends_on_open_transaction};
 use super::workload_metrics::{self, WorkloadMetrics};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -70,6 +70,22 @@ impl DatabaseMetrics {
             && !self.violations.iter().any(|(invariant, _)| *invariant == DURABILITY_INVARIANT)
         {
             self.violations.push((DURABILITY_INVARIANT, seq));
+        }
+    }
+
+    /// The reason why the checkers may have missed a violation of `level`, if there is one.
+    pub(super) fn incomplete_check_reason(&self, level: &'static str) -> Option<&'static str> {
+        if !self.history.lost_rows.is_empty() {
+            // The history restarts from the recovered rows, and so hides that later reads are stale.
+            Some("committed writes were lost in a crash, which `recovered` reports")
+        } else if self.has_workload {
+            self.checker.incomplete_reason(level)
+        } else if self.verdict.hit_work_limit {
+            Some("the search for dependency cycles exhausted its budget")
+        } else {
+            (level != "read-uncommitted" && depends_on_open_transaction(&self.history)).then_some(
+                "a committed transaction read a write of a transaction that is still open",
+            )
         }
     }
 
@@ -145,6 +161,7 @@ impl MetricsCollector for DatabaseMetrics {
                 for commit in self.in_doubt.take_survivors(rows) {
                     self.history.record_surviving_commit(at, seq, &commit);
                     self.workload.committed += u64::from(commit.step.is_none());
+                    self.checker.has_lost_session_commit |= commit.step.is_some();
                 }
                 self.has_recovered_rows |=
                     self.history.epoch_count > 0 && !self.history.versions.is_empty();
@@ -252,11 +269,17 @@ impl MetricsCollector for DatabaseMetrics {
             let mut scripted = self.history.transactions.iter();
             let has_commits = self.workload.committed > 0
                 || scripted.any(|txn| txn.status == TransactionStatus::Committed);
-            return (!has_commits && self.verdict.findings.is_empty())
-                .then_some("no transaction was committed");
+            return if !self.verdict.findings.is_empty() {
+                None
+            } else if has_commits {
+                self.incomplete_check_reason("serializable")
+            } else {
+                Some("no transaction was committed")
+            };
         }
-        let lacks_samples =
-            matches!(keyword, "latency" | "p50" | "p99") && self.workload.committed == 0;
+        let needs_commit = matches!(keyword, "latency" | "p50" | "p99")
+            || keyword == "drift" && self.history.total == self.history.expected_total;
+        let lacks_samples = needs_commit && self.workload.committed == 0;
         lacks_samples.then_some("no client transaction committed")
     }
 

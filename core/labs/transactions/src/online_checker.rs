@@ -11,21 +11,19 @@
 //! suspect could have violated are untested.
 //!
 //! A row's newer versions have greater IDs. A *finding* is an anomaly; one is kept for each
-//! *phenomenon*, or kind of anomaly. Predicate anti-dependencies are not tracked.
+//! *phenomenon*, or kind of anomaly. A read also depends on the rows that it did not find, which
+//! `row_catalog` supplies, so phantoms are found too.
 
 use super::message::{AccessLog, DatabaseEvent, StepResult};
+use super::row_catalog::{Absence, RowCatalog};
 use super::serial_order::{SerialOrder, Suspect, Suspicion};
-use super::verdict::{AnomalyFinding, IsolationVerdict, classify_anomalies};
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use super::verdict::{AnomalyFinding, IsolationVerdict};
+use super::window::{WorkloadTxn, check_window};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
-use alloc::string::ToString;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_check::isolation::{
-    Level, StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
-};
-use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
-use shardlab_isolation::{AccessKind, Key, TransactionId, VersionId};
+use shardlab_check::isolation::Level;
+use shardlab_isolation::{AccessKind, TransactionId, VersionId};
 
 const WINDOW_SIZE: usize = 2_048;
 /// The total number of transactions that exact checks may examine.
@@ -35,60 +33,16 @@ const CHECK_BUDGET: u64 = 512_000;
 /// than the direct successors of its last transaction.
 const LONG_CYCLE_LEVELS: [Level; 2] = ["snapshot-isolation", "serializable"];
 
-#[derive(Debug)]
-struct FinishedTxn {
-    is_committed: bool,
-    accesses: Vec<AccessKind>,
-}
-
-fn has_written(accesses: &[AccessKind], version: VersionId) -> bool {
-    accesses.iter().any(|access| matches!(access, AccessKind::Write(_, id, _) if *id == version))
-}
-
-impl FinishedTxn {
-    /// Whether a rollback to a savepoint undid the version.
-    fn rolled_back(&self, version: VersionId) -> bool {
-        self.accesses.iter().any(|it| matches!(it, AccessKind::Undo(_, id) if *id == version))
-    }
-
-    /// The final version written to each key.
-    fn writes(&self) -> BTreeMap<Key, VersionId> {
-        let mut writes = BTreeMap::new();
-        for access in &self.accesses {
-            if let AccessKind::Write(key, version, _) = access
-                && !self.rolled_back(*version)
-            {
-                writes.insert(*key, *version);
-            }
-        }
-        writes
-    }
-
-    fn has_written(&self, version: VersionId) -> bool {
-        has_written(&self.accesses, version)
-    }
-
-    /// Versions read from other transactions, grouped by statement.
-    fn reads(&self) -> impl Iterator<Item = impl Iterator<Item = (Key, VersionId)>> {
-        let reads = self.accesses.iter().filter_map(|access| match access {
-            AccessKind::Read(_, visible_versions) => Some(visible_versions),
-            AccessKind::Write(..) | AccessKind::Undo(..) => None,
-        });
-        reads.map(|seen| seen.iter().copied().filter(|(_, version)| !self.has_written(*version)))
-    }
-}
-
 /// Finds the anomalies among the transactions of a database that has workload clients.
 #[derive(Clone, Debug, Default)]
 pub struct OnlineChecker {
-    /// Row names. A `Key` is a row's zero-based number, and indexes this list.
-    row_names: Rc<[Arc<str>]>,
+    catalog: RowCatalog,
     order: SerialOrder,
     /// Versions whose writer is still open, each with the number of its first committed reader.
     dirty_reads: BTreeMap<VersionId, u64>,
-    open_txns: BTreeMap<TransactionId, Vec<AccessKind>>,
+    open_txns: BTreeMap<TransactionId, WorkloadTxn>,
     /// The latest finished transactions, of which the last has the number `finished_count`.
-    window: VecDeque<Rc<FinishedTxn>>,
+    window: VecDeque<Rc<WorkloadTxn>>,
     finished_count: u64,
     /// The part of `CHECK_BUDGET` that is used up.
     examined_count: u64,
@@ -99,10 +53,10 @@ pub struct OnlineChecker {
     /// Commits of scripted sessions whose accesses have yet to arrive with a workload commit.
     pending_session_commits: u64,
     /// Some such commit never arrived, because the database restarted first.
-    has_lost_session_commit: bool,
+    pub(super) has_lost_session_commit: bool,
+    /// The database restarted before the checker learned how the writer of a dirty read ended.
+    has_unresolved_dirty_read: bool,
     pub(super) has_dependency: bool,
-    /// Whether rows were inserted, so that a scan could have had a phantom.
-    pub(super) has_inserts: bool,
     findings: Vec<AnomalyFinding>,
     violated_levels: Vec<Level>,
 }
@@ -113,7 +67,8 @@ impl OnlineChecker {
         match event {
             DatabaseEvent::Opened(rows) => {
                 // The database (re)started: open transactions are lost and version IDs restart.
-                self.row_names = rows.iter().map(|row| row.row.clone()).collect();
+                self.catalog = RowCatalog::new(rows.clone());
+                self.has_unresolved_dirty_read |= !self.dirty_reads.is_empty();
                 self.order = SerialOrder::new((0..).zip(rows.iter().map(|row| row.version)));
                 (self.dirty_reads, self.open_txns) = (BTreeMap::new(), BTreeMap::new());
                 self.window.clear();
@@ -130,16 +85,19 @@ impl OnlineChecker {
                 self.pending_session_commits += u64::from(is_commit);
                 false
             }
+            DatabaseEvent::CommitRecovered(_, commit) => {
+                self.has_lost_session_commit |= commit.session_step.is_some();
+                false
+            }
             DatabaseEvent::AttemptEnded(_)
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
-            | DatabaseEvent::CommitStarted(_)
-            | DatabaseEvent::CommitRecovered(..) => false,
+            | DatabaseEvent::CommitStarted(_) => false,
         }
     }
 
-    /// The reason why finding no violation of `level` proves nothing, if there is one.
-    pub(super) fn untested_reason(&self, level: Level) -> Option<&'static str> {
+    /// The reason why a violation of `level` may have been missed, if there is one.
+    pub(super) fn incomplete_reason(&self, level: Level) -> Option<&'static str> {
         let mildest_relevant = match level {
             "read-uncommitted" => Suspicion::OlderWrite,
             "read-committed" => Suspicion::DirtyRead,
@@ -157,7 +115,10 @@ impl OnlineChecker {
                  only with the workload's next commit",
             )
         } else {
-            (!self.has_dependency).then_some("no committed transaction depended on another")
+            let awaits_writer = self.has_unresolved_dirty_read || !self.dirty_reads.is_empty();
+            (awaits_writer && level != "read-uncommitted").then_some(
+                "a committed transaction read a write of a transaction whose outcome is unknown",
+            )
         }
     }
 
@@ -179,13 +140,18 @@ impl OnlineChecker {
     /// Returns true on a new anomaly or violated level.
     fn ingest(&mut self, access_log: &AccessLog) -> bool {
         for access in &access_log.accesses {
-            self.open_txns.entry(access.txn).or_default().push(access.kind.clone());
+            if let AccessKind::Write(key, version, value) = access.kind {
+                self.catalog.record_write(key, version, value);
+            }
+            let new_txn =
+                WorkloadTxn { began_after: self.finished_count, ..WorkloadTxn::default() };
+            self.open_txns.entry(access.txn).or_insert(new_txn).accesses.push(access.kind.clone());
         }
         let mut found_new = false;
         for (id, is_committed) in &access_log.ended {
-            let accesses = self.open_txns.remove(id).unwrap_or_default();
-            let txn = FinishedTxn { is_committed: *is_committed, accesses };
             self.finished_count += 1;
+            let mut txn = self.open_txns.remove(id).unwrap_or_default();
+            (txn.number, txn.is_committed) = (self.finished_count, *is_committed);
             let suspect = self.place(&txn);
             self.window.push_back(Rc::new(txn));
             if self.window.len() > WINDOW_SIZE {
@@ -200,7 +166,7 @@ impl OnlineChecker {
 
     /// Adds the transaction that has just finished to the serial order, if it committed, and notes
     /// its part in dirty reads.
-    fn place(&mut self, txn: &FinishedTxn) -> Option<Suspect> {
+    fn place(&mut self, txn: &WorkloadTxn) -> Option<Suspect> {
         let number = self.finished_count;
         let written = txn.accesses.iter().filter_map(|access| match access {
             AccessKind::Write(_, version, _) => Some(version),
@@ -215,14 +181,14 @@ impl OnlineChecker {
         if !txn.is_committed {
             return dirty_reader.map(dirty_read_since);
         }
-        let (reads, writes): (Vec<_>, _) = (txn.reads().flatten().collect(), txn.writes());
+        let (mut reads, writes) = (txn.versions_read(), txn.writes());
         // The earliest finished transaction whose aborted or intermediate version was read.
         let mut dirty_writer: Option<u64> = None;
         for &(key, version) in &reads {
             if self.order.is_committed(key, version) {
                 continue;
             }
-            if self.open_txns.values().any(|accesses| has_written(accesses, version)) {
+            if self.open_txns.values().any(|other| other.has_written(version)) {
                 self.dirty_reads.entry(version).or_insert(number);
                 continue;
             }
@@ -232,9 +198,19 @@ impl OnlineChecker {
             let writer = number.saturating_sub(age + 1);
             dirty_writer = Some(dirty_writer.map_or(writer, |other| other.min(writer)));
         }
+        for missing in txn.reads().flat_map(|read| self.catalog.missing_rows(txn, read)) {
+            match missing.absence {
+                Absence::Version(version) => reads.push((missing.key, version)),
+                // Like a dirty read, this is an anomaly without a cycle.
+                Absence::Vanished => dirty_writer = dirty_writer.or(Some(number)),
+                Absence::Ambiguous => {}
+            }
+        }
+        for (key, version) in &writes {
+            self.catalog.record_commit(*key, *version, number);
+        }
         let misplaced = self.order.place(number, &reads, &writes, dirty_reader);
         self.has_dependency |= self.order.has_dependency;
-        self.has_inserts |= writes.keys().any(|key| *key >= self.row_names.len() as Key);
         let suspects = misplaced.into_iter().chain(dirty_writer.map(dirty_read_since));
         suspects.reduce(|one, other| Suspect {
             suspicion: one.suspicion.max(other.suspicion),
@@ -270,88 +246,20 @@ impl OnlineChecker {
 
     /// Checks the last `count` transactions. Returns true on a new anomaly or violated level.
     fn check_latest(&mut self, count: usize) -> bool {
-        let latest = self.window.range(self.window.len() - count..);
-        let (mut symbols, row_names) = (SymbolTable::default(), &self.row_names);
-        let row_name = |key: Key| usize::try_from(key).ok().and_then(|index| row_names.get(index));
-        let intern_row_name = |symbols: &mut SymbolTable, key: Key| match row_name(key) {
-            Some(name) => symbols.intern(name),
-            None => symbols.intern(&alloc::format!("row {}", key + 1)),
-        };
-        let (mut versions, mut statement_reads) = (Vec::new(), Vec::new());
-        let mut known_versions: BTreeSet<VersionId> = BTreeSet::new();
-        for (txn_index, txn) in (0..).zip(latest.clone()) {
-            for access in &txn.accesses {
-                let AccessKind::Write(key, version_id, value) = access else { continue };
-                let (key, version_id, txn_index) =
-                    (intern_row_name(&mut symbols, *key), *version_id, Some(txn_index));
-                // A write without a value is a delete.
-                let value = value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
-                let is_retained = !txn.rolled_back(version_id);
-                versions.push(Version {
-                    writer: txn_index,
-                    key,
-                    number: version_id,
-                    value,
-                    is_retained,
-                });
-                known_versions.insert(version_id);
-            }
-        }
-        // The checker models each read as a predicate over a set of keys. Use the keys that the
-        // statement saw, and a predicate that accepts every row.
-        let matches_any_row = |_: Symbol, _: Symbol| true;
-        for (txn_index, txn) in (0..).zip(latest.clone()) {
-            for statement in txn.reads() {
-                let mut visible = Vec::new();
-                for (key, version_id) in statement {
-                    let key = intern_row_name(&mut symbols, key);
-                    if known_versions.insert(version_id) {
-                        // The writer is outside the window.
-                        let value = symbols.intern("an older value");
-                        versions.push(Version {
-                            writer: None,
-                            key,
-                            number: version_id,
-                            value,
-                            is_retained: true,
-                        });
-                    }
-                    visible.push((key, version_id));
-                }
-                let keys = Some(visible.iter().map(|(key, _)| *key).collect());
-                statement_reads.push(StatementRead {
-                    reader: txn_index,
-                    keys,
-                    predicate: matches_any_row,
-                    visible,
-                });
-            }
-        }
-        // Dependencies come from `versions` and `statement_reads`. The client and the times are
-        // placeholders: `OPEN` means "never returned", which implies no real-time order.
-        let transactions = (1..).zip(latest.clone()).map(|(index, txn)| Transaction {
-            client: ABSENT,
-            call_time: index,
-            return_time: OPEN,
-            outcome: if txn.is_committed { TxnOutcome::Committed } else { TxnOutcome::Aborted },
-            accesses: Vec::new(),
-            display_id: index,
-        });
-        let history = TxnHistory { transactions: transactions.collect(), symbols };
-        let report = check_exact(&history, &versions, &statement_reads);
-        if report.hit_work_limit {
+        let latest: Vec<&WorkloadTxn> =
+            self.window.range(self.window.len() - count..).map(|txn| &**txn).collect();
+        let verdict = check_window(&latest, &self.catalog);
+        if verdict.hit_work_limit {
             self.unexamined = self.unexamined.max(Some(Suspicion::StaleRead));
         }
-        let (weakest, stronger) = report.violated_levels();
         let mut found_new = false;
-        for level in weakest.into_iter().chain(stronger) {
+        for level in verdict.violated_levels {
             if !self.violated_levels.contains(&level) {
                 self.violated_levels.push(level);
                 found_new = true;
             }
         }
-        let has_writes = |index: u32| versions.iter().any(|version| version.writer == Some(index));
-        for mut finding in classify_anomalies(&has_writes, report.anomalies) {
+        for mut finding in verdict.findings {
             if !self.findings.iter().any(|existing| existing.phenomenon == finding.phenomenon) {
                 // `edges` would draw the cycle in the UI, which shows no workload transactions.
                 finding.edges.clear();

@@ -14,6 +14,7 @@
 //! that this dependency spans form a *disordered range*. Within it, a later transaction may close a
 //! cycle although it seems to fit, so such a transaction is suspect too.
 
+use super::row_catalog::BEFORE_INSERT;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::{Bound, RangeInclusive};
@@ -110,6 +111,10 @@ impl SerialOrder {
             let last_use = self.last_use.get(&key).copied();
             self.has_dependency |= last_use.is_some();
             last_predecessor = last_predecessor.max(last_use.unwrap_or(0));
+            if self.next_writer(key, BEFORE_INSERT).is_none() {
+                // The row is new, so any earlier transaction may have found it absent.
+                last_predecessor = number * SPACING;
+            }
             if let Some(newer) = self.next_writer(key, version) {
                 successors.push(newer);
                 suspicion = Suspicion::OlderWrite;

@@ -8,7 +8,9 @@
 //! several, and in G-nonadjacent no two are consecutive. `-item` means that no predicate is
 //! involved.
 
-use super::history::{History, TransactionStatus};
+use super::classify::classify_anomalies;
+use super::history::{History, StepRecord, TransactionStatus};
+use super::message::{StepError, StepResult};
 use super::step::{RowPredicate, SessionStep};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -20,6 +22,7 @@ use shardlab_check::isolation::{
     self, Anomaly, DependencyEdge, DependencyKind, StatementRead, TxnHistory, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
+use shardlab_isolation::WaitPolicy;
 
 /// Isolation anomalies, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -128,15 +131,13 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             display_id: index,
         });
     let transactions: Vec<isolation::Transaction> = transactions.collect();
-    // Maps symbols back to (row name, numeric value) for `matcher`. Only the name is meaningful for
-    // a row's symbol, and only the number for a value's.
-    let mut decoded: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
+    // Maps the symbols of values back to numbers, for `matcher`.
+    let mut decoded: BTreeMap<Symbol, i64> = BTreeMap::new();
     let mut versions = Vec::new();
     for (version_id, version) in (0..).zip(&history.versions) {
         let key = symbols.intern(&version.row);
-        decoded.entry(key).or_default().0 = version.row.clone();
         let value = version.value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
-        decoded.entry(value).or_default().1 = version.value.unwrap_or_default();
+        decoded.insert(value, version.value.unwrap_or_default());
         // A version is retained unless a rollback to a savepoint undid it.
         let (txn_index, is_retained) = (version.writer, version.rollback_step.is_none());
         versions.push(isolation::Version {
@@ -171,17 +172,20 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             .collect();
         let mut seen: Vec<_> = seen.iter().filter_map(resolve_version).collect();
         seen.extend(tombstones.into_iter().map(|(row, index)| (symbols.intern(row), index)));
-        let visible = seen.into_iter().collect();
+        let skipped: Vec<Symbol> =
+            skipped_rows(history, step).into_iter().map(|row| symbols.intern(row)).collect();
+        let visible = seen.into_iter().filter(|(row, _)| !skipped.contains(row)).collect();
         let keys = match &predicate {
             RowPredicate::Named(names) => {
-                Some(names.iter().map(|name| symbols.intern(name)).collect())
+                let rows = names.iter().map(|name| symbols.intern(name));
+                Some(rows.filter(|row| !skipped.contains(row)).collect())
             }
             RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => None,
         };
         predicate_reads.push(StatementRead {
             reader: txn_index,
             keys,
-            predicate: matcher(predicate, &decoded),
+            predicate: matcher(predicate, skipped, &decoded),
             visible,
         });
     }
@@ -205,6 +209,35 @@ pub fn check_history(history: &History) -> IsolationVerdict {
     }
 }
 
+/// The rows that a `skip locked` read passed over: they match, but were not returned. The session
+/// learned nothing about their values, so it does not depend on them.
+fn skipped_rows<'h>(history: &'h History, step: &StepRecord) -> Vec<&'h str> {
+    let (SessionStep::Read(predicate, Some(WaitPolicy::Skip)), StepResult::Rows(returned)) =
+        (&step.outcome.step, &step.outcome.result)
+    else {
+        return Vec::new();
+    };
+    let (Some(reader), Some(examined)) = (step.transaction, &step.outcome.examined) else {
+        return Vec::new();
+    };
+    let indexes = examined.iter().filter_map(|(_, id)| history.version_index(reader, *id));
+    indexes
+        .map(|index| &history.versions[index])
+        .filter(|version| version.value.is_some_and(|value| accepts_value(predicate, value)))
+        .filter(|version| returned.iter().all(|row| row.name != version.row))
+        .map(|version| &*version.row)
+        .collect()
+}
+
+/// Whether the step tried to change a row. One that found no row to change has only read.
+fn attempts_write(record: &StepRecord) -> bool {
+    let has_no_target = matches!(
+        record.outcome.result,
+        StepResult::RowsAffected(0) | StepResult::Failed(StepError::ReadOnly)
+    );
+    !has_no_target && !matches!(record.outcome.step, SessionStep::Read(..))
+}
+
 /// Whether a committed transaction and another have statements on a common row, of which at least one
 /// writes. Without such a conflict, every isolation level behaves alike.
 pub(super) fn has_conflict(history: &History) -> bool {
@@ -212,8 +245,7 @@ pub(super) fn has_conflict(history: &History) -> bool {
         .steps
         .iter()
         .filter_map(|record| {
-            let step = &record.outcome.step;
-            Some((record.transaction?, predicate_of(step)?, !matches!(step, SessionStep::Read(..))))
+            Some((record.transaction?, predicate_of(&record.outcome.step)?, attempts_write(record)))
         })
         .collect();
     let is_committed =
@@ -283,77 +315,24 @@ pub(super) fn predicate_of(step: &SessionStep) -> Option<RowPredicate> {
     }
 }
 
-/// Evaluates a predicate on an interned row name and value.
+/// Whether a row that the predicate covers matches it with this value.
+fn accepts_value(predicate: &RowPredicate, value: i64) -> bool {
+    match predicate {
+        RowPredicate::All | RowPredicate::Named(_) => true,
+        RowPredicate::Value(expected) => value == *expected,
+        RowPredicate::MultipleOf(divisor) => value.checked_rem(*divisor) == Some(0),
+    }
+}
+
+/// Evaluates a predicate on an interned row and value. The checker asks only about the rows that
+/// the predicate covers, and a `skipped` row matches in no version.
 fn matcher(
     predicate: RowPredicate,
-    decoded: &BTreeMap<Symbol, (Arc<str>, i64)>,
+    skipped: Vec<Symbol>,
+    decoded: &BTreeMap<Symbol, i64>,
 ) -> impl Fn(Symbol, Symbol) -> bool + '_ {
-    move |key, value| {
-        let (name, number) = (decoded.get(&key), decoded.get(&value));
-        let number = number.map_or(0, |(_, number)| *number);
-        match &predicate {
-            RowPredicate::All => true,
-            RowPredicate::Named(names) => name.is_some_and(|(name, _)| names.contains(name)),
-            RowPredicate::Value(expected) => number == *expected,
-            RowPredicate::MultipleOf(divisor) => number.checked_rem(*divisor) == Some(0),
-        }
-    }
-}
-
-/// Names the anomalies, omitting a non-repeatable read that a lost update already explains.
-/// `has_writes` tells whether the transaction with a given index wrote anything.
-pub(super) fn classify_anomalies(
-    has_writes: &dyn Fn(u32) -> bool,
-    anomalies: Vec<Anomaly>,
-) -> Vec<AnomalyFinding> {
-    let mut findings: Vec<AnomalyFinding> = Vec::new();
-    for Anomaly { name, edges, .. } in anomalies {
-        // These are special cases of anomalies that are also reported under a general name. They
-        // affect only `violated_levels`.
-        if matches!(name, "G-cursor" | "G-monotonic" | "G-MSR" | "predicate-read-miss") {
-            continue;
-        }
-        let mut rows: Vec<String> = Vec::new();
-        for edge in edges.iter().filter(|edge| !edge.key.is_empty()) {
-            if !rows.contains(&edge.key) {
-                rows.push(edge.key.clone());
-            }
-        }
-        rows.sort();
-        let phenomenon = phenomenon(has_writes, name, &edges, rows.len());
-        findings.push(AnomalyFinding { phenomenon, name, rows, edges });
-    }
-    let lost_update = findings.iter().find(|it| it.phenomenon == Phenomenon::LostUpdate);
-    let lost_update_rows = lost_update.map(|it| it.rows.clone());
-    findings.retain(|it| {
-        it.phenomenon != Phenomenon::FuzzyRead || Some(&it.rows) != lost_update_rows.as_ref()
-    });
-    findings.sort_by_key(|it| it.phenomenon);
-    findings
-}
-
-fn phenomenon(
-    has_writes: &dyn Fn(u32) -> bool,
-    name: &str,
-    edges: &[DependencyEdge],
-    row_count: usize,
-) -> Phenomenon {
-    match name {
-        "G0" => Phenomenon::DirtyWrite,
-        "G1a" => Phenomenon::DirtyRead,
-        "G1b" => Phenomenon::IntermediateRead,
-        "G1c" => Phenomenon::CircularFlow,
-        "lost-update" => Phenomenon::LostUpdate,
-        "G-single-item" if row_count == 1 => Phenomenon::FuzzyRead,
-        "G-single-item" => Phenomenon::ReadSkew,
-        "G-single" => Phenomenon::Phantom,
-        "G-nonadjacent" | "G-nonadjacent-item" => Phenomenon::LongFork,
-        "G2" if edges.iter().any(|edge| edge.kind == DependencyKind::PredicateReadWrite) => {
-            Phenomenon::PhantomSkew
-        }
-        "G2-item" if edges.iter().any(|edge| !has_writes(edge.from)) => Phenomenon::ReadOnlyAnomaly,
-        "G2-item" => Phenomenon::WriteSkew,
-        "unwritten-read" => Phenomenon::VanishedRow,
-        _ => Phenomenon::Other,
+    move |row, value| {
+        !skipped.contains(&row)
+            && decoded.get(&value).is_some_and(|value| accepts_value(&predicate, *value))
     }
 }

@@ -1,0 +1,91 @@
+//! Gives the checker's anomalies their common names.
+//!
+//! The checker reports one cycle for each of Adya's classes, which count anti-dependencies and
+//! ignore rows. The common names are narrower, and one mistake often shows up in several classes.
+//! For example, four clients that lose each other's updates of one row form cycles with one
+//! anti-dependency (G-single), two in a row (G2) and two apart (G-nonadjacent). The last two are
+//! the classes of write skew and long fork, but both of those need two rows. This module therefore
+//! looks at the shape of a cycle, and omits those that only repeat a simpler finding.
+
+use super::verdict::{AnomalyFinding, Phenomenon};
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_check::isolation::{Anomaly, DependencyEdge, DependencyKind};
+
+/// Names the anomalies, most severe first. `has_writes` tells whether the transaction with a given
+/// index wrote anything.
+pub(super) fn classify_anomalies(
+    has_writes: &dyn Fn(u32) -> bool,
+    anomalies: Vec<Anomaly>,
+) -> Vec<AnomalyFinding> {
+    let has_g_single = anomalies.iter().any(|anomaly| anomaly.name.starts_with("G-single"));
+    let mut findings: Vec<AnomalyFinding> = Vec::new();
+    for Anomaly { name, edges, .. } in anomalies {
+        // These are special cases of anomalies that are also reported under a general name. They
+        // affect only `violated_levels`.
+        if matches!(name, "G-cursor" | "G-monotonic" | "G-MSR" | "predicate-read-miss") {
+            continue;
+        }
+        let keys = edges.iter().map(|edge| &edge.key).filter(|key| !key.is_empty());
+        let mut rows: Vec<String> = keys.cloned().collect();
+        rows.sort();
+        rows.dedup();
+        let phenomenon = phenomenon(has_writes, name, &edges, rows.len());
+        let is_compound_cycle = name.starts_with("G2") || name.starts_with("G-nonadjacent");
+        let lacks_own_name = rows.len() == 1 || phenomenon == Phenomenon::Other;
+        if is_compound_cycle && lacks_own_name && has_g_single {
+            continue;
+        }
+        findings.push(AnomalyFinding { phenomenon, name, rows, edges });
+    }
+    // A lost update is a G-single cycle on one row, and so explains that row's non-repeatable read.
+    let lost_update = findings.iter().find(|finding| finding.phenomenon == Phenomenon::LostUpdate);
+    let lost_update_rows = lost_update.map(|finding| finding.rows.clone());
+    findings.retain(|finding| {
+        finding.phenomenon != Phenomenon::FuzzyRead
+            || Some(&finding.rows) != lost_update_rows.as_ref()
+    });
+    findings.sort_by_key(|finding| finding.phenomenon);
+    findings
+}
+
+fn phenomenon(
+    has_writes: &dyn Fn(u32) -> bool,
+    name: &str,
+    edges: &[DependencyEdge],
+    row_count: usize,
+) -> Phenomenon {
+    match name {
+        "G0" => Phenomenon::DirtyWrite,
+        "G1a" => Phenomenon::DirtyRead,
+        "G1b" => Phenomenon::IntermediateRead,
+        "G1c" => Phenomenon::CircularFlow,
+        "lost-update" => Phenomenon::LostUpdate,
+        "G-single-item" if row_count == 1 => Phenomenon::FuzzyRead,
+        "G-single-item" => Phenomenon::ReadSkew,
+        "G-single" => Phenomenon::Phantom,
+        "G-nonadjacent" | "G-nonadjacent-item" if is_long_fork(edges) => Phenomenon::LongFork,
+        "G2" if edges.iter().any(|edge| edge.kind == DependencyKind::PredicateReadWrite) => {
+            Phenomenon::PhantomSkew
+        }
+        "G2-item" if edges.iter().any(|edge| !has_writes(edge.from)) => Phenomenon::ReadOnlyAnomaly,
+        "G2-item" => Phenomenon::WriteSkew,
+        "unwritten-read" => Phenomenon::VanishedRow,
+        _ => Phenomenon::Other,
+    }
+}
+
+/// Whether the cycle's readers, all different, each saw a write of one row and missed a write of
+/// another.
+fn is_long_fork(cycle: &[DependencyEdge]) -> bool {
+    let transactions: BTreeSet<u32> = cycle.iter().map(|edge| edge.from).collect();
+    let mut consecutive_edges = cycle.iter().zip(cycle.iter().cycle().skip(1));
+    transactions.len() == cycle.len()
+        && consecutive_edges.all(|(incoming, outgoing)| match outgoing.kind {
+            DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => {
+                incoming.kind == DependencyKind::WriteRead && incoming.key != outgoing.key
+            }
+            DependencyKind::WriteWrite | DependencyKind::WriteRead | DependencyKind::Order => true,
+        })
+}

@@ -1,0 +1,213 @@
+//! The exact check of a *window*: the latest transactions of a database with workload clients.
+//!
+//! `check_exact` expects a whole history, so this module builds one from the window. A version whose
+//! writer lies outside the window enters it as an initial version. That drops the dependencies on
+//! older transactions, and `online_checker` chooses a window for which they do not matter.
+
+use super::classify::classify_anomalies;
+use super::row_catalog::{Absence, RowCatalog};
+use super::verdict::IsolationVerdict;
+use alloc::collections::BTreeMap;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use shardlab_check::isolation::{
+    StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
+};
+use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
+use shardlab_isolation::{AccessKind, Filter, Key, Value, VersionId};
+
+/// A transaction of a client or a scripted session, as the engine's access log describes it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WorkloadTxn {
+    /// Transactions are numbered from 1 as they finish. Zero while this one is open.
+    pub(super) number: u64,
+    /// The number of the last transaction that is known to have finished before this one began.
+    pub(super) began_after: u64,
+    pub(super) is_committed: bool,
+    pub(super) accesses: Vec<AccessKind>,
+}
+
+/// One statement's read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LoggedRead<'t> {
+    pub(super) filter: Filter,
+    /// The versions that the statement examined, whether or not they matched.
+    pub(super) visible: &'t [(Key, VersionId)],
+}
+
+impl WorkloadTxn {
+    /// Whether a rollback to a savepoint undid the version.
+    fn rolled_back(&self, version: VersionId) -> bool {
+        self.accesses
+            .iter()
+            .any(|access| matches!(access, AccessKind::Undo(_, id) if *id == version))
+    }
+
+    /// The final version written to each key.
+    pub(super) fn writes(&self) -> BTreeMap<Key, VersionId> {
+        let mut writes = BTreeMap::new();
+        for access in &self.accesses {
+            if let AccessKind::Write(key, version, _) = access
+                && !self.rolled_back(*version)
+            {
+                writes.insert(*key, *version);
+            }
+        }
+        writes
+    }
+
+    pub(super) fn has_written(&self, version: VersionId) -> bool {
+        self.accesses
+            .iter()
+            .any(|access| matches!(access, AccessKind::Write(_, id, _) if *id == version))
+    }
+
+    pub(super) fn reads(&self) -> impl Iterator<Item = LoggedRead<'_>> {
+        self.accesses.iter().filter_map(|access| match access {
+            AccessKind::Read(filter, visible) => Some(LoggedRead { filter: *filter, visible }),
+            AccessKind::Write(..) | AccessKind::Undo(..) => None,
+        })
+    }
+
+    /// The versions of other transactions that this one examined.
+    pub(super) fn versions_read(&self) -> Vec<(Key, VersionId)> {
+        let examined = self.reads().flat_map(|read| read.visible.iter().copied());
+        examined.filter(|(_, version)| !self.has_written(*version)).collect()
+    }
+}
+
+/// Decides which versions a statement matched.
+#[derive(Debug)]
+struct ReadCondition {
+    /// `None` if the statement selects rows by key, and so matches every value.
+    value_filter: Option<Filter>,
+    /// Rows of which the statement tells nothing.
+    ignored: Vec<Symbol>,
+}
+
+impl ReadCondition {
+    fn matches(&self, row: Symbol, value: Value) -> bool {
+        !self.ignored.contains(&row)
+            && self.value_filter.is_none_or(|filter| filter.matches(/* key */ 0, value))
+    }
+}
+
+/// Translates keys and versions into the checker's symbols.
+struct HistoryBuilder<'c> {
+    catalog: &'c RowCatalog,
+    symbols: SymbolTable,
+    /// The number that each interned value stands for.
+    values: BTreeMap<Symbol, Value>,
+    versions: BTreeMap<(Key, VersionId), Version>,
+}
+
+impl HistoryBuilder<'_> {
+    /// The checker's record of a version. A new record has no writer, like an initial version.
+    fn version(&mut self, key: Key, number: VersionId) -> &mut Version {
+        let Self { catalog, symbols, values, versions } = self;
+        versions.entry((key, number)).or_insert_with(|| {
+            let value = catalog.value(key, number).map_or(ABSENT, |value| {
+                let symbol = symbols.intern(&value.to_string());
+                values.insert(symbol, value);
+                symbol
+            });
+            let key = symbols.intern(&catalog.row_name(key));
+            Version { writer: None, key, number, value, is_retained: true }
+        })
+    }
+
+    fn add_writes(&mut self, txn_index: u32, txn: &WorkloadTxn) {
+        for access in &txn.accesses {
+            if let AccessKind::Write(key, number, _) = *access {
+                let version = self.version(key, number);
+                version.writer = Some(txn_index);
+                version.is_retained = !txn.rolled_back(number);
+            }
+        }
+    }
+
+    fn statement(
+        &mut self,
+        reader: u32,
+        txn: &WorkloadTxn,
+        read: LoggedRead<'_>,
+    ) -> StatementRead<ReadCondition> {
+        let catalog = self.catalog;
+        let tests_values = matches!(read.filter, Filter::ValueEquals(_) | Filter::MultipleOf(_));
+        let (mut keys, mut visible, mut ignored) = (Vec::new(), Vec::new(), Vec::new());
+        let mut examined = read.visible.to_vec();
+        // Reading one's own write adds no dependency. A scan must list the version nonetheless,
+        // because the checker takes a row that a scan omits to be absent.
+        examined.retain(|(_, number)| tests_values || !txn.has_written(*number));
+        for missing in catalog.missing_rows(txn, read) {
+            match (missing.absence, catalog.initial_row(missing.key)) {
+                (Absence::Version(number), _) => examined.push((missing.key, number)),
+                (Absence::Vanished, Some(initial)) => {
+                    keys.push(self.version(missing.key, initial.version).key);
+                }
+                (Absence::Vanished | Absence::Ambiguous, _) => {
+                    ignored.push(self.symbols.intern(&catalog.row_name(missing.key)));
+                }
+            }
+        }
+        for (key, number) in examined {
+            let row = self.version(key, number).key;
+            keys.push(row);
+            visible.push((row, number));
+        }
+        StatementRead {
+            reader,
+            keys: (!tests_values).then_some(keys),
+            predicate: ReadCondition { value_filter: tests_values.then_some(read.filter), ignored },
+            visible,
+        }
+    }
+}
+
+/// Finds the anomalies among consecutive finished transactions.
+pub(super) fn check_window(window: &[&WorkloadTxn], catalog: &RowCatalog) -> IsolationVerdict {
+    let mut builder = HistoryBuilder {
+        catalog,
+        symbols: SymbolTable::default(),
+        values: BTreeMap::new(),
+        versions: BTreeMap::new(),
+    };
+    let (mut transactions, mut statements) = (Vec::new(), Vec::new());
+    for (txn_index, txn) in (0..).zip(window.iter().copied()) {
+        builder.add_writes(txn_index, txn);
+        // No level restricts the reads of an aborted transaction.
+        for read in txn.reads().filter(|_| txn.is_committed) {
+            statements.push(builder.statement(txn_index, txn, read));
+        }
+        // The client and the times are placeholders: `OPEN` means "never returned", which implies
+        // no real-time order.
+        transactions.push(Transaction {
+            client: ABSENT,
+            call_time: txn_index + 1,
+            return_time: OPEN,
+            outcome: if txn.is_committed { TxnOutcome::Committed } else { TxnOutcome::Aborted },
+            accesses: Vec::new(),
+            display_id: txn_index + 1,
+        });
+    }
+    let HistoryBuilder { symbols, values, versions, .. } = builder;
+    let values = &values;
+    let with_closure = |statement: StatementRead<ReadCondition>| {
+        let StatementRead { reader, keys, predicate: condition, visible } = statement;
+        let predicate = move |row: Symbol, value: Symbol| {
+            values.get(&value).is_some_and(|value| condition.matches(row, *value))
+        };
+        StatementRead { reader, keys, predicate, visible }
+    };
+    let statements: Vec<_> = statements.into_iter().map(with_closure).collect();
+    let versions: Vec<Version> = versions.into_values().collect();
+    let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &statements);
+    let (weakest, stronger) = report.violated_levels();
+    let has_writes = |index: u32| versions.iter().any(|version| version.writer == Some(index));
+    IsolationVerdict {
+        findings: classify_anomalies(&has_writes, report.anomalies),
+        violated_levels: weakest.into_iter().chain(stronger).collect(),
+        realtime_cycle_description: None,
+        hit_work_limit: report.hit_work_limit,
+    }
+}
