@@ -2,6 +2,7 @@
 
 use crate::command::{self, Command};
 use crate::config::ClusterConfig;
+use crate::event::NO_CONTROLLER;
 use crate::geography::{Geography, Placement};
 use crate::parts::{Deployment, admission};
 use crate::{Process, Request, Spec, keywords};
@@ -23,7 +24,7 @@ use shardlab_sharding::build::{
 };
 use shardlab_sharding::configuration::Configuration;
 use shardlab_sharding::topology::FailureDomains;
-use shardlab_sim::NodeCostChange;
+use shardlab_sim::{NodeCostChange, PowerState};
 use shardlab_workload::TrafficSpec;
 
 /// The CPU time per message on every server, unless a `node` statement sets costs.
@@ -226,10 +227,27 @@ impl Setup for Spec {
         let existing = builder.nodes_with_role(Role::Storage).len();
         let request = admission::placement_request(config);
         config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), request);
+        if let Some(node) =
+            lost_command_reporter(config, |node| builder.world().power(node) != PowerState::Down)
+        {
+            builder.request(node, Request::Refuse(NO_CONTROLLER.into()));
+        }
         for node in builder.nodes_with_role(Role::Storage).into_iter().skip(existing) {
             self.set_default_costs(node, builder);
         }
     }
+}
+
+/// If all controllers are down, a running node that can report an operator's command as lost.
+fn lost_command_reporter(
+    config: &ClusterConfig,
+    mut is_up: impl FnMut(NodeId) -> bool,
+) -> Option<NodeId> {
+    if config.layout.controllers.iter().any(|node| is_up(*node)) {
+        return None;
+    }
+    let servers = config.gateways.iter().chain(config.layout.storage_nodes.iter());
+    config.application_nodes().chain(servers.copied()).find(|node| is_up(*node))
 }
 
 impl ClusterSyntax for Spec {
@@ -299,6 +317,10 @@ impl CommandHooks for Spec {
     ) -> Option<Request> {
         match command {
             Command::Admin(command) => {
+                let is_up = |other| cluster.machine(other).is_some();
+                if lost_command_reporter(config, is_up) == Some(node) {
+                    return Some(Request::Refuse(NO_CONTROLLER.into()));
+                }
                 let request = match command {
                     ShardAdminCommand::Drain { drained: true, .. } => {
                         admission::placement_request(config)

@@ -317,6 +317,10 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
         SqlEvent::RolledBack(txn) => {
             routine("rolled back", format!("learns that transaction {txn} was rolled back"))
         }
+        SqlEvent::CommandReceived { command, .. } => routine(
+            "command",
+            format!("receives the command to {}", sharding::controller_command(command)),
+        ),
         SqlEvent::Deadlock(client) => {
             operation("deadlock", format!("aborts the transaction of {client} to break a deadlock"))
         }
@@ -347,6 +351,7 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
         | SqlEvent::Deadlock(_)
         | SqlEvent::Resolving(..)
         | SqlEvent::Deployed(_)
+        | SqlEvent::CommandReceived { .. }
         | SqlEvent::PartError(_) => None,
         SqlEvent::Part(_, payload) => is_trigger(payload.kind()).then(|| (payload.kind(), node)),
         SqlEvent::Completed(outcome) => match outcome.result {
@@ -388,6 +393,7 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
         | SqlEvent::Acknowledged(_)
         | SqlEvent::RolledBack(_)
         | SqlEvent::Deadlock(_)
+        | SqlEvent::CommandReceived { .. }
         | SqlEvent::Resolving(..) => false,
     };
     if is_notable { TimelineMarker::LabelledWithNode } else { TimelineMarker::Hidden }

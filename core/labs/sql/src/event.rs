@@ -9,6 +9,7 @@ use core::hash::{Hash, Hasher};
 use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
 use shardlab_sharding::configuration::ShardId;
+use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::distributed_planner::ExplainNode;
@@ -19,6 +20,9 @@ use shardlab_workload::TrafficEvent;
 
 /// The client name of the statements that the cluster runs by itself. No script can use it.
 pub const SYSTEM_CLIENT: &str = "the cluster";
+
+/// The alert for an operator's command that no controller could receive.
+pub(crate) const NO_CONTROLLER: &str = "a command was lost, because all controllers were down";
 
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
@@ -54,6 +58,11 @@ pub enum SqlEvent {
         text: Rc<str>,
         progress: ReshardProgress,
     },
+    /// A controller accepted an operator's command, which it has yet to persist.
+    CommandReceived {
+        id: u64,
+        command: Rc<ControllerCommand>,
+    },
 }
 
 tagged!(SqlEvent {
@@ -63,6 +72,7 @@ tagged!(SqlEvent {
     10 Deployed(payload),
     11 Part(part, payload),
     12 PartError(payload),
+    13 CommandReceived { id, command },
 });
 
 #[derive(Clone, Debug)]

@@ -186,10 +186,14 @@ const DATABASE_INVARIANTS: &[KeywordDoc] = &[
         "shards and clients agree on each transaction's outcome, and the shards hold exactly the \
          committed rows, without duplicate keys",
     ),
-    (CLEANED_UP, "no lock, write intent or shard migration is left at the end of the run"),
+    (
+        CLEANED_UP,
+        "no lock, write intent or shard migration is left at the end of the run, except by work \
+         that is still advancing",
+    ),
 ];
 
-/// All but `cleaned-up`, which only holds once the cluster is idle.
+/// All but `cleaned-up`, because a script may leave a transaction open on purpose.
 pub const IMPLICIT_INVARIANTS: &[&str] = &{
     let mut all = [CORRECT_RESULTS; INVARIANTS.len() - 1];
     (all[1], all[2], all[3]) = (ATOMIC_COMMITS, INVARIANTS[0].0, INVARIANTS[1].0);

@@ -1,22 +1,19 @@
-//! Compares the final state of the shards with the committed history, and looks for leftovers.
+//! Compares the final state of the shards with the committed history.
 
+use super::Check;
 use super::commits::CommitChecker;
 use super::compare::format_row;
 use super::final_state::{FinalState, ShardCopies};
 use super::history::History;
 use super::versions::TableVersions;
-use super::{Check, Violations};
-use crate::service::SqlService;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_sharding::display::group_name;
-use shardlab_sharding::store::GroupStore;
 use shardlab_sql::metadata::Metadata;
 use shardlab_sql::parse::statement::IndexScope;
-use shardlab_sql::shard::{ShardStore, TablePartition};
+use shardlab_sql::shard::TablePartition;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
@@ -29,7 +26,6 @@ pub(super) struct Audit {
     pub(super) has_metadata: bool,
     /// The tables whose stored rows differ from the committed ones.
     pub(super) damaged_tables: BTreeSet<String>,
-    pub(super) leftovers: Violations,
 }
 
 /// `commits` must have been settled on `copies`. A loss of data is attributed to `disk_fault_seq`.
@@ -48,12 +44,6 @@ pub(super) fn run(
         has_metadata: metadata.is_some(),
         ..Audit::default()
     };
-    for (shard, store) in running {
-        audit.leftovers.record(None, check_idle(shard, store));
-    }
-    audit.leftovers.record(None, state.running_groups().try_for_each(check_migrations));
-    audit.leftovers.record(None, metadata.map_or(Ok(()), check_metadata_idle));
-
     violations.record(disk_fault_seq, check_catalog(history, metadata));
     for (name, versions) in &history.current.tables {
         let stored = check_survival(versions, copies).and_then(|()| check_table(versions, copies));
@@ -78,32 +68,6 @@ fn check_survival(versions: &TableVersions, copies: &ShardCopies) -> Check {
     let Some((_, first, _)) = lost.next() else { return Ok(()) };
     let rows = pluralize(1 + lost.filter(|(_, shard, _)| *shard == first).count(), "committed row");
     Err(format!("no disk has s{first} any more, which held {rows} of {}", versions.table.name))
-}
-
-/// Either leftover would hold up every later schema change.
-fn check_metadata_idle(metadata: &Metadata) -> Check {
-    match metadata.prepared_names().next() {
-        Some(name) => Err(format!("the prepared transaction '{name}' is still registered")),
-        None if metadata.is_changing_schema() => Err("the schema lock is still held".into()),
-        None => Ok(()),
-    }
-}
-
-fn check_idle(shard: usize, store: &ShardStore) -> Check {
-    match store.active_txns().next() {
-        Some(txn) => {
-            Err(format!("transaction {} of {} is still open on s{shard}", txn.id, txn.client))
-        }
-        None if store.lock_count() > 0 => Err(format!("s{shard} has a lock without a transaction")),
-        None => Ok(()),
-    }
-}
-
-fn check_migrations(group: &GroupStore<SqlService>) -> Check {
-    if group.is_settled() && group.incoming.is_empty() && group.outgoing_shards().next().is_none() {
-        return Ok(());
-    }
-    Err(format!("{} has an unfinished migration", group_name(group.id())))
 }
 
 fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {

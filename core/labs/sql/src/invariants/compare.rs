@@ -12,15 +12,20 @@ const FLOAT_TOLERANCE: f64 = 1e-9;
 pub(super) fn values_match(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Real(left), Value::Real(right)) if left.is_finite() && right.is_finite() => {
-            (left - right).abs() <= left.abs().max(right.abs()).max(1.0) * FLOAT_TOLERANCE
+            (left - right).abs() <= left.abs().max(right.abs()) * FLOAT_TOLERANCE
         }
         _ => left == right,
     }
 }
 
-fn rows_match(left: &[Value], right: &[Value]) -> bool {
+pub(super) fn rows_match(left: &[Value], right: &[Value]) -> bool {
     left.len() == right.len()
         && left.iter().zip(right).all(|(left, right)| values_match(left, right))
+}
+
+/// Whether two rows are equal and also print alike, which 1.0 and 1.00 do not.
+pub(super) fn are_identical(left: &[Value], right: &[Value]) -> bool {
+    left == right && format_row(left) == format_row(right)
 }
 
 pub(super) fn format_row(row: &[Value]) -> String {

@@ -3,17 +3,19 @@
 //! The reference runs another plan on another copy of the rows. A statement whose outcome depends on
 //! the plan, on the order of rows or on session state may differ there without being wrong, and is
 //! left unchecked. The tests are conservative: they look at the statement's tokens, and do not ask
-//! whether the construct matters in this case.
+//! whether the construct matters in this case. Only `write_may_vary` looks at the data.
 
 use super::results::Step;
+use super::variation::Analysis;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql::SqlError;
+use shardlab_sql::bind::Binder;
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::parse::ast::CteBody;
+use shardlab_sql::parse::ast::{CteBody, Query};
 use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::schema::Deferral;
 use shardlab_sql::parse::statement::{ReferentialAction, Statement};
+use shardlab_sql::{Cluster, SqlError};
 
 /// The reference has neither the session's variables nor its sequence values and random numbers.
 const SESSION_FUNCTIONS: [&str; 9] = [
@@ -68,7 +70,25 @@ impl StatementText {
     /// Whether another correct plan could have avoided `error`, like the division by zero in
     /// `select 1 / v from t limit 1`.
     pub(super) fn may_avoid(&self, error: &SqlError) -> bool {
-        ["21", "22"].contains(&&error.state.code()[..2]) && self.has_any(&FILTERING_WORDS)
+        let code = error.state.code();
+        // Whether a partial sum overflows depends on the order of its terms.
+        let is_sum_overflow = code == "22003" && self.has_any(&["sum", "avg"]);
+        is_sum_overflow || ["21", "22"].contains(&&code[..2]) && self.has_any(&FILTERING_WORDS)
+    }
+
+    /// Whether the order of rows in a subquery may change the effect of a write on `cluster`, as it
+    /// does in `insert into u select sum(x)::text from t`.
+    pub(super) fn write_may_vary(&self, statement: &Statement, cluster: &mut Cluster) -> bool {
+        let is_write =
+            matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_));
+        if !is_write || !self.has_any(&["select"]) {
+            return false;
+        }
+        // The subqueries of these clauses read the written rows, which are not known beforehand.
+        let is_late_clause = |token: &str| ["returning", "conflict", "duplicate"].contains(&token);
+        let mut late_tokens = self.tokens.iter().skip_while(|token| !is_late_clause(token));
+        late_tokens.any(|token| token == "select")
+            || has_exact_input(statement, cluster) != Some(true)
     }
 
     /// `statement` is the step's own, or the one that it executes.
@@ -129,4 +149,37 @@ impl StatementText {
             }
         }
     }
+}
+
+/// Whether everything that a write reads has only one correct value. `None` if it cannot be bound.
+fn has_exact_input(statement: &Statement, cluster: &mut Cluster) -> Option<bool> {
+    let catalog = cluster.gateway().catalog().clone();
+    let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
+    let (table, alias, joined, exprs) = match statement {
+        Statement::Insert(insert) => {
+            let rows = insert.rows.as_ref()?;
+            let with = insert.with.iter().chain(&rows.with).cloned().collect();
+            let plan = binder.bind(&Query { with, ..rows.clone() }).ok()?.plan;
+            return Some(Analysis::new(cluster, binder.columns).is_exact(&plan));
+        }
+        Statement::Update(update) => {
+            let values = update.assignments.iter().map(|(_, value)| value);
+            (
+                &update.table,
+                &update.alias,
+                &update.from,
+                Vec::from_iter(values.chain(&update.filter)),
+            )
+        }
+        Statement::Delete(delete) => {
+            (&delete.table, &delete.alias, &delete.using, Vec::from_iter(&delete.filter))
+        }
+        _ => return None,
+    };
+    let table = catalog.tables.get(&table.text)?;
+    let (plan, scope) = binder.bind_dml_target(table, alias.as_ref(), joined).ok()?;
+    let bound = exprs.into_iter().map(|expr| binder.bind_scalar(expr, &scope).ok());
+    let bound: Vec<_> = bound.collect::<Option<_>>()?;
+    let mut analysis = Analysis::new(cluster, binder.columns);
+    Some(analysis.is_exact(&plan) && bound.iter().all(|expr| analysis.reads_exact_values(expr)))
 }

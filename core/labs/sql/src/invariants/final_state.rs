@@ -14,6 +14,8 @@ use shardlab_raft::host::GroupId;
 use shardlab_raft::{App, Durable, EntryData, Index};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::{ReplicaState, ShardsApp};
+use shardlab_sharding::configuration::Configuration;
+use shardlab_sharding::controller::Controller;
 use shardlab_sharding::store::GroupStore;
 use shardlab_sql::metadata::Metadata;
 use shardlab_sql::shard::ShardStore;
@@ -84,6 +86,17 @@ impl FinalState {
         states
             .filter_map(|state| state.metadata.as_deref())
             .max_by_key(|metadata| metadata.revision)
+    }
+
+    /// The newest assignment of shards to groups that any controller still has.
+    pub(super) fn configuration(&self) -> Option<&Rc<Configuration>> {
+        let controllers = self.replicas.iter().map(|replica| &replica.state.controller);
+        controllers.filter_map(Controller::latest_config).max_by_key(|config| config.epoch)
+    }
+
+    /// Whether the controllers have executed or rejected the operator's command with this ID.
+    pub(super) fn has_processed(&self, command: u64) -> bool {
+        self.replicas.iter().any(|replica| replica.state.controller.has_processed(command))
     }
 
     /// During a migration's handover no group serves the shard, and the source's frozen copy counts.

@@ -8,11 +8,13 @@
 //! - `prepared` matches the outcomes of prepared transactions with their clients' decisions.
 //! - `results` replays scripted statements on a `reference` database loaded from that copy.
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
+//! - `cleanup` decides whether the work that is unfinished in that state is stuck.
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
 //!   `workload_audit` gives it the final state.
 //! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
 
 mod audit;
+mod cleanup;
 mod client_state;
 mod commits;
 mod compare;
@@ -23,8 +25,10 @@ mod ordering;
 mod prepared;
 mod reference;
 mod results;
+mod rounding;
 mod schema_change;
 mod tables;
+mod variation;
 mod verdicts;
 mod versions;
 mod workload_audit;
@@ -40,6 +44,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
 use final_state::FinalState;
 use prepared::PreparedChecker;
@@ -57,7 +62,7 @@ use shardlab_sim::Fault;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_workload::{EvidenceGap, TrafficChecker, TrafficInvariant, Writer};
 use workload_audit::FinalTables;
@@ -99,8 +104,9 @@ pub struct Checkers {
     prepared: PreparedChecker,
     results: ResultChecker,
     workload: TrafficChecker,
-    /// Something has happened that could leave a lock, an intent or a migration behind.
-    has_shard_activity: bool,
+    progress: CleanupChecker,
+    /// Empty until the run ends.
+    cleanup: Cleanup,
     /// The latest fault that destroyed data on a disk.
     disk_fault_seq: Option<u32>,
     /// `None` until the run ends.
@@ -145,10 +151,14 @@ impl Checkers {
         event: &SqlEvent,
         cluster: &ClusterView<'_, Process>,
     ) -> Check {
+        if let SqlEvent::Sharding(ShardingEvent::Applied { group, index, .. }) = event
+            && self.applied.get(group) >= Some(index)
+        {
+            return Ok(());
+        }
+        self.progress.observe(event, meta.at);
         match event {
-            SqlEvent::Sharding(ShardingEvent::Applied { group, index, result })
-                if self.applied.get(group) < Some(index) =>
-            {
+            SqlEvent::Sharding(ShardingEvent::Applied { group, index, result }) => {
                 self.applied.insert(*group, *index);
                 match result {
                     ApplyResult::Service(LogOutput::Shard(call)) => {
@@ -161,13 +171,15 @@ impl Checkers {
                     _ => {}
                 }
             }
-            SqlEvent::Sharding(ShardingEvent::MigrationStarted(_)) => {
-                self.has_shard_activity = true;
-            }
             SqlEvent::Started { client, text } => {
                 let statement = parse_one(text).map(Rc::new);
                 if let Some(statement) = &statement {
                     self.prepared.on_started(meta.seq, client, statement);
+                    if let Statement::Transaction(TransactionControl::FinishPrepared { .. }) =
+                        **statement
+                    {
+                        self.progress.on_disturbance(meta.at);
+                    }
                 }
                 self.results.on_started(client, statement, meta.at);
             }
@@ -207,7 +219,6 @@ impl Checkers {
 
     fn on_applied(&mut self, meta: EventMeta, applied: &AppliedCall) -> Check {
         let (txn, effects) = (&applied.call.context.txn, &applied.effects);
-        self.has_shard_activity = true;
         if let Some(change) = effects.changes.first() {
             self.results.on_commit(change.timestamp);
         }
@@ -255,6 +266,7 @@ impl Monitor<Process> for Checkers {
     ) -> MonitorResult {
         if let Observation::Fault(fault) = observation {
             self.on_fault(meta.seq, fault);
+            self.progress.on_disturbance(meta.at);
         }
         let Observation::Lab(event) = observation else { return MonitorResult::default() };
         let flags = self.violation_flags();
@@ -278,6 +290,7 @@ impl Monitor<Process> for Checkers {
             self.results.configure(config);
         }
         let state = FinalState::collect(cluster, &self.applied);
+        self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
         // The parts' observers never see the commits that are settled here, so they keep the original.
         let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());
         settled.settle(&mut copies);

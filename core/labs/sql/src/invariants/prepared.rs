@@ -123,6 +123,16 @@ impl PreparedChecker {
             || self.running.values().any(|other| other.gid == gid && other.decision == decision)
     }
 
+    /// Whether a transaction is prepared as `gid`, and no client has tried to decide it.
+    pub(super) fn is_undecided(&self, gid: &str) -> bool {
+        let is_waiting = |txn: &PreparedTxn| {
+            txn.gid == gid && txn.acknowledged_seq.is_some() && txn.decisions.is_empty()
+        };
+        self.txns.iter().any(is_waiting)
+            && !self.is_outstanding(gid, Decision::Commit)
+            && !self.is_outstanding(gid, Decision::Rollback)
+    }
+
     /// A shard has ended the transaction `id`.
     pub(super) fn on_ended(&mut self, id: TxnId, outcome: Outcome) -> Check {
         let is_open = |txn: &PreparedTxn| txn.block.txn == Some(id) && txn.outcome.is_none();

@@ -85,7 +85,30 @@ impl Reference {
             *last = self.check_effects(txn, commits).into();
         }
         self.cluster.run("rollback")?;
+        let steps = &replay.steps[..findings.len()];
+        if let Some(last @ Finding::Incorrect(_)) = findings.last_mut()
+            && self.has_varying_write(steps)?
+        {
+            *last = Finding::Unchecked;
+        }
         Ok(findings)
+    }
+
+    /// Whether one of the steps may rightly have written other rows on the shards than here. Each
+    /// write is analysed on the rows that it reads, so the steps are run once more.
+    fn has_varying_write(&mut self, steps: &[Step]) -> SqlResult<bool> {
+        self.cluster.run("begin")?;
+        let mut may_vary = false;
+        for step in steps {
+            let statement = step.prepared.as_ref().and_then(|prepared| {
+                self.cluster.expand_execute(&prepared.prepare, Rc::clone(&step.statement)).ok()
+            });
+            let statement = statement.unwrap_or_else(|| Rc::clone(&step.statement));
+            may_vary |= StatementText::of(step).write_may_vary(&statement, &mut self.cluster);
+            self.run(step);
+        }
+        self.cluster.run("rollback")?;
+        Ok(may_vary)
     }
 
     fn run(&mut self, step: &Step) -> Finding {

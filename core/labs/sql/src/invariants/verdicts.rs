@@ -4,6 +4,7 @@
 //! states for each invariant what the run must contain at least.
 
 use super::Checkers;
+use super::cleanup::Cleanup;
 use crate::parts::Verdict;
 use crate::{Process, keywords};
 use alloc::collections::BTreeSet;
@@ -56,18 +57,39 @@ impl Checkers {
         let audit = self.audit.clone().unwrap_or_default();
         let shards = self.commits.history.current.catalog.layout.shard_count();
         let running = pluralize(shards.saturating_sub(audit.unavailable_shards), "shard");
-        audit.leftovers.describe("leftover").unwrap_or_else(|| format!("no leftovers on {running}"))
+        let Cleanup { leftovers, doubtful, in_progress, lost_commands } = &self.cleanup;
+        if let Some(text) = leftovers.describe("leftover") {
+            return text;
+        }
+        let mut text = doubtful.first().cloned().unwrap_or(format!("no leftovers on {running}"));
+        if *in_progress > 0 {
+            text += &format!(", {} still in progress", pluralize(*in_progress, "operation"));
+        }
+        for lost in lost_commands {
+            text += &format!("; {lost}");
+        }
+        text
     }
 
     fn cleanup_gap(&self) -> Option<&'static str> {
-        match &self.audit {
-            _ if !self.has_shard_activity => {
-                Some("no transaction wrote or locked, and no shard moved")
-            }
-            Some(audit) if audit.unavailable_shards == 0 => {
-                (!audit.has_metadata && self.commits.count > 0).then_some("the metadata is lost")
-            }
-            _ => Some("a shard had no up-to-date replica running at the end"),
+        let audit = self.audit.as_ref().filter(|audit| audit.unavailable_shards == 0);
+        if self.cleanup.leftovers.count > 0 {
+            None
+        } else if !self.progress.has_evidence() {
+            Some("no transaction that wrote or locked has ended, and no shard moved")
+        } else if audit.is_none() {
+            Some("a shard had no up-to-date replica running at the end")
+        } else if self.commits.count > 0 && audit.is_some_and(|audit| !audit.has_metadata) {
+            Some("the metadata is lost")
+        } else if !self.cleanup.lost_commands.is_empty() {
+            Some(
+                "a command was never executed, because the controllers were down, crashed before \
+                 persisting it, or still had it waiting at the end",
+            )
+        } else if !self.cleanup.doubtful.is_empty() {
+            Some("the run ended too early to tell whether unfinished work is stuck")
+        } else {
+            None
         }
     }
 }
@@ -141,11 +163,11 @@ impl Invariant<Process> for SqlInvariant {
     }
 
     fn holds(self, cluster: Observed<'_, Process>) -> bool {
-        let Checkers { commits, results, workload, audit, .. } = cluster.monitor;
+        let Checkers { commits, results, workload, cleanup, .. } = cluster.monitor;
         match self {
             Self::CorrectResults => results.violations.count == 0,
             Self::AtomicCommits => commits.violations.count == 0,
-            Self::CleanedUp => audit.as_ref().is_none_or(|audit| audit.leftovers.count == 0),
+            Self::CleanedUp => cleanup.leftovers.count == 0,
             Self::Workload(invariant) => workload.holds(invariant),
             Self::Part(keyword) => {
                 !matches!(part_verdict(keyword, cluster), Some(Verdict::Violated(..)))

@@ -101,6 +101,7 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
         Input::Timer(Timer::Sharding(timer)) => server.on_timer(timer, ctx),
         Input::Request { request: Request::Controller(id, command), .. } => {
             if locality::admit(server, &command, ctx) {
+                ctx.trace(SqlEvent::CommandReceived { id, command: Rc::clone(&command) });
                 server.on_command(id, command, ctx);
             }
         }

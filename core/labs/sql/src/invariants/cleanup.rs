@@ -1,0 +1,300 @@
+//! Checks that locks, prepared transactions and migrations do not stay behind (`cleaned-up`).
+//!
+//! A busy database always holds some locks, so a lock in the final state proves nothing by itself.
+//! The checker notes when each piece of work last made progress, and sorts what is unfinished at the
+//! end of the run into three classes:
+//!
+//! - Work that has just made progress was merely cut short, and is no violation.
+//! - Work is a leftover if its client has left it open, or if it has stood still for longer than the
+//!   database needs to detect and resolve an abandoned transaction.
+//! - Anything else might still have been cleaned up, which leaves the invariant untested.
+//!
+//! For example, the locks of a gateway that crashed 100 ms before the end are in the third class,
+//! because its lease has not expired yet. Five seconds later they are leftovers.
+//!
+//! A migration that never began leaves nothing behind either, so the invariant is also untested if
+//! the controllers did not execute an operator's command.
+
+use super::Violations;
+use super::final_state::FinalState;
+use super::prepared::PreparedChecker;
+use crate::config::ClusterConfig;
+use crate::event::{NO_CONTROLLER, StatementResult};
+use crate::service::{LogOutput, SqlService};
+use crate::{Process, SqlEvent};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::controller::ControllerCommand;
+use shardlab_sharding::display::{controller_command, group_name};
+use shardlab_sharding::message::ShardingEvent;
+use shardlab_sql::metadata::Metadata;
+use shardlab_sql::txn::{TxnId, TxnRef};
+
+/// Work counts as advancing for this many ticks after its latest progress.
+const ACTIVE_TICKS: u64 = 3;
+
+/// A piece of work that holds a resource until it ends.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Work {
+    /// A transaction's locks and intents on one shard.
+    Txn(TxnId, usize),
+    /// The registration of a prepared transaction under its global identifier.
+    Prepared(String),
+    SchemaChange,
+    Migrations,
+}
+
+/// What the final state shows about `cleaned-up`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Cleanup {
+    pub(super) leftovers: Violations,
+    /// Unfinished work that was neither advancing nor overdue.
+    pub(super) doubtful: Vec<String>,
+    /// The amount of unfinished work that was advancing.
+    pub(super) in_progress: u64,
+    /// A description of each command that the controllers neither executed nor rejected.
+    pub(super) lost_commands: Vec<String>,
+}
+
+/// The state of a scripted client.
+#[derive(Clone, Copy, Debug, Default)]
+struct Script {
+    is_running: bool,
+    /// The transaction of the open block, unless the latest statement failed.
+    open_txn: Option<TxnId>,
+}
+
+/// Follows the progress of all work during the run.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CleanupChecker {
+    progress: BTreeMap<Work, Time>,
+    scripts: BTreeMap<Rc<str>, Script>,
+    /// The latest fault, repair or decision on a prepared transaction. Any of them may start a
+    /// cleanup, which then needs its time.
+    disturbed_at: Time,
+    /// When a shard last ended a transaction.
+    last_release: Option<Time>,
+    has_migrated: bool,
+    commands: BTreeMap<u64, Rc<ControllerCommand>>,
+    has_undelivered_command: bool,
+}
+
+impl CleanupChecker {
+    /// Whether any transaction or migration has been cleaned up.
+    pub(super) fn has_evidence(&self) -> bool {
+        self.last_release.is_some() || self.has_migrated
+    }
+
+    pub(super) fn on_disturbance(&mut self, now: Time) {
+        self.disturbed_at = now;
+    }
+
+    pub(super) fn observe(&mut self, event: &SqlEvent, now: Time) {
+        match event {
+            SqlEvent::Sharding(ShardingEvent::Applied { result, .. }) => {
+                self.on_applied(result, now);
+            }
+            SqlEvent::Started { client, .. } => {
+                let script = self.scripts.entry(Rc::clone(client)).or_default();
+                script.is_running = true;
+                let open_txn = script.open_txn;
+                self.touch(open_txn, now);
+            }
+            SqlEvent::Completed(outcome) => {
+                let script = self.scripts.entry(Rc::clone(&outcome.client)).or_default();
+                let txn = outcome.trace.txn.or(script.open_txn);
+                let is_open =
+                    outcome.in_block && matches!(outcome.result, StatementResult::Done(_));
+                *script = Script { is_running: false, open_txn: txn.filter(|_| is_open) };
+                self.touch(txn, now);
+            }
+            SqlEvent::CommandReceived { id, command } => {
+                self.commands.insert(*id, Rc::clone(command));
+            }
+            SqlEvent::PartError(message) if **message == *NO_CONTROLLER => {
+                self.has_undelivered_command = true;
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes progress of a transaction on all of its shards.
+    fn touch(&mut self, txn: Option<TxnId>, now: Time) {
+        let Some(txn) = txn else { return };
+        for (_, at) in self.progress.range_mut(Work::Txn(txn, 0)..=Work::Txn(txn, usize::MAX)) {
+            *at = now;
+        }
+    }
+
+    fn on_applied(&mut self, result: &ApplyResult<SqlService>, now: Time) {
+        match result {
+            ApplyResult::Service(LogOutput::Shard(applied)) => {
+                let txn = &applied.call.context.txn;
+                let work = Work::Txn(txn.id, applied.call.shard.index());
+                self.touch(Some(txn.id), now);
+                if applied.effects.ended.is_some() {
+                    self.progress.remove(&work);
+                    self.last_release = Some(now);
+                } else {
+                    self.progress.insert(work, now);
+                }
+                // Only a schema change has no primary shard.
+                if txn.primary.is_none() {
+                    self.progress.entry(Work::SchemaChange).and_modify(|at| *at = now);
+                }
+            }
+            ApplyResult::Service(LogOutput::Metadata(metadata)) => {
+                let held: BTreeSet<Work> = metadata_work(metadata).collect();
+                self.progress.retain(|work, _| {
+                    matches!(work, Work::Txn(..) | Work::Migrations) || held.contains(work)
+                });
+                for work in held {
+                    self.progress.entry(work).or_insert(now);
+                }
+            }
+            ApplyResult::Service(_) | ApplyResult::NoOp | ApplyResult::Rejected(..) => {}
+            _ => {
+                self.has_migrated |= matches!(
+                    result,
+                    ApplyResult::Released { .. } | ApplyResult::OutgoingAborted { .. }
+                );
+                self.progress.insert(Work::Migrations, now);
+            }
+        }
+    }
+
+    pub(super) fn finish(
+        &self,
+        state: &FinalState,
+        prepared: &PreparedChecker,
+        cluster: &ClusterView<'_, Process>,
+    ) -> Cleanup {
+        let mut cleanup =
+            Cleanup { lost_commands: self.lost_commands(state), ..Cleanup::default() };
+        let Some(config) = cluster.nodes().find_map(|node| cluster.config(node)) else {
+            return cleanup;
+        };
+        let (now, active_time) = (cluster.now(), config.ticks(ACTIVE_TICKS));
+        let is_releasing = self.last_release.is_some_and(|at| now.since(at) <= active_time);
+        for Unfinished { work, owner, description } in unfinished_work(state) {
+            let progress = self.progress.get(&work).copied().unwrap_or_default();
+            let is_undisturbed = self.disturbed_at <= progress;
+            let is_overdue = now.since(progress.max(self.disturbed_at)) > cleanup_time(config);
+            // A statement can wait for long in a lock queue that is moving.
+            let is_queued = is_releasing && owner.is_some_and(|txn| is_running(cluster, txn));
+            if self.is_left_open(&work, is_undisturbed, prepared) || is_overdue && !is_queued {
+                cleanup.leftovers.record(None, Err(description));
+            } else if is_undisturbed && now.since(progress) <= active_time {
+                cleanup.in_progress += 1;
+            } else {
+                cleanup.doubtful.push(description);
+            }
+        }
+        for (shard, store) in state.running_shards() {
+            if store.lock_count() > 0 && store.active_txns().next().is_none() {
+                let description = format!("s{shard} has a lock without a transaction");
+                cleanup.leftovers.record(None, Err(description));
+            }
+        }
+        cleanup
+    }
+
+    /// Whether only a client could end the work, and its script has nothing more to say. After a
+    /// fault, the session of an ordinary transaction may be gone, so that the database is responsible.
+    fn is_left_open(&self, work: &Work, is_undisturbed: bool, prepared: &PreparedChecker) -> bool {
+        let are_all_idle = self.scripts.values().all(|script| !script.is_running);
+        match work {
+            Work::Txn(txn, _) => {
+                let is_idle_in =
+                    |script: &Script| !script.is_running && script.open_txn == Some(*txn);
+                is_undisturbed && self.scripts.values().any(is_idle_in)
+            }
+            Work::Prepared(gid) => are_all_idle && prepared.is_undecided(gid),
+            Work::SchemaChange | Work::Migrations => false,
+        }
+    }
+
+    fn lost_commands(&self, state: &FinalState) -> Vec<String> {
+        let lost = self.commands.iter().filter(|(id, _)| !state.has_processed(**id));
+        let names = lost.map(|(_, command)| format!("\"{}\"", controller_command(command)));
+        let undelivered = self.has_undelivered_command.then(|| String::from("a command"));
+        names.chain(undelivered).map(|name| format!("{name} was never executed")).collect()
+    }
+}
+
+/// The longest that a healthy cluster takes to notice and resolve abandoned work: the gateway's lease
+/// expires, the controllers and the shard elect leaders, and one attempt to resolve it times out.
+fn cleanup_time(config: &ClusterConfig) -> Duration {
+    let (_, election) = config.spec.timing.config(config.layout.round_trip).election_timeout;
+    config.service_config().gateway_lease + election + election + config.statement_timeout()
+}
+
+/// Whether some gateway is running a statement for the transaction's client.
+fn is_running(cluster: &ClusterView<'_, Process>, txn: &TxnRef) -> bool {
+    cluster.nodes().any(|node| match cluster.machine(node) {
+        Some(Process::Gateway(gateway)) => gateway.running_statements(&txn.client).next().is_some(),
+        _ => false,
+    })
+}
+
+/// Work that the final state shows to be unfinished.
+struct Unfinished<'s> {
+    work: Work,
+    owner: Option<&'s TxnRef>,
+    description: String,
+}
+
+/// Either kind of work would hold up every later schema change.
+fn metadata_work(metadata: &Metadata) -> impl Iterator<Item = Work> {
+    let prepared = metadata.prepared_names().map(|gid| Work::Prepared(gid.into()));
+    prepared.chain(metadata.is_changing_schema().then_some(Work::SchemaChange))
+}
+
+fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
+    let mut unfinished = Vec::new();
+    for (shard, store) in state.running_shards() {
+        unfinished.extend(store.active_txns().map(|txn| Unfinished {
+            work: Work::Txn(txn.id, shard),
+            owner: Some(txn),
+            description: format!(
+                "transaction {} of {} is still open on s{shard}",
+                txn.id, txn.client
+            ),
+        }));
+    }
+    if let Some(description) = unfinished_migration(state) {
+        unfinished.push(Unfinished { work: Work::Migrations, owner: None, description });
+    }
+    for work in state.metadata().into_iter().flat_map(metadata_work) {
+        let description = match &work {
+            Work::Prepared(gid) => format!("the prepared transaction '{gid}' is still registered"),
+            _ => String::from("the schema lock is still held"),
+        };
+        unfinished.push(Unfinished { work, owner: None, description });
+    }
+    unfinished
+}
+
+/// A migration begins with the controller's decision, even if no group has learned of it yet.
+fn unfinished_migration(state: &FinalState) -> Option<String> {
+    for group in state.running_groups() {
+        let name = group_name(group.id());
+        let is_sending = group.outgoing_shards().next().is_some();
+        if is_sending || !group.is_settled() || !group.incoming.is_empty() {
+            return Some(format!("{name} has an unfinished migration"));
+        }
+        for shard in group.served() {
+            let owner = state.configuration().and_then(|config| config.owner(shard));
+            if let Some(owner) = owner.filter(|owner| *owner != group.id()) {
+                return Some(format!("s{} has not moved to {}", shard.0, group_name(owner)));
+            }
+        }
+    }
+    None
+}
