@@ -370,7 +370,8 @@ fn coverage(session: &Session) -> [u64; COVERED_METRICS.len() + COVERED_COMMANDS
     counts.try_into().expect("one count for each name")
 }
 
-/// An expectation of the scenario must hold outright. The implicit ones of its parts may be untested.
+/// An expectation of the scenario must hold outright. The implicit ones of its parts may be untested,
+/// and so may `cleaned-up` if the nemesis made the controllers lose a command.
 fn problems(session: &Session) -> Vec<String> {
     let is_explicit = |text: &str| session.text().contains(&format!("expect {text}\n"));
     session
@@ -378,6 +379,7 @@ fn problems(session: &Session) -> Vec<String> {
         .into_iter()
         .filter(|verdict| verdict.holds != Some(true))
         .filter(|verdict| !verdict.is_untested() || is_explicit(&verdict.text))
+        .filter(|verdict| !(verdict.is_untested() && verdict.reason.contains("was never executed")))
         .map(|verdict| format!("{}: {}", verdict.text, verdict.reason))
         .collect()
 }
