@@ -79,8 +79,15 @@ impl MetricsCollector for IdMetrics {
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
-        let compares_ids = matches!(metric, "collisions" | "out-of-order");
-        (compares_ids && self.generated < 2).then_some("fewer than two IDs were generated")
+        match metric {
+            "collisions" | "out-of-order" => {
+                (self.generated < 2).then_some("fewer than two IDs were generated")
+            }
+            "traceable" | "time-error" | "leaves-touched" | "fill" | "rightmost-inserts" => {
+                (self.generated == 0).then_some("no ID was generated")
+            }
+            _ => None,
+        }
     }
 
     /// The trace event that best explains a metric.

@@ -7,6 +7,7 @@
 //! all labs (simulated systems) share. A node's `short_name` lacks the cluster prefix: `n1`, not
 //! `a.n1`. An operation's *mode* is its `by` clause, which in this lab names a consistency level.
 
+use super::invariants::QuorumMonitor;
 use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::metrics::QuorumMetrics;
 use super::record::Record;
@@ -35,7 +36,6 @@ use shardlab_runtime::lab::{
     AdminCommand, ClusterView, KeyLocation, MemberStatus, MemberView, PlacementView,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_sim::Fault;
 use shardlab_storage::{Batch, Key, Value};
 
 #[derive(Clone, Debug)]
@@ -309,16 +309,12 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
-    fn record_fault(
+    fn sync_metrics(
         metrics: &mut QuorumMetrics,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
+        monitor: &QuorumMonitor,
+        _: &ClusterView<'_, Process>,
     ) {
-        if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
-            metrics.checker.membership.on_crash(node, cluster.now());
-        }
-        metrics.checker.on_fault(cluster, node, fault);
+        monitor.copy_findings(metrics);
     }
 }
 

@@ -14,22 +14,22 @@ mod membership;
 mod monitor;
 mod operations;
 mod overlap;
+mod reads;
 mod state;
+mod verdict;
 
 use super::message::QuorumEvent;
-use super::metrics::QuorumMetrics;
 use super::record::Cells;
-use crate::Process;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-pub use monitor::DiskFaultMonitor;
+pub(crate) use membership::GossipMetrics;
+pub use monitor::QuorumMonitor;
 use shardlab_base::number::pluralize;
-use shardlab_base::{NodeId, NodeTable, Time};
-use shardlab_runtime::lab::CheckInput;
-use shardlab_runtime::lab::Invariant;
+use shardlab_base::{NodeId, Time};
+use shardlab_runtime::metric::ledger::SiblingStatus;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, PendingOp};
 
@@ -43,76 +43,8 @@ pub enum QuorumInvariant {
     Converged,
     /// A read whose quorum intersects that of a delete never returns the deleted value.
     NoResurrection,
-    /// At the end of the run, every running node has marked down exactly the crashed nodes.
+    /// At the end of the run, every running node has marked down exactly the crashed and paused nodes.
     MembershipConverged,
-}
-
-impl QuorumInvariant {
-    /// Whether this is the durability invariant, and it holds only because the checker has not yet
-    /// counted the corrupt records of running nodes.
-    fn is_undermined_by_corruption(
-        self,
-        input: CheckInput<'_, DiskFaultMonitor, QuorumMetrics>,
-    ) -> bool {
-        let checker = &input.metrics.checker;
-        self == Self::Durability
-            && input.monitor.has_corrupted_last_copy
-            && checker.holds(self)
-            && checker.coverage.excused_lost_writes == 0
-    }
-}
-
-impl Invariant<Process> for QuorumInvariant {
-    fn from_keyword(keyword: &str) -> Option<Self> {
-        Some(match keyword {
-            "quorum-intersection" => Self::ReadsLatestWrite,
-            "no-lost-writes" => Self::Durability,
-            "membership-converged" => Self::MembershipConverged,
-            "converged" => Self::Converged,
-            "no-resurrection" => Self::NoResurrection,
-            _ => return None,
-        })
-    }
-
-    fn is_checked_at_end(self) -> bool {
-        match self {
-            Self::MembershipConverged | Self::Converged => true,
-            Self::ReadsLatestWrite | Self::Durability | Self::NoResurrection => false,
-        }
-    }
-
-    fn holds(self, input: CheckInput<'_, DiskFaultMonitor, QuorumMetrics>) -> bool {
-        input.metrics.checker.holds(self)
-    }
-
-    fn vacuous_reason(
-        self,
-        input: CheckInput<'_, DiskFaultMonitor, QuorumMetrics>,
-    ) -> Option<&'static str> {
-        if self.is_undermined_by_corruption(input) {
-            return Some("disk faults destroyed every acknowledged copy of a write");
-        }
-        input.metrics.checker.untested_reason(self)
-    }
-
-    fn describe(
-        self,
-        inputs: &[CheckInput<'_, DiskFaultMonitor, QuorumMetrics>],
-        _: &NodeTable,
-    ) -> String {
-        let reported = inputs.iter().find(|input| !self.holds(**input)).or(inputs.first());
-        let Some(input) = reported else { return String::new() };
-        if self.is_undermined_by_corruption(*input) {
-            return String::from("corruption destroyed the last stored copy of a write");
-        }
-        input.metrics.checker.summary(self)
-    }
-
-    /// The trace sequence number of the event that exposed the first violation, if any.
-    fn evidence(self, inputs: &[CheckInput<'_, DiskFaultMonitor, QuorumMetrics>]) -> Vec<u32> {
-        let violations = inputs.iter().flat_map(|input| input.metrics.checker.violations());
-        violations.filter(|it| it.invariant == self).map(|it| it.seq).take(1).collect()
-    }
 }
 
 #[derive(Clone, Debug)]
@@ -136,7 +68,7 @@ pub struct InvariantCoverage {
     pub lost_copies: u64,
     /// Acknowledged writes that lost every copy to disk faults; not a violation.
     pub excused_lost_writes: u64,
-    /// Times a key converged after diverging for at least `MIN_DIVERGENCE` (100 ms).
+    /// Times a key was repaired after diverging for at least `MAX_REPLICATION_LAG` (100 ms).
     pub reconverged: u64,
     /// Reads required to observe a delete.
     pub reads_after_delete: u64,
@@ -147,7 +79,7 @@ type OpId = (NodeId, u32);
 
 #[derive(Clone, Debug, Default)]
 pub struct QuorumChecker {
-    pub(crate) membership: membership::MembershipChecker,
+    membership: membership::MembershipChecker,
     keys: CowMap<KeyState>,
     pending: BTreeMap<OpId, PendingOp>,
     coverage: InvariantCoverage,
@@ -155,9 +87,14 @@ pub struct QuorumChecker {
     violations: Vec<Violation>,
     /// Includes the violations that `MAX_VIOLATIONS` kept out of `violations`.
     violation_count: u64,
-    /// The latest event observed, at which a violation that a fault reveals is reported.
+    /// The sequence number of the event being checked.
     last_seq: u32,
+    /// Changes that the monitor has yet to pass on to the ledger.
+    sibling_changes: BTreeMap<Key, SiblingStatus>,
 }
+
+pub(crate) const NO_INTERSECTING_READS: &str =
+    "no read quorum had to intersect the quorum of an earlier acknowledged write";
 
 /// Beyond this limit only the first violation of each invariant is recorded.
 const MAX_VIOLATIONS: usize = 16;
@@ -210,10 +147,7 @@ impl QuorumChecker {
         }
         let coverage = self.coverage;
         let (count, message) = match invariant {
-            QuorumInvariant::ReadsLatestWrite => (
-                coverage.checked_reads,
-                "no read quorum had to intersect the quorum of an earlier acknowledged write",
-            ),
+            QuorumInvariant::ReadsLatestWrite => (coverage.checked_reads, NO_INTERSECTING_READS),
             // The invariant promises nothing about such a write, but it must not vouch for the run.
             QuorumInvariant::Durability if coverage.excused_lost_writes > 0 => {
                 return Some("disk faults destroyed every acknowledged copy of a write");
@@ -282,9 +216,8 @@ impl QuorumChecker {
             }
             QuorumInvariant::Converged => {
                 let divergent_count = pluralize(self.divergent_count, "key");
-                format!(
-                    "{divergent_count} with divergent replicas, {reconverged} divergences repaired"
-                )
+                let repaired = pluralize(reconverged, "divergence");
+                format!("{divergent_count} with divergent replicas, {repaired} repaired")
             }
             QuorumInvariant::MembershipConverged => self.membership.summary(),
             QuorumInvariant::NoResurrection => {
@@ -343,7 +276,7 @@ impl QuorumChecker {
                 }
             }
             QuorumEvent::ReadCompleted { op, versions, live_count, copies } => {
-                self.on_read_completed((node, *op), versions, *live_count, *copies, seq);
+                self.on_read_completed((node, *op), versions, *live_count, *copies);
             }
             QuorumEvent::Stored(record, _) => self.on_stored(node, record, at, seq),
             QuorumEvent::HintStored { hint_id, record, .. } => {
@@ -360,6 +293,8 @@ impl QuorumChecker {
                 state.hints.retain(|(hint_holder, stored_id, _)| {
                     (*hint_holder, *stored_id) != (node, *hint_id)
                 });
+                // The replica may have lost the write again before its acknowledgement arrived.
+                self.check_durability(key, seq);
             }
             QuorumEvent::HintsExpired { hint_ids } => {
                 // An expired hint may have been the last copy of an acknowledged write. That is a

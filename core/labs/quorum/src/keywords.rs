@@ -95,7 +95,10 @@ pub const INVARIANTS: &[KeywordDoc] = &[
         "no-lost-writes",
         "an acknowledged write survives while fewer disks fail than acknowledged it",
     ),
-    ("membership-converged", "at the end of the run, every node knows by gossip which are down"),
+    (
+        "membership-converged",
+        "at the end of the run, gossip has told every node which are down or paused",
+    ),
     ("converged", "the replicas of each key hold the same values at the end of the run"),
     (
         "no-resurrection",

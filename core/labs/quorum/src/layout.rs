@@ -25,26 +25,29 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Divides `copies` evenly among the regions; the lowest-numbered regions get the remainder.
+    /// Divides `copies` evenly among the regions; the lowest-numbered regions get the remainder,
+    /// and a region with too few nodes leaves the rest of its share to the others.
     /// `copies` is the replication factor, and `nodes` holds each node's ID, name and location.
     #[must_use]
     pub fn new(nodes: &[(NodeId, Rc<str>, NodeLocation)], copies: usize) -> Self {
         let (mut ring, mut locations) = (Ring::new(VNODES), BTreeMap::new());
-        let mut regions: Vec<u32> = Vec::new();
+        let mut region_sizes: BTreeMap<u32, usize> = BTreeMap::new();
         for (node, name, location) in nodes {
             ring.join(&NodeSpec { node: *node, name, weight: NODE_WEIGHT });
             locations.insert(*node, *location);
-            if !regions.contains(&location.region) {
-                regions.push(location.region);
+            *region_sizes.entry(location.region).or_default() += 1;
+        }
+        let mut copies_per_region: Vec<(u32, usize)> =
+            region_sizes.keys().map(|region| (*region, 0)).collect();
+        for _ in 0..copies {
+            let with_room = copies_per_region
+                .iter_mut()
+                .filter(|(region, count)| *count < region_sizes[region]);
+            if let Some((_, count)) = with_room.min_by_key(|(_, count)| *count) {
+                *count += 1;
             }
         }
-        regions.sort();
-        let region_count = regions.len().max(1);
-        let copies_in =
-            |index: usize| copies / region_count + usize::from(index < copies % region_count);
-        let copies =
-            regions.iter().enumerate().map(|(index, region)| (*region, copies_in(index))).collect();
-        Self { ring, locations, copies_per_region: copies }
+        Self { ring, locations, copies_per_region }
     }
 
     /// All nodes, ordered by ID.

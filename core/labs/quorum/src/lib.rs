@@ -52,7 +52,7 @@ impl Lab for Process {
     type Spec = Spec;
     type Event = QuorumEvent;
     type Metrics = metrics::QuorumMetrics;
-    type Monitor = invariants::DiskFaultMonitor;
+    type Monitor = invariants::QuorumMonitor;
     type Invariant = invariants::QuorumInvariant;
     type Bug = bugs::Bug;
 

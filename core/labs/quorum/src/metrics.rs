@@ -6,7 +6,7 @@
 //! The `checked-reads` metric counts the reads that were required to see the latest write, and
 //! `missed-reads` those of them that did not.
 
-use super::invariants::QuorumChecker;
+use super::invariants::{GossipMetrics, InvariantCoverage, NO_INTERSECTING_READS};
 use super::message::{BootState, QuorumEvent, ReplicationReason};
 use super::record::Record;
 use alloc::collections::BTreeMap;
@@ -19,14 +19,16 @@ use shardlab_storage::{Item, Key};
 
 #[derive(Clone, Debug, Default)]
 pub struct QuorumMetrics {
-    pub checker: QuorumChecker,
+    /// This and the next three fields are copied from the monitor.
+    pub coverage: InvariantCoverage,
+    pub divergent_keys: u64,
+    pub(crate) first_missed_read: Option<u32>,
+    pub(crate) gossip: Option<GossipMetrics>,
     /// Most siblings returned by one read.
     pub max_siblings: u64,
     pub read_repairs: u64,
     /// The data key of each undelivered hint, by the node that holds the hint and the hint's ID.
     pending_hints: BTreeMap<(NodeId, u64), Key>,
-    /// The value of `common.process_exits`, each node's exit count, at the previous event.
-    seen_exits: BTreeMap<NodeId, u32>,
     pub hints_stored: u64,
     pub hints_delivered: u64,
     pub hints_expired: u64,
@@ -66,25 +68,14 @@ impl MetricsCollector for QuorumMetrics {
         &mut self,
         node: NodeId,
         at: Time,
-        seq: u32,
+        _: u32,
         event: &QuorumEvent,
         common: &mut CommonMetrics,
     ) {
-        // Tell the checker which processes have terminated since the last event, so that it
-        // abandons the pending operations of stopped clients.
-        for (exited, exit_count) in
-            common.process_exits.iter().filter(|_| self.seen_exits != common.process_exits)
-        {
-            if self.seen_exits.get(exited) != Some(exit_count) {
-                self.checker.on_process_exit(*exited);
-            }
-        }
-        self.seen_exits.clone_from(&common.process_exits);
-        self.checker.observe(node, at, seq, event);
         match event {
             QuorumEvent::Stored(record, reason) => {
                 if let Some(item) = record.newest_item() {
-                    common.ledger.record_versioned_replica(node, &item, at);
+                    common.ledger.overwrite_replica(node, &item, at);
                 }
                 self.repaired_records += u64::from(*reason == ReplicationReason::Repair);
             }
@@ -151,7 +142,7 @@ impl MetricsCollector for QuorumMetrics {
     /// Sequence number of the trace event that best explains the metric `name`.
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         match name {
-            "missed-reads" => self.checker.first_stale_read(),
+            "missed-reads" => self.first_missed_read,
             _ => None,
         }
     }
@@ -160,9 +151,7 @@ impl MetricsCollector for QuorumMetrics {
     /// raised it. An expectation on the metric would then hold vacuously.
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
-            "missed-reads" => {
-                self.checker.untested_reason(super::invariants::QuorumInvariant::ReadsLatestWrite)
-            }
+            "missed-reads" => (self.coverage.checked_reads == 0).then_some(NO_INTERSECTING_READS),
             _ => None,
         }
     }
@@ -172,15 +161,19 @@ impl MetricsCollector for QuorumMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        let membership =
-            clusters.clone().map(|it| &it.checker.membership).filter(|it| it.is_enabled());
+        let gossip = clusters.clone().filter_map(|metrics| metrics.gossip);
         let sum = |metric: fn(&Self) -> u64| -> u64 { clusters.clone().map(metric).sum() };
         Some(Number::count(match name {
             "siblings" => clusters.clone().map(|metrics| metrics.max_siblings).max().unwrap_or(0),
             "convergence-time" => {
-                return membership.map(|it| it.convergence_time(now).0).max().map(Number::time);
+                return gossip
+                    .map(|cluster| cluster.convergence_time(now).0)
+                    .max()
+                    .map(Number::time);
             }
-            "false-suspicions" => membership.map(|it| it.false_suspicions).reduce(|a, b| a + b)?,
+            "false-suspicions" => {
+                gossip.map(|cluster| cluster.false_suspicions).reduce(|a, b| a + b)?
+            }
             "read-repairs" => sum(|metrics| metrics.read_repairs),
             "hints" => sum(|metrics| metrics.hints_stored),
             "hints-delivered" => sum(|metrics| metrics.hints_delivered),
@@ -189,9 +182,9 @@ impl MetricsCollector for QuorumMetrics {
             "repaired-records" => sum(|metrics| metrics.repaired_records),
             "tombstones-purged" => sum(|metrics| metrics.tombstones_purged),
             "quorum-failures" => sum(|metrics| metrics.quorum_failures),
-            "divergent-keys" => sum(|metrics| metrics.checker.divergent_count()),
-            "checked-reads" => sum(|metrics| metrics.checker.coverage().checked_reads),
-            "missed-reads" => sum(|metrics| metrics.checker.coverage().stale_reads),
+            "divergent-keys" => sum(|metrics| metrics.divergent_keys),
+            "checked-reads" => sum(|metrics| metrics.coverage.checked_reads),
+            "missed-reads" => sum(|metrics| metrics.coverage.stale_reads),
             _ => return None,
         }))
     }

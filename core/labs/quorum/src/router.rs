@@ -13,7 +13,8 @@
 //! supplied it, a delayed attempt of a delete could cover writes that began after the delete had
 //! completed. An acknowledgement reveals no siblings, so it adds only the write's own dot to the
 //! context. A delete therefore reads the key first, as in Riak, unless the client has read it since
-//! its last write.
+//! its last write. If the client begins other writes during that read, the delete takes a new dot
+//! and version afterwards, so that both put it in the same place among the client's writes.
 
 use super::layout::Layout;
 use super::machine::{Process, ProcessContext};
@@ -383,7 +384,15 @@ impl Router for QuorumRouter {
                 route.needs_read = false;
                 route.context.join(cells.context());
                 // The value to delete may be newer than the delete; the tombstone must outrank it.
-                let newest_seen = newest_version(&cells);
+                let mut newest_seen = newest_version(&cells);
+                // A write with a later dot would supersede the tombstone despite a lower version.
+                if let Some((_, dot)) = &mut route.cell
+                    && dot.counter < self.write_count
+                {
+                    self.write_count += 1;
+                    dot.counter = self.write_count;
+                    newest_seen = newest_seen.max(self.last_version);
+                }
                 if let Some((cell, _)) = &mut route.cell
                     && cell.version <= newest_seen
                 {

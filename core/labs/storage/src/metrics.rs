@@ -37,6 +37,8 @@ pub struct EngineMetrics {
     pub(super) unchecked_reads: u64,
     /// Keys that had to survive a recovery, summed over all recoveries.
     pub(super) recovered_keys: u64,
+    /// Writes that were acknowledged before a recovery. Preloaded keys are not among them.
+    recovered_writes: u64,
     /// Writes acknowledged since the last recovery, which no crash has put to the test.
     pub(super) writes_since_recovery: u64,
     /// The engine has crashed and not yet restarted.
@@ -134,7 +136,7 @@ impl EngineMetrics {
 
     fn check_recovery(&mut self, recovered: &[Entry], seq: u32) {
         self.recovered_keys += self.model.live_key_count();
-        self.writes_since_recovery = 0;
+        self.recovered_writes += core::mem::take(&mut self.writes_since_recovery);
         let lost = self.model.check_recovery(recovered);
         self.lost_writes.record(lost, seq);
     }
@@ -148,6 +150,8 @@ impl EngineMetrics {
             Some("the engine never restarted")
         } else if self.is_down {
             Some("the engine has not recovered from its last crash")
+        } else if self.recovered_writes == 0 {
+            Some("no write was acknowledged before a crash")
         } else {
             (self.recovered_keys == 0).then_some("the store was empty at every crash")
         }

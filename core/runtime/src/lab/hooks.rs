@@ -248,7 +248,7 @@ pub trait MetricHooks: Setup {
     }
 
     /// Copies the findings of `monitor`, the invariant checker, into `metrics`. Called after each
-    /// of the lab's trace events and after each fault.
+    /// trace event of the lab or its clients, and after each fault.
     fn sync_metrics(
         _metrics: &mut <Self::Process as Lab>::Metrics,
         _monitor: &<Self::Process as Lab>::Monitor,

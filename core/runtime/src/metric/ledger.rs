@@ -31,6 +31,18 @@ pub struct LatestAck {
     pub last_write_start: Time,
 }
 
+/// The state of those acknowledged writes of a key that its highest version does not replace.
+///
+/// The ledger follows one version per replica. A store that keeps concurrent writes as siblings can
+/// lose one of them behind a higher version, so its checker must report this separately.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SiblingStatus {
+    #[default]
+    Replicated,
+    UnderReplicated,
+    Lost,
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeUsage {
     pub keys: u64,
@@ -83,8 +95,9 @@ impl ReplicaLedger {
         entry: &LedgerEntry,
     ) -> KeyStatus {
         let is_live = entry.is_live();
+        let has_lost_sibling = entry.siblings == SiblingStatus::Lost;
         if !is_live && !entry.depends_on_tombstone() {
-            return KeyStatus::default();
+            return KeyStatus { lost: has_lost_sibling, ..KeyStatus::default() };
         }
         let mut status = KeyStatus { is_live, lost: true, unavailable: is_live };
         for KeyReplica { version, node, .. } in &entry.replicas {
@@ -101,6 +114,7 @@ impl ReplicaLedger {
             status.lost =
                 !hints.iter().any(|(.., version)| *version >= entry.highest_acked_version);
         }
+        status.lost |= has_lost_sibling;
         status
     }
 
@@ -127,6 +141,7 @@ impl ReplicaLedger {
             required_tombstone: Version(0),
             last_write_start: Time::ZERO,
             moved_in_epoch: 0,
+            siblings: SiblingStatus::default(),
             replicas: SmallVec::new(),
         });
         let adjust = |number: &mut u64, before: bool, after: bool| {
@@ -265,9 +280,32 @@ impl ReplicaLedger {
         }
     }
 
-    /// Records that `node` has purged a tombstone that the store no longer needs.
+    /// Like `record_versioned_replica`, but `item` replaces the node's copy even if it is older, as
+    /// after a faulty repair.
+    pub fn overwrite_replica(&mut self, node: NodeId, item: &Item, now: Time) {
+        let is_newer = |copy: &KeyReplica| copy.node == node && copy.version > item.version;
+        if self.entries.get(&item.key).is_some_and(|entry| entry.replicas.iter().any(is_newer)) {
+            self.drop_key(node, &item.key, now);
+        }
+        self.record_versioned_replica(node, item, now);
+    }
+
+    /// Records what the store's checker knows about the siblings of `key`.
+    pub fn set_sibling_status(&mut self, key: &Key, status: SiblingStatus, now: Time) {
+        self.update_entry(key, now, |entry, _| entry.siblings = status);
+    }
+
+    /// Records that `node` has purged a tombstone that the store no longer needs. The delete has
+    /// then taken effect on all replicas, even if its client never received an acknowledgement.
     pub fn purge_tombstone(&mut self, node: NodeId, key: &Key, now: Time) {
-        self.update_entry(key, now, |entry, _| entry.required_tombstone = Version(0));
+        self.update_entry(key, now, |entry, _| {
+            entry.required_tombstone = Version(0);
+            let purged = entry.replicas.iter().find(|copy| copy.node == node);
+            let version = purged.map_or(Version(0), |copy| copy.version);
+            if entry.is_live() && version >= entry.highest_acked_version {
+                (entry.highest_acked_version, entry.is_tombstone) = (version, true);
+            }
+        });
         self.drop_key(node, key, now);
     }
 

@@ -7,7 +7,8 @@
 
 use super::overlap::DiskCounts;
 use super::state::{
-    AckedWrite, KeyState, PendingOp, has_acked_write, is_on_any_disk, record_losses,
+    AckedWrite, KeyState, MAX_REPLICATION_LAG, PendingOp, has_acked_write, is_on_any_disk,
+    record_losses,
 };
 use super::{QuorumChecker, QuorumInvariant};
 use crate::record::{Cells, Record, newest};
@@ -15,11 +16,8 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Key, Version};
-
-/// Shorter divergence is ordinary replication lag and is not counted as a reconvergence.
-const MIN_DIVERGENCE: Duration = Duration::millis(100);
 
 impl QuorumChecker {
     pub(super) fn on_stored(&mut self, node: NodeId, record: &Record, at: Time, seq: u32) {
@@ -30,6 +28,12 @@ impl QuorumChecker {
         }
         // If `node` had lost any of these writes, that copy no longer counts as lost.
         state.mark_restored(node, &record.cells);
+        // Only a stored record repairs a divergence. Replicas that agree because a fault erased
+        // the difference are no evidence of convergence.
+        let has_diverged =
+            state.divergent_since.is_some_and(|since| at.since(since) >= MAX_REPLICATION_LAG);
+        let is_repaired = has_diverged && state.is_converged();
+        self.coverage.reconverged += u64::from(is_repaired);
         self.check_durability(&record.key, seq);
         self.update_divergence(&record.key, at);
     }
@@ -43,6 +47,8 @@ impl QuorumChecker {
         // The delete and the writes that it superseded may now vanish from disk legitimately.
         let superseded_dots = &state.superseded_dots;
         state.acked_writes.retain(|acked| !has_acked_write(&record.cells, acked, superseded_dots));
+        state.lost_write.take_if(|lost| has_acked_write(&record.cells, lost, superseded_dots));
+        self.update_sibling_status(&record.key);
         self.update_divergence(&record.key, at);
     }
 
@@ -67,24 +73,27 @@ impl QuorumChecker {
             };
             let before = disks_per_write(state);
             // Counts the copies of the key's last write, followed by those of each delete.
-            let disk_counts = |state: &KeyState| -> Vec<DiskCounts> {
-                let last = state
-                    .last_write
-                    .iter()
-                    .map(|last| last.quorum.count_on_disks(&state.records_by_node, last.dot));
-                let deleted = state.deleted_versions.iter();
-                last.chain(deleted.map(|delete| {
-                    delete.quorum.count_on_disks(&state.records_by_node, delete.deleted_by)
-                }))
-                .collect()
-            };
+            let disk_counts =
+                |state: &KeyState| -> Vec<DiskCounts> {
+                    let last = state
+                        .last_write
+                        .iter()
+                        .map(|last| last.quorum.count_on_disks(&state.records_by_node, last.dot));
+                    let deleted = state.deletes.iter();
+                    last.chain(deleted.map(|delete| {
+                        delete.quorum.count_on_disks(&state.records_by_node, delete.dot)
+                    }))
+                    .collect()
+                };
             let counts_before = disk_counts(state);
             change(state);
             let counts_after = disk_counts(state);
             let last = state.last_write.iter_mut().map(|last| &mut last.quorum);
-            let quorums =
-                last.chain(state.deleted_versions.iter_mut().map(|deleted| &mut deleted.quorum));
+            let quorums = last.chain(state.deletes.iter_mut().map(|deleted| &mut deleted.quorum));
             for ((quorum, before), after) in quorums.zip(counts_before).zip(counts_after) {
+                if before.overall as usize >= state.replicas.len() {
+                    quorum.record_full_replication();
+                }
                 quorum.record_loss(before, after, loss_detected);
             }
             let after = disks_per_write(state);
@@ -151,13 +160,15 @@ impl QuorumChecker {
             if let Some(cells) = recovered.get(&(state.key.position(), state.key.text())) {
                 state.records_by_node.push((node, (*cells).clone()));
             }
-            let survives = |hint_id: u64| hints.iter().any(|(stored_id, _)| *stored_id == hint_id);
-            state
-                .hints
-                .retain(|(hint_holder, hint_id, _)| *hint_holder != node || survives(*hint_id));
+            // A disk that lied about removing a hint has it again after a crash.
+            state.hints.retain(|(hint_holder, ..)| *hint_holder != node);
+            for (hint_id, record) in hints.iter().filter(|(_, record)| record.key == state.key) {
+                state.hints.push((node, *hint_id, record.cells.clone()));
+            }
         });
         let keys: Vec<Key> = self.keys.iter().map(|state| state.key.clone()).collect();
         for key in keys {
+            self.update_sibling_status(&key);
             self.update_divergence(&key, at);
         }
     }
@@ -169,8 +180,8 @@ impl QuorumChecker {
         let is_lost = |acked: &AckedWrite| !is_on_any_disk(state, acked);
         let lost: Vec<AckedWrite> =
             state.acked_writes.iter().filter(|acked| is_lost(acked)).cloned().collect();
-        if lost.is_empty() {
-            return;
+        if let Some(value) = lost.iter().find(|acked| !acked.is_delete) {
+            state.lost_write = Some(value.clone());
         }
         state.acked_writes.retain(|acked| !lost.iter().any(|lost| lost.dot == acked.dot));
         let (unexcused, excused): (Vec<_>, Vec<_>) =
@@ -186,6 +197,15 @@ impl QuorumChecker {
             );
             self.report_violation(QuorumInvariant::Durability, seq, message);
         }
+        self.update_sibling_status(key);
+    }
+
+    fn update_sibling_status(&mut self, key: &Key) {
+        let state = self.key_state(key);
+        let status = state.sibling_status();
+        if core::mem::replace(&mut state.reported_sibling_status, status) != status {
+            self.sibling_changes.insert(key.clone(), status);
+        }
     }
 
     pub(super) fn update_divergence(&mut self, key: &Key, at: Time) {
@@ -195,10 +215,7 @@ impl QuorumChecker {
         state.divergent_since = if is_converged { None } else { Some(before.unwrap_or(at)) };
         match (before, is_converged) {
             (None, false) => self.divergent_count += 1,
-            (Some(since), true) => {
-                self.divergent_count -= 1;
-                self.coverage.reconverged += u64::from(at.since(since) >= MIN_DIVERGENCE);
-            }
+            (Some(_), true) => self.divergent_count -= 1,
             (None, true) | (Some(_), false) => {}
         }
     }

@@ -1,4 +1,8 @@
 //! Compares the views that gossip produces with the crashes that the simulator injected.
+//!
+//! A running node's view is right if it has marked exactly the nodes that send no heartbeats: those
+//! that have crashed or are paused. Gossip needs several rounds to notice a change, so a wrong view
+//! proves nothing while the change of the viewer or of its peer is recent.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -6,16 +10,36 @@ use alloc::string::String;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, Time};
 
+/// The speed and accuracy of failure detection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GossipMetrics {
+    pub(crate) false_suspicions: u64,
+    longest_spread: Duration,
+    /// The time of the oldest crash or restart that is still spreading.
+    spreading_since: Option<Time>,
+}
+
+impl GossipMetrics {
+    /// A change that is still spreading counts with its age.
+    pub(crate) fn convergence_time(&self, now: Time) -> Duration {
+        let age = self.spreading_since.map_or(Duration::ZERO, |since| now.since(since));
+        age.max(self.longest_spread)
+    }
+}
+
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MembershipChecker {
+pub(super) struct MembershipChecker {
     /// The peers that each running node has marked down.
     views: BTreeMap<NodeId, BTreeSet<NodeId>>,
     down: BTreeSet<NodeId>,
+    paused: BTreeSet<NodeId>,
+    /// When each node last crashed, restarted, paused or resumed.
+    changed_at: BTreeMap<NodeId, Time>,
     /// The time of each crash or restart that some running node has yet to learn of.
     spreading: BTreeMap<NodeId, Time>,
     longest_spread: Duration,
     suspicions: u64,
-    pub(crate) false_suspicions: u64,
+    false_suspicions: u64,
 }
 
 impl MembershipChecker {
@@ -26,10 +50,24 @@ impl MembershipChecker {
         }
     }
 
-    pub(crate) fn on_crash(&mut self, node: NodeId, at: Time) {
+    pub(super) fn on_crash(&mut self, node: NodeId, at: Time) {
+        self.paused.remove(&node);
         if self.views.remove(&node).is_some() {
             self.down.insert(node);
             self.on_change(node, at);
+        }
+    }
+
+    pub(super) fn on_pause(&mut self, node: NodeId, at: Time) {
+        if self.views.contains_key(&node) {
+            self.paused.insert(node);
+            self.changed_at.insert(node, at);
+        }
+    }
+
+    pub(super) fn on_resume(&mut self, node: NodeId, at: Time) {
+        if self.paused.remove(&node) {
+            self.changed_at.insert(node, at);
         }
     }
 
@@ -48,6 +86,7 @@ impl MembershipChecker {
     fn on_change(&mut self, node: NodeId, at: Time) {
         self.longest_spread = self.convergence_time(at);
         self.spreading.insert(node, at);
+        self.changed_at.insert(node, at);
         self.settle(at);
     }
 
@@ -58,17 +97,26 @@ impl MembershipChecker {
         });
     }
 
-    /// A change that is still spreading counts with its age.
-    pub(crate) fn convergence_time(&self, now: Time) -> Duration {
-        self.spreading.values().map(|since| now.since(*since)).fold(self.longest_spread, Ord::max)
+    fn convergence_time(&self, now: Time) -> Duration {
+        self.metrics().map_or(Duration::ZERO, |metrics| metrics.convergence_time(now))
     }
 
-    pub(crate) fn is_enabled(&self) -> bool {
-        !self.views.is_empty() || !self.down.is_empty()
+    /// `None` if the cluster does not gossip.
+    pub(super) fn metrics(&self) -> Option<GossipMetrics> {
+        let is_enabled = !self.views.is_empty() || !self.down.is_empty();
+        is_enabled.then(|| GossipMetrics {
+            false_suspicions: self.false_suspicions,
+            longest_spread: self.longest_spread,
+            spreading_since: self.spreading.values().min().copied(),
+        })
     }
 
     pub(super) fn are_all_down(&self) -> bool {
-        self.views.is_empty() && !self.down.is_empty()
+        self.running_count() == 0 && self.metrics().is_some()
+    }
+
+    fn running_count(&self) -> usize {
+        self.views.len() - self.paused.len()
     }
 
     pub(super) fn suspicions(&self) -> u64 {
@@ -76,11 +124,30 @@ impl MembershipChecker {
     }
 
     pub(super) fn wrong_views(&self) -> usize {
-        self.views.values().filter(|view| **view != self.down).count()
+        self.wrong_views_among(|_| true)
+    }
+
+    /// Whether some view is wrong although gossip has had `detection_time` to correct it.
+    pub(super) fn has_overdue_view(&self, now: Time, detection_time: Duration) -> bool {
+        let is_settled = |node: &NodeId| {
+            self.changed_at.get(node).is_none_or(|at| now.since(*at) >= detection_time)
+        };
+        self.wrong_views_among(is_settled) > 0
+    }
+
+    /// Counts the wrong views, considering only the viewers and peers that `is_included` accepts.
+    fn wrong_views_among(&self, is_included: impl Fn(&NodeId) -> bool) -> usize {
+        let silent: BTreeSet<NodeId> = self.down.union(&self.paused).copied().collect();
+        let is_wrong = |(viewer, view): &(&NodeId, &BTreeSet<NodeId>)| {
+            !self.paused.contains(*viewer)
+                && is_included(*viewer)
+                && view.symmetric_difference(&silent).any(&is_included)
+        };
+        self.views.iter().filter(is_wrong).count()
     }
 
     pub(super) fn summary(&self) -> String {
-        let running = pluralize(self.views.len(), "running node");
+        let running = pluralize(self.running_count(), "running node");
         format!("{} of {running} with a wrong view of which nodes are down", self.wrong_views())
     }
 }

@@ -1,29 +1,41 @@
-//! Makes damage to a disk visible to the checkers when it happens.
+//! Feeds a run's events to the `QuorumChecker`, and its findings to the runtime's ledger, on which
+//! `durable` and `replicated` rest.
 //!
 //! A node reports what its disk holds when it boots. That is too late if it never boots again: a
 //! run that destroys the last copy of a key and then ends must not pass as durable.
 
-use super::QuorumChecker;
+use super::reads::PendingScan;
+use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::machine::Durable;
 use crate::message::QuorumEvent;
+use crate::metrics::QuorumMetrics;
 use crate::record::Record;
 use crate::{Config, Process};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+use shardlab_base::{Duration, NodeId};
+use shardlab_runtime::client::{ClientEvent, OpKind, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
 use shardlab_storage::Item;
 
-/// Updates the ledger, on which `durable` and `replicated` rest, from a damaged disk.
+/// The state on which the invariants of one cluster are decided.
 #[derive(Clone, Debug, Default)]
-pub struct DiskFaultMonitor {
+pub struct QuorumMonitor {
+    pub(super) checker: QuorumChecker,
+    /// Scans have no trace events of their own, so they are followed by their clients' events.
+    scans: BTreeMap<OpId, PendingScan>,
     /// Corruption has destroyed the last stored copy of a write, and no disk has it again. The
     /// `QuorumChecker` does not see this while the node still runs and holds the write in memory.
     pub(super) has_corrupted_last_copy: bool,
+    /// The run ended with divergent replicas, but only because writes were still on their way.
+    ended_while_replicating: bool,
+    /// The run ended with wrong views, but only of changes too recent for gossip to detect.
+    ended_while_detecting: bool,
 }
 
-impl Monitor<Process> for DiskFaultMonitor {
+impl Monitor<Process> for QuorumMonitor {
     fn observe(
         &mut self,
         meta: EventMeta,
@@ -31,13 +43,96 @@ impl Monitor<Process> for DiskFaultMonitor {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
-        let EventMeta { node, at, .. } = meta;
+        self.has_corrupted_last_copy &= common.ledger.lost() > 0;
+        self.checker.last_seq = meta.seq;
+        match observation {
+            Observation::Lab(event) => self.checker.observe(meta.node, meta.at, meta.seq, event),
+            Observation::Client(event) => self.observe_scan(meta, event, cluster),
+            Observation::Fault(fault) => self.observe_fault(meta, fault, cluster, common),
+            Observation::WriteCompleted => return MonitorResult::default(),
+        }
+        for (key, status) in core::mem::take(&mut self.checker.sibling_changes) {
+            common.ledger.set_sibling_status(&key, status, meta.at);
+        }
+        if common.ledger.lost() > 0 {
+            common.first_lost_seq.get_or_insert(meta.seq);
+        }
+        MonitorResult { metrics_changed: true, ..MonitorResult::default() }
+    }
+
+    fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+        let (checker, now) = (&self.checker, cluster.now());
+        let mut divergent = checker.keys.iter().filter(|state| state.divergent_since.is_some());
+        self.ended_while_replicating =
+            checker.divergent_count > 0 && divergent.all(|state| state.is_replicating(now));
+        self.ended_while_detecting = checker.membership.wrong_views() > 0
+            && detection_time(cluster)
+                .is_some_and(|time| !checker.membership.has_overdue_view(now, time));
+    }
+}
+
+impl QuorumMonitor {
+    /// If the end of the run came too early to decide `invariant`, explains why.
+    pub(super) fn interruption(&self, invariant: QuorumInvariant) -> Option<&'static str> {
+        match invariant {
+            QuorumInvariant::Converged if self.ended_while_replicating => {
+                Some("the run ended while a write of the last 100 ms was still being replicated")
+            }
+            QuorumInvariant::MembershipConverged if self.ended_while_detecting => {
+                Some("the run ended before gossip had time to detect the last change")
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn copy_findings(&self, metrics: &mut QuorumMetrics) {
+        metrics.coverage = self.checker.coverage();
+        metrics.divergent_keys = self.checker.divergent_count();
+        metrics.first_missed_read = self.checker.first_stale_read();
+        metrics.gossip = self.checker.membership.metrics();
+    }
+
+    fn observe_scan(
+        &mut self,
+        meta: EventMeta,
+        event: &ClientEvent,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        if let ClientEvent::Invoked(invocation) = event
+            && let OpKind::Scan(limit) = invocation.kind
+            && let Some(Config::Client(config)) = cluster.config(meta.node)
+        {
+            let read_quorum = config.router.read_quorum;
+            let scan = PendingScan { limit, read_quorum, started_seq: meta.seq };
+            self.scans.insert((meta.node, invocation.op), scan);
+        } else if let ClientEvent::Completed { op, outcome } = event
+            && let Some(scan) = self.scans.remove(&(meta.node, *op))
+            && let Outcome::Rows(rows) = outcome
+        {
+            self.checker.on_scan_completed(scan, rows);
+        }
+    }
+
+    fn observe_fault(
+        &mut self,
+        meta: EventMeta,
+        fault: Fault,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) {
+        let EventMeta { node, at, seq } = meta;
+        match fault {
+            Fault::Crashed | Fault::Halted => {
+                self.checker.membership.on_crash(node, at);
+                self.checker.on_process_exit(node);
+                self.scans.retain(|(client, _), _| *client != node);
+            }
+            Fault::Paused => self.checker.membership.on_pause(node, at),
+            Fault::Resumed => self.checker.membership.on_resume(node, at),
+            _ => {}
+        }
+        let Some(disk) = damaged_disk(cluster, node, fault) else { return };
         let lost_before = common.ledger.lost();
-        self.has_corrupted_last_copy &= lost_before > 0;
-        let Observation::Fault(fault) = observation else { return MonitorResult::default() };
-        let Some(disk) = damaged_disk(cluster, node, fault) else {
-            return MonitorResult::default();
-        };
         let items: Vec<Item> = disk.records.iter().filter_map(Record::newest_item).collect();
         common.ledger.reset_from_disk(node, items.iter(), at);
         for hint in disk.hints.values() {
@@ -47,29 +142,31 @@ impl Monitor<Process> for DiskFaultMonitor {
         }
         self.has_corrupted_last_copy |=
             matches!(fault, Fault::Corrupted) && common.ledger.lost() > lost_before;
-        MonitorResult { metrics_changed: true, ..MonitorResult::default() }
+        // A running node still holds its records in memory, so for the checker the damage takes
+        // effect when the node stops.
+        if cluster.machine(node).is_none() {
+            let records: Vec<Record> = disk.records.iter().cloned().collect();
+            let hints: Vec<(u64, Record)> =
+                disk.hints.values().map(|hint| (hint.id, hint.payload.clone())).collect();
+            self.checker.reconcile_with_disk(
+                node,
+                (&records, &hints),
+                disk.needs_rebuild(),
+                at,
+                seq,
+            );
+        }
     }
 }
 
-impl QuorumChecker {
-    /// Counts what a stopped node's disk has lost. A running node still holds its records in
-    /// memory, so the damage takes effect when it stops.
-    pub(crate) fn on_fault(
-        &mut self,
-        cluster: &ClusterView<'_, Process>,
-        node: NodeId,
-        fault: Fault,
-    ) {
-        if cluster.machine(node).is_some() {
-            return;
-        }
-        let Some(disk) = damaged_disk(cluster, node, fault) else { return };
-        let records: Vec<Record> = disk.records.iter().cloned().collect();
-        let hints: Vec<(u64, Record)> =
-            disk.hints.values().map(|hint| (hint.id, hint.payload.clone())).collect();
-        let (loss_detected, seq) = (disk.needs_rebuild(), self.last_seq);
-        self.reconcile_with_disk(node, (&records, &hints), loss_detected, cluster.now(), seq);
-    }
+/// The time within which all nodes should notice a change: `suspect-rounds` for a node's last
+/// heartbeat to spread, and as many again for the silence. `None` without gossip.
+fn detection_time(cluster: &ClusterView<'_, Process>) -> Option<Duration> {
+    let spec = cluster.nodes().find_map(|node| match cluster.config(node)? {
+        Config::Node(config) => Some(config.spec),
+        Config::Client(_) => None,
+    })?;
+    Some(Duration(spec.gossip_interval?.0.saturating_mul(2 * u64::from(spec.suspect_rounds()))))
 }
 
 /// The contents of a storage node's disk, if `fault` may have cost it acknowledged writes.

@@ -1,4 +1,4 @@
-//! Checks write acknowledgements and read results against the modelled disk contents.
+//! Checks write acknowledgements against the modelled disk contents.
 //!
 //! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
 //! causal context. A write's `replaces` is the set of dots that it supersedes, or `None` under last
@@ -8,18 +8,19 @@
 //! its latest acknowledged write, provided that no other write overlapped or followed it. A read
 //! whose quorum intersects that write's quorum must return it.
 //!
-//! In a key's state, `records_by_node` has each node's durable record, `acked` the acknowledged writes that
-//! must still be on some disk, and `deleted` the versions that reads must no longer return.
-//! `purged` covers the writes whose tombstones have been garbage-collected. `self.coverage` counts
-//! the cases that were checked.
+//! An acknowledgement claims a number of copies, which must meet the quorum that the client asked
+//! for and must exist in `records_by_node` or in hints. The write then joins `acked_writes`, which
+//! must stay on some disk until a later write replaces them or their tombstone is purged. A delete
+//! also joins `deletes`, against which `reads` checks the values that later reads return.
 
 use super::overlap::WriteQuorum;
 use super::state::{
-    AckedWrite, DeletedVersion, LastWrite, MAX_TRACKED_WRITES, PendingOp, WriteAttempt, has_write,
+    AckedDelete, AckedWrite, KnownWrite, LastWrite, PendingOp, WriteAttempt, has_write,
+    push_bounded,
 };
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::message::CoordinatedWrite;
-use crate::record::Cells;
+use crate::record::{Cells, newest};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -37,6 +38,7 @@ impl QuorumChecker {
         write_version: Option<Version>,
         (requested_quorum, counts_hints): (u32, bool),
     ) {
+        let started_seq = self.last_seq;
         let state = self.key_state(key);
         if write_version.is_some() {
             state.pending_writes += 1;
@@ -44,10 +46,7 @@ impl QuorumChecker {
             state.last_write = None;
         }
         let (uncontended, writes_at_start) = (state.pending_writes <= 1, state.writes_started);
-        let (last_write, deleted_versions) = match write_version {
-            None => (state.last_write.clone(), state.deleted_versions.clone()),
-            Some(_) => (None, Vec::new()),
-        };
+        let max_acked_at_start = state.max_acked_version;
         let (key, attempts, local_replicas, lost_on) = (key.clone(), Vec::new(), None, Vec::new());
         let pending = PendingOp {
             key,
@@ -56,8 +55,8 @@ impl QuorumChecker {
             counts_hints,
             uncontended,
             writes_at_start,
-            last_write,
-            deleted_versions,
+            started_seq,
+            max_acked_at_start,
             attempts,
             local_replicas,
             lost_on,
@@ -92,6 +91,12 @@ impl QuorumChecker {
         }
         let state = self.key_state(key);
         state.replicas = replicas.clone();
+        state.remember(KnownWrite {
+            version: *version,
+            dot: *dot,
+            is_delete: *is_delete,
+            applied_at: at,
+        });
         // A retry must not supersede more than the first attempt did, or it would erase concurrent
         // writes.
         let mut context_grew = false;
@@ -101,10 +106,7 @@ impl QuorumChecker {
                     state.first_attempt_contexts.iter().find(|(known_dot, _)| known_dot == dot);
                 context_grew = first.is_some_and(|(_, first)| !first.includes(context));
                 if first.is_none() {
-                    let excess =
-                        (state.first_attempt_contexts.len() + 1).saturating_sub(MAX_TRACKED_WRITES);
-                    state.first_attempt_contexts.drain(..excess);
-                    state.first_attempt_contexts.push((*dot, context.clone()));
+                    push_bounded(&mut state.first_attempt_contexts, (*dot, context.clone()));
                 }
                 // A write supersedes all earlier writes of its client, observed or not.
                 let previous_dot = Dot { actor: dot.actor, counter: dot.counter.saturating_sub(1) };
@@ -222,11 +224,13 @@ impl QuorumChecker {
             };
             self.report_violation(QuorumInvariant::Durability, seq, message);
         }
+        self.check_write_order(&pending.key, version, pending.max_acked_at_start);
         let state = self.key_state(&pending.key);
+        state.max_acked_version = state.max_acked_version.max(version);
+        state.lost_write = None;
         let Some(first) = pending.attempts.first() else { return };
         let (lww, is_delete) = (first.replaces.is_none(), first.is_delete);
-        // Attempts at different coordinators may have superseded different values. A value must
-        // stay deleted only if every attempt superseded it, but may disappear if any did.
+        // A value may disappear if any attempt superseded it.
         let supersedes = |attempt: &WriteAttempt, acked: &AckedWrite| {
             let earlier = acked.dot.actor == dot.actor && acked.dot.counter < dot.counter;
             match &attempt.replaces {
@@ -234,107 +238,49 @@ impl QuorumChecker {
                 None => acked.version < version,
             }
         };
-        let replaced_by_every_attempt =
-            |acked: &AckedWrite| pending.attempts.iter().all(|attempt| supersedes(attempt, acked));
         let replaced_by_any_attempt =
             |acked: &AckedWrite| pending.attempts.iter().any(|attempt| supersedes(attempt, acked));
         let uncontended = pending.uncontended && state.writes_started == pending.writes_at_start;
         if uncontended {
-            state.last_write =
-                Some(LastWrite { version, dot, quorum: write_quorum.clone(), is_delete });
-            if is_delete {
-                let superseded =
-                    state.acked_writes.iter().filter(|acked| replaced_by_every_attempt(acked));
-                let superseded: Vec<Version> = superseded.map(|acked| acked.version).collect();
-                let deleted = |version| DeletedVersion {
-                    version,
-                    deleted_by: dot,
-                    quorum: write_quorum.clone(),
-                };
-                state.deleted_versions.extend(superseded.into_iter().map(deleted));
-                let excess = state.deleted_versions.len().saturating_sub(MAX_TRACKED_WRITES);
-                state.deleted_versions.drain(..excess);
+            let quorum = write_quorum.clone();
+            state.last_write = Some(LastWrite { version, dot, quorum, is_delete, acked_seq: seq });
+        }
+        // A coordinator skips a delete that is already superseded, which then removes nothing.
+        if is_delete && !state.superseded_dots.covers(dot) {
+            let delete = AckedDelete {
+                version,
+                dot,
+                replaces: first.replaces.clone(),
+                earlier_values: state.applied_values.clone(),
+                quorum: write_quorum,
+                acked_seq: seq,
+            };
+            if state.known_writes().any(|write| delete.removes(&write)) {
+                push_bounded(&mut state.deletes, delete);
             }
         }
         state.acked_writes.retain(|acked| !replaced_by_any_attempt(acked));
-        if !is_delete {
-            if state.acked_writes.len() == MAX_TRACKED_WRITES {
-                state.acked_writes.remove(0);
-            }
-            state.acked_writes.push(AckedWrite {
-                version,
-                dot,
-                lww,
-                copies: claimed_disks,
-                lost_on,
-            });
+        // A write whose tombstone has been purged need not be on any disk.
+        if !purged || !is_delete && disks > 0 {
+            let acked = AckedWrite { version, dot, lww, is_delete, copies: claimed_disks, lost_on };
+            push_bounded(&mut state.acked_writes, acked);
         }
-        self.check_durability(&pending.key.clone(), seq);
+        self.check_durability(&pending.key, seq);
     }
 
-    /// Checks a read that `copies` replicas answered. It returned `versions`, of which `live_count`
-    /// are not tombstones.
-    pub(super) fn on_read_completed(
-        &mut self,
-        op_id: OpId,
-        versions: &[Version],
-        live_count: u32,
-        copies: u32,
-        seq: u32,
-    ) {
-        let Some(pending) = self.pending.remove(&op_id) else { return };
-        // The client is owed the guarantee of the quorum size that it requested, even if the
-        // coordinator waited for fewer replicas.
-        let copies = copies.max(pending.required_copies());
-        let state = self.key_state(&pending.key);
-        let replica_count = state.replicas.len();
-        let intersects = |write_quorum: &WriteQuorum| {
-            write_quorum.intersects_read(copies, pending.local_replicas.as_ref(), replica_count)
-        };
-        // Take the quorums from the key's current state, not from `pending`: they shrink when
-        // copies are lost during the read.
-        let current_deletes: Vec<DeletedVersion> = state.deleted_versions.clone();
-        let no_new_writes = state.writes_started == pending.writes_at_start;
-        let was_last_at_invocation = |last: &LastWrite| {
-            pending.last_write.as_ref().is_some_and(|earlier| earlier.version == last.version)
-        };
-        let last = state.last_write.clone().filter(was_last_at_invocation);
-        if let Some(last) = last.filter(|last| no_new_writes && intersects(&last.quorum)) {
-            self.coverage.checked_reads += 1;
-            self.coverage.local_quorum_reads += u64::from(pending.local_replicas.is_some());
-            let observed_last_write =
-                versions.contains(&last.version) || last.is_delete && live_count == 0;
-            if !observed_last_write {
-                self.coverage.stale_reads += 1;
-                let message = format!(
-                    "a read of {} from {copies} of {} replicas missed the latest write, which \
-                     was acknowledged by {}",
-                    pending.key.text(),
-                    pending
-                        .local_replicas
-                        .as_ref()
-                        .map_or(replica_count, |local_replicas| local_replicas.len()),
-                    last.quorum.acked()
-                );
-                self.report_violation(QuorumInvariant::ReadsLatestWrite, seq, message);
-            }
-        }
-        let was_deleted_at_invocation = |deleted: &&DeletedVersion| {
-            pending.deleted_versions.iter().any(|other| other.version == deleted.version)
-        };
-        let must_be_absent = current_deletes
-            .iter()
-            .filter(was_deleted_at_invocation)
-            .filter(|deleted| intersects(&deleted.quorum));
-        let must_be_absent: Vec<Version> = must_be_absent.map(|deleted| deleted.version).collect();
-        if must_be_absent.is_empty() {
-            return;
-        }
-        self.coverage.reads_after_delete += 1;
-        let resurrected = must_be_absent.iter().find(|version| versions.contains(version));
-        if resurrected.is_some() {
-            let message = format!("a read of {} returned a deleted value", pending.key.text());
-            self.report_violation(QuorumInvariant::NoResurrection, seq, message);
+    /// Reports a write that last write wins discards in favor of one that was acknowledged before
+    /// it began. That earlier write has the higher version, `earlier`, because of clock skew.
+    fn check_write_order(&mut self, key: &Key, version: Version, earlier: Version) {
+        let state = self.key_state(key);
+        let holds_earlier =
+            |cells: &Cells| newest(cells).is_some_and(|cell| cell.version == earlier);
+        if state.lww && version < earlier && !state.nodes_holding(holds_earlier).is_empty() {
+            let message = format!(
+                "an acknowledged write of {} was discarded in favor of an earlier write with a \
+                 higher timestamp",
+                key.text()
+            );
+            self.report_violation(QuorumInvariant::Durability, self.last_seq, message);
         }
     }
 }

@@ -46,7 +46,7 @@ impl CopyCount {
 /// Number of disks that hold a write: overall and within the region of its local quorum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DiskCounts {
-    overall: u32,
+    pub(super) overall: u32,
     local: u32,
 }
 
@@ -71,6 +71,14 @@ impl WriteQuorum {
             covering().filter(|(holder, _)| replicas.contains(holder)).count() as u32
         });
         DiskCounts { overall: covering().count() as u32, local }
+    }
+
+    /// Forgets earlier wipes. Call this when every replica holds the write again.
+    pub(super) fn record_full_replication(&mut self) {
+        self.overall.wiped = 0;
+        if let Some((_, local)) = &mut self.local {
+            local.wiped = 0;
+        }
     }
 
     /// Records the copies lost between two counts. A loss is `detected` if the replica knows of it,

@@ -11,9 +11,10 @@ use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_quorum::{ConsistencyLevel, Dot, VersionVector};
-use shardlab_storage::{Key, Keyed, Version};
+use shardlab_runtime::metric::ledger::SiblingStatus;
+use shardlab_storage::{Key, Keyed, Value, Version};
 
 /// A key's last acknowledged write, if no other write was concurrent with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,14 +23,42 @@ pub(super) struct LastWrite {
     pub(super) dot: Dot,
     pub(super) quorum: WriteQuorum,
     pub(super) is_delete: bool,
+    /// The trace event of the acknowledgement.
+    pub(super) acked_seq: u32,
 }
 
-/// A version that an acknowledged delete superseded. `quorum` counts the copies of the delete.
-#[derive(Clone, Debug)]
-pub(super) struct DeletedVersion {
+/// A write that a coordinator has applied or the scenario has loaded, acknowledged or not.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct KnownWrite {
     pub(super) version: Version,
-    pub(super) deleted_by: Dot,
+    pub(super) dot: Dot,
+    pub(super) is_delete: bool,
+    pub(super) applied_at: Time,
+}
+
+/// An acknowledged delete. `quorum` counts the copies of its tombstone.
+#[derive(Clone, Debug)]
+pub(super) struct AckedDelete {
+    pub(super) version: Version,
+    pub(super) dot: Dot,
+    /// The delete's causal context; `None` under last write wins.
+    pub(super) replaces: Option<VersionVector>,
+    /// The values that had been applied before the acknowledgement. No other can come *back*.
+    pub(super) earlier_values: VersionVector,
     pub(super) quorum: WriteQuorum,
+    /// The trace event of the acknowledgement.
+    pub(super) acked_seq: u32,
+}
+
+impl AckedDelete {
+    /// Whether `write` is a value that this delete removed, or an older one that it replaced.
+    pub(super) fn removes(&self, write: &KnownWrite) -> bool {
+        let is_superseded = match &self.replaces {
+            Some(context) => write.dot.actor == self.dot.actor || context.covers(write.dot),
+            None => write.version < self.version,
+        };
+        is_superseded && !write.is_delete && self.earlier_values.covers(write.dot)
+    }
 }
 
 /// An acknowledged write that no acknowledged write has superseded.
@@ -39,6 +68,7 @@ pub(super) struct AckedWrite {
     pub(super) dot: Dot,
     /// Last write wins: any greater version supersedes this write.
     pub(super) lww: bool,
+    pub(super) is_delete: bool,
     /// The number of copies that the coordinator reported as stored: replicas plus hints.
     pub(super) copies: u32,
     /// Nodes that lost the write and have not recovered it.
@@ -66,7 +96,16 @@ pub(super) struct KeyState {
     pub(super) pending_writes: u32,
     pub(super) writes_started: u32,
     pub(super) last_write: Option<LastWrite>,
-    pub(super) deleted_versions: Vec<DeletedVersion>,
+    pub(super) deletes: Vec<AckedDelete>,
+    /// The latest `MAX_TRACKED_WRITES` writes, oldest first.
+    pub(super) recent_writes: Vec<KnownWrite>,
+    /// The dots of all values that were ever applied.
+    pub(super) applied_values: VersionVector,
+    pub(super) max_acked_version: Version,
+    /// An acknowledged value that was found on no disk, until the key is written again.
+    pub(super) lost_write: Option<AckedWrite>,
+    /// The last result of `sibling_status` that was passed on to the ledger.
+    pub(super) reported_sibling_status: SiblingStatus,
     /// Whether conflicts on this key are resolved by last write wins instead of kept as siblings.
     pub(super) lww: bool,
     /// Union of the writers' causal contexts: every dot that was legitimately superseded.
@@ -101,10 +140,10 @@ pub(super) struct PendingOp {
     pub(super) uncontended: bool,
     /// The key's `writes_started` at invocation. A later change reveals a concurrent write.
     pub(super) writes_at_start: u32,
-    /// For a read, the key's last write at invocation.
-    pub(super) last_write: Option<LastWrite>,
-    /// For a read, the versions already deleted at invocation.
-    pub(super) deleted_versions: Vec<DeletedVersion>,
+    /// The trace event of the invocation.
+    pub(super) started_seq: u32,
+    /// The key's `max_acked_version` at invocation.
+    pub(super) max_acked_at_start: Version,
     pub(super) attempts: Vec<WriteAttempt>,
     /// For `LOCAL_QUORUM`, the replicas whose responses counted.
     pub(super) local_replicas: Option<Rc<[NodeId]>>,
@@ -127,6 +166,17 @@ impl PendingOp {
 /// Bounds each per-key list of writes.
 pub(super) const MAX_TRACKED_WRITES: usize = 64;
 
+/// Replicas that disagree for less than this are merely waiting for a write to arrive.
+pub(super) const MAX_REPLICATION_LAG: Duration = Duration::millis(100);
+
+/// Appends `entry`, and drops the oldest one if the list has `MAX_TRACKED_WRITES` already.
+pub(super) fn push_bounded<T>(list: &mut Vec<T>, entry: T) {
+    if list.len() == MAX_TRACKED_WRITES {
+        list.remove(0);
+    }
+    list.push(entry);
+}
+
 impl KeyState {
     pub(super) fn new(key: &Key) -> Self {
         Self {
@@ -138,7 +188,12 @@ impl KeyState {
             pending_writes: 0,
             writes_started: 0,
             last_write: None,
-            deleted_versions: Vec::new(),
+            deletes: Vec::new(),
+            recent_writes: Vec::new(),
+            applied_values: VersionVector::default(),
+            max_acked_version: Version(0),
+            lost_write: None,
+            reported_sibling_status: SiblingStatus::default(),
             lww: false,
             superseded_dots: VersionVector::default(),
             first_attempt_contexts: Vec::new(),
@@ -189,9 +244,65 @@ impl KeyState {
             version,
             dot,
             lww: false,
+            is_delete: false,
             copies,
             lost_on: Vec::new(),
         });
+        self.remember(KnownWrite { version, dot, is_delete: false, applied_at: Time::ZERO });
+    }
+
+    /// Notes that a write has been applied. A retry keeps the time of the first attempt.
+    pub(super) fn remember(&mut self, write: KnownWrite) {
+        if !write.is_delete {
+            self.applied_values.observe(write.dot);
+        }
+        if self.recent_writes.iter().all(|known| known.dot != write.dot) {
+            push_bounded(&mut self.recent_writes, write);
+        }
+    }
+
+    /// The recent writes, followed by all that the replicas store, however old.
+    pub(super) fn known_writes(&self) -> impl Iterator<Item = KnownWrite> {
+        let stored = self.records_by_node.iter().flat_map(|(_, cells)| cells.values());
+        let stored = stored.map(|(dot, cell)| KnownWrite {
+            version: cell.version,
+            dot: *dot,
+            is_delete: cell.value == Value::Tombstone,
+            applied_at: Time::ZERO,
+        });
+        self.recent_writes.iter().copied().chain(stored)
+    }
+
+    /// Looks for the acknowledged values whose absence a comparison of versions would overlook.
+    pub(super) fn sibling_status(&self) -> SiblingStatus {
+        if self.lost_write.as_ref().is_some_and(|lost| !is_on_any_disk(self, lost)) {
+            return SiblingStatus::Lost;
+        }
+        let is_missing_behind_higher_version = |acked: &AckedWrite| {
+            self.records_by_node.iter().any(|(_, cells)| {
+                newest(cells).is_some_and(|cell| cell.version > acked.version)
+                    && !has_acked_write(cells, acked, &self.superseded_dots)
+            })
+        };
+        let mut values = self.acked_writes.iter().filter(|acked| !acked.is_delete);
+        if values.any(is_missing_behind_higher_version) {
+            SiblingStatus::UnderReplicated
+        } else {
+            SiblingStatus::Replicated
+        }
+    }
+
+    /// Whether the replicas differ in recent writes, and only in those.
+    pub(super) fn is_replicating(&self, now: Time) -> bool {
+        let is_recent = |write: &KnownWrite| now.since(write.applied_at) < MAX_REPLICATION_LAG;
+        let is_unevenly_spread = |write: &&KnownWrite| {
+            let has_seen = |node: &NodeId| {
+                self.cells_on(*node).is_some_and(|cells| cells.context().covers(write.dot))
+            };
+            self.replicas.iter().any(has_seen) && !self.replicas.iter().all(has_seen)
+        };
+        let mut uneven_writes = self.recent_writes.iter().filter(is_unevenly_spread).peekable();
+        uneven_writes.peek().is_some() && uneven_writes.all(is_recent)
     }
 
     pub(super) fn is_converged(&self) -> bool {

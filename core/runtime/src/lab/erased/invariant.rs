@@ -92,7 +92,7 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
             return MonitorResult { violated: false, metrics_changed: true };
         }
         let result = self.0.observe(EventMeta::of(event), observed, &view, common);
-        if let Observation::Lab(_) | Observation::Fault(_) = observed {
+        if !matches!(observed, Observation::WriteCompleted) {
             // Copy the monitor's findings into the metrics.
             L::Spec::sync_metrics(metrics, &self.0, &view);
         }

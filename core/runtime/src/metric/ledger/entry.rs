@@ -1,5 +1,6 @@
 //! Per-key state of the replica ledger, which records the nodes that store each key.
 
+use super::SiblingStatus;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Item, Key, Keyed, Value, Version};
 use smallvec::SmallVec;
@@ -18,6 +19,7 @@ pub(super) struct LedgerEntry {
     /// The last rebalance that moved the key, counting from one; zero if none has. A key counts as
     /// moved only once per rebalance, however many of its replicas move.
     pub(super) moved_in_epoch: u32,
+    pub(super) siblings: SiblingStatus,
     pub(super) replicas: SmallVec<[KeyReplica; 3]>,
 }
 

@@ -2,7 +2,7 @@
 //! the versions that were acknowledged. `Version(0)` means that no write was acknowledged.
 
 use super::entry::LedgerEntry;
-use super::{LatestAck, NodeUsage, ReplicaLedger, TransferStats};
+use super::{LatestAck, NodeUsage, ReplicaLedger, SiblingStatus, TransferStats};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
@@ -102,7 +102,8 @@ impl ReplicaLedger {
             let up_to_date = entry.replicas.iter().filter(|copy| {
                 copy.version >= entry.highest_acked_version && self.usage(copy.node).running
             });
-            entry.is_live() && up_to_date.count() < replicas
+            let lacks_sibling = entry.siblings != SiblingStatus::Replicated;
+            entry.is_live() && (lacks_sibling || up_to_date.count() < replicas)
         };
         self.entries.iter().filter(is_under_replicated).count() as u64
     }

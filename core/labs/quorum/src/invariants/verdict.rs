@@ -1,0 +1,77 @@
+//! Turns the state of the monitor into the verdict of an `expect` line.
+
+use super::{QuorumInvariant, QuorumMonitor};
+use crate::Process;
+use crate::metrics::QuorumMetrics;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeTable;
+use shardlab_runtime::lab::{CheckInput, Invariant};
+
+impl QuorumInvariant {
+    /// Whether this is the durability invariant, and it holds only because the checker has not yet
+    /// counted the corrupt records of running nodes.
+    fn is_undermined_by_corruption(
+        self,
+        input: CheckInput<'_, QuorumMonitor, QuorumMetrics>,
+    ) -> bool {
+        let checker = &input.monitor.checker;
+        self == Self::Durability
+            && input.monitor.has_corrupted_last_copy
+            && checker.holds(self)
+            && checker.coverage.excused_lost_writes == 0
+    }
+}
+
+impl Invariant<Process> for QuorumInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        Some(match keyword {
+            "quorum-intersection" => Self::ReadsLatestWrite,
+            "no-lost-writes" => Self::Durability,
+            "membership-converged" => Self::MembershipConverged,
+            "converged" => Self::Converged,
+            "no-resurrection" => Self::NoResurrection,
+            _ => return None,
+        })
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        match self {
+            Self::MembershipConverged | Self::Converged => true,
+            Self::ReadsLatestWrite | Self::Durability | Self::NoResurrection => false,
+        }
+    }
+
+    fn holds(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> bool {
+        input.monitor.checker.holds(self) || input.monitor.interruption(self).is_some()
+    }
+
+    fn vacuous_reason(
+        self,
+        input: CheckInput<'_, QuorumMonitor, QuorumMetrics>,
+    ) -> Option<&'static str> {
+        if self.is_undermined_by_corruption(input) {
+            return Some("disk faults destroyed every acknowledged copy of a write");
+        }
+        input.monitor.interruption(self).or_else(|| input.monitor.checker.untested_reason(self))
+    }
+
+    fn describe(
+        self,
+        inputs: &[CheckInput<'_, QuorumMonitor, QuorumMetrics>],
+        _: &NodeTable,
+    ) -> String {
+        let reported = inputs.iter().find(|input| !self.holds(**input)).or(inputs.first());
+        let Some(input) = reported else { return String::new() };
+        if self.is_undermined_by_corruption(*input) {
+            return String::from("corruption destroyed the last stored copy of a write");
+        }
+        input.monitor.checker.summary(self)
+    }
+
+    /// The trace sequence number of the event that exposed the first violation, if any.
+    fn evidence(self, inputs: &[CheckInput<'_, QuorumMonitor, QuorumMetrics>]) -> Vec<u32> {
+        let violations = inputs.iter().flat_map(|input| input.monitor.checker.violations());
+        violations.filter(|found| found.invariant == self).map(|found| found.seq).take(1).collect()
+    }
+}
