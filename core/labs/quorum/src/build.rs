@@ -36,6 +36,7 @@ use shardlab_runtime::lab::{
     AdminCommand, ClusterView, KeyLocation, MemberStatus, MemberView, PlacementView,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_storage::{Batch, Key, Value};
 
 #[derive(Clone, Debug)]
@@ -309,6 +310,10 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
+    fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
+        super::availability::outage(cluster, ledger)
+    }
+
     fn sync_metrics(
         metrics: &mut QuorumMetrics,
         monitor: &QuorumMonitor,

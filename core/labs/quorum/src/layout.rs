@@ -77,8 +77,14 @@ impl Layout {
     /// for unreachable replicas in a sloppy quorum.
     #[must_use]
     pub fn preference_list(&self, key: &Key) -> PreferenceList {
+        self.preference_list_at(key.position())
+    }
+
+    /// The preference list of any key at this position of the ring.
+    #[must_use]
+    pub fn preference_list_at(&self, position: u64) -> PreferenceList {
         let points = self.ring.points();
-        let first = points.partition_point(|(position, _)| *position < key.position());
+        let first = points.partition_point(|(token, _)| *token < position);
         let (before, after) = points.split_at(first);
         let walk = after.iter().chain(before).map(|(_, node)| *node);
         let location = |node| self.locations.get(&node).copied().unwrap_or_default();

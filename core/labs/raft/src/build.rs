@@ -318,6 +318,17 @@ impl MetricHooks for Spec {
         let most_advanced = replicas.max_by_key(|raft| (raft.commit_index(), raft.term()))?;
         most_advanced.members().all_nodes().map(|node| ledger.keys_missing_from_log(node)).max()
     }
+
+    fn outage(cluster: ClusterView<'_, Process>, _: &ReplicaLedger) -> Option<&'static str> {
+        let running = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
+            Process::Replica(replica) => Some((node, replica.raft())),
+            Process::Client(_) => None,
+        });
+        let are_partitioned = |from, to| cluster.are_partitioned(from, to);
+        let has_quorum =
+            raft::invariants::has_reachable_quorum(&running.collect(), are_partitioned);
+        (!has_quorum).then_some("no replica reaches a majority of the voters")
+    }
 }
 
 /// `join_as_voter` is `None` for an initial member and `Some(false)` for a joining learner.

@@ -3,6 +3,11 @@
 //! The monitor inspects disks as well as trace events, because a buggy node or a disk that fakes
 //! syncs can misreport its state. It also records each disk's committed prefix in the ledger, the
 //! runtime's record of which node holds which write, which is used to detect lost keys.
+//!
+//! The ledger identifies a write by its log index, which is sound only until the log *forks*. For
+//! example, if two of three disks forget entry 5, their nodes can elect a leader that commits
+//! another entry 5. Every log then reaches that index, but the write is gone. After a fork, the
+//! monitor therefore looks up each acknowledged write in the store of the newest leader.
 
 use super::kv::Kv;
 use super::{Config, Process, ReplicaEvent};
@@ -14,11 +19,13 @@ use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::disk::Corruption;
 use shardlab_raft::invariants as check;
 use shardlab_raft::{self as raft, Membership};
+use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
+use shardlab_storage::{Key, Version};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RaftKvInvariant {
@@ -128,6 +135,13 @@ impl RaftMonitor {
         true
     }
 
+    /// Whether different entries have been committed at one index, or share an index and a term.
+    fn has_forked(&self) -> bool {
+        use check::RaftInvariant::{LogMatching, StateMachineSafety};
+        let mut violations = self.checker.violations().iter();
+        violations.any(|violation| matches!(violation.invariant, LogMatching | StateMachineSafety))
+    }
+
     /// Checks that an entry committed by the leader is durable on a quorum.
     fn check_commit_durability(
         &mut self,
@@ -153,6 +167,38 @@ impl RaftMonitor {
     }
 }
 
+/// Reports as lost each acknowledged write that the newest leader lacks, although it has applied
+/// the log up to the write's index. Returns whether the number of lost keys changed.
+fn report_overwritten_keys(cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) -> bool {
+    let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+        Process::Replica(replica) => Some(replica),
+        Process::Client(_) => None,
+    });
+    let leaders = replicas.filter(|replica| replica.raft().role() == raft::Role::Leader);
+    let Some(leader) = leaders.max_by_key(|leader| leader.raft().term()) else { return false };
+    let is_overwritten = |(key, version): &(&Key, Version)| {
+        version.0 <= leader.applied().0
+            && leader.store().version(key).is_none_or(|stored| stored < *version)
+    };
+    let overwritten = common.ledger.acked_versions().filter(is_overwritten);
+    let overwritten = overwritten.map(|(key, _)| key.clone()).collect();
+    let lost_before = common.ledger.lost();
+    common.ledger.report_lost(overwritten);
+    common.ledger.lost() != lost_before
+}
+
+/// Whether the event acknowledges a write or extends a leader's committed log.
+fn may_reveal_overwrite(observation: Observation<'_, ReplicaEvent>) -> bool {
+    matches!(
+        observation,
+        Observation::Client(ClientEvent::Completed { outcome: Outcome::Written(_), .. })
+            | Observation::Lab(ReplicaEvent::Raft(raft::RaftEvent::Committed {
+                quorum_members: Some(_),
+                ..
+            }))
+    )
+}
+
 impl Monitor<Process> for RaftMonitor {
     fn observe(
         &mut self,
@@ -162,8 +208,8 @@ impl Monitor<Process> for RaftMonitor {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         let violations_before = self.checker.violation_count();
-        let ledger_changed = match observation {
-            Observation::Client(_) => return MonitorResult::default(),
+        let mut ledger_changed = match observation {
+            Observation::Client(_) => false,
             Observation::Lab(event) => self.on_event(meta, event, cluster, common),
             Observation::WriteCompleted => {
                 self.on_write_completed(meta.node, cluster);
@@ -171,10 +217,11 @@ impl Monitor<Process> for RaftMonitor {
             }
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
         };
-        MonitorResult {
-            violated: self.checker.violation_count() != violations_before,
-            metrics_changed: ledger_changed,
+        let violated = self.checker.violation_count() != violations_before;
+        if (violated || may_reveal_overwrite(observation)) && self.has_forked() {
+            ledger_changed |= report_overwritten_keys(cluster, common);
         }
+        MonitorResult { violated, metrics_changed: ledger_changed }
     }
 }
 

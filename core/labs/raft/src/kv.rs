@@ -85,6 +85,12 @@ impl KvStore {
         self.items.get(key).filter(|item| item.value != Value::Tombstone)
     }
 
+    /// The version of the latest write to `key`, which may be a delete.
+    #[must_use]
+    pub fn version(&self, key: &Key) -> Option<Version> {
+        self.items.get(key).map(|item| item.version)
+    }
+
     /// All items, including tombstones.
     pub fn items(&self) -> impl Iterator<Item = &Item> {
         self.items.iter()

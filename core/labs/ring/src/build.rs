@@ -34,6 +34,7 @@ use shardlab_runtime::lab::{
     AdminCommand, ClusterView, CommandGoal, KeyLocation, PlacementView, strategy,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_sim::PowerState;
 use shardlab_storage::{Batch, Key};
 
@@ -316,15 +317,25 @@ impl InspectionHooks for Spec {
     }
 }
 
-impl MetricHooks for Spec {}
+impl MetricHooks for Spec {
+    fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
+        super::availability::outage(cluster, ledger)
+    }
+}
 
 /// Starts a new or stopped node, which then asks to join. A node that is leaving or has left
 /// (retired) needs an explicit task, because the controller does not readmit it automatically.
+/// A node that is still asking to leave is told too, since the controller may not know that yet.
 fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Process>) {
     let JoiningNode { short_name, name, weight, .. } = joining;
     if let Some(node) = builder.find(short_name) {
         if builder.world().power(node) == PowerState::Down {
             builder.start(node);
+        }
+        let process = builder.world().machine(node).and_then(|process| process.get::<Process>());
+        if matches!(process, Some(Process::Storage(storage)) if storage.has_requested_changes()) {
+            let task = TopologyTask::Join { node, weight: *weight };
+            builder.request(node, Request::ChangeTopology(task));
         }
         let disk = builder.world().durable(state.controller);
         let saved_state = disk.and_then(|disk| disk.get::<Process>()?.controller_state.clone());

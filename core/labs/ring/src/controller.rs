@@ -90,6 +90,13 @@ impl ControllerState {
         last.unwrap_or_else(|| self.retired.contains(&node))
     }
 
+    /// Whether a join of the node is queued or is still streaming.
+    fn is_joining(&self, node: NodeId) -> bool {
+        let running = self.cluster_map.task.iter();
+        let running = running.filter(|_| self.cluster_map.phase == MigrationPhase::Streaming);
+        running.chain(&self.tasks).any(|task| task.is_join_of(node))
+    }
+
     /// An explicit join lets a retired node return.
     fn readmit(&mut self, task: &TopologyTask) {
         if let TopologyTask::Join { node, .. } = task {
@@ -296,6 +303,7 @@ impl Controller {
                 // The node repeats its request under the newer map if the change is still missing.
                 let last_change = self.persistent.last_change_epochs.get(&task.node());
                 if last_change.is_none_or(|last_change| epoch >= *last_change) {
+                    self.persistent.readmit(&task);
                     self.enqueue(*task);
                 }
             }
@@ -327,6 +335,11 @@ impl Controller {
             TopologyTask::Join { node, .. } => {
                 cluster_map.ownership.member(*node).is_some()
                     && !self.persistent.is_leaving_or_retired(*node)
+            }
+            TopologyTask::Leave(node) | TopologyTask::Weight { node, .. }
+                if self.persistent.is_joining(*node) =>
+            {
+                false
             }
             TopologyTask::Leave(node) | TopologyTask::RemoveFailed(node) => {
                 cluster_map.ownership.member(*node).is_none()
@@ -592,6 +605,8 @@ impl Controller {
                     if let TopologyTask::Leave(node) = task {
                         self.persistent.retired.insert(*node);
                     }
+                    // This join may have been queued behind the leave that retired its node.
+                    self.persistent.readmit(task);
                     ctx.trace(RingEvent::TaskCompleted(task.clone()));
                 }
                 if self.persistent.tasks.is_empty() {
@@ -695,6 +710,12 @@ impl Controller {
     ) -> Option<(TopologyTask, OwnershipMap)> {
         let mut index = 0;
         while let Some(task) = self.persistent.tasks.get(index).cloned() {
+            let mut earlier_tasks = self.persistent.tasks.iter().take(index);
+            if task.node().is_some_and(|node| earlier_tasks.any(|other| other.is_join_of(node))) {
+                // A node's other changes would not apply until its blocked join has run.
+                index += 1;
+                continue;
+            }
             let joiner_unreachable =
                 matches!(&task, TopologyTask::Join { node, .. } if !self.can_join(*node, ctx.now));
             let blockers = if joiner_unreachable {

@@ -20,6 +20,7 @@
 
 extern crate alloc;
 
+mod availability;
 pub mod bugs;
 pub mod build;
 pub mod controller;

@@ -395,6 +395,10 @@ impl TopologyTask {
             Self::CatchUp | Self::Edit(_) => None,
         }
     }
+
+    pub(crate) fn is_join_of(&self, joiner: NodeId) -> bool {
+        matches!(self, Self::Join { node, .. } if *node == joiner)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -350,7 +350,8 @@ pub enum Request {
     Weight(u32),
     /// To the controller: split, merge or reassign a partition.
     Edit(TableEdit),
-    /// To the controller, on behalf of a node that cannot request the change itself.
+    /// To the controller, on behalf of a node that cannot request the change itself. A storage node
+    /// requests the change after its earlier ones.
     ChangeTopology(TopologyTask),
     /// To a client: read up to `count` keys, starting at `from`.
     Scan { from: Key, count: u16 },

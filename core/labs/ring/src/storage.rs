@@ -13,6 +13,7 @@ mod cleanup;
 mod migration;
 mod reads;
 mod recent_writes;
+mod requested_tasks;
 mod stream;
 mod unsynced;
 mod window;
@@ -29,8 +30,9 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use cleanup::CleanupState;
-use reads::{ClientRead, PendingRead, Query};
+use reads::{ClientRequest, ClientWrite, PendingRequest, Query};
 use recent_writes::RecentWrites;
+use requested_tasks::RequestedTasks;
 use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::failure_domain::FailureDomain;
@@ -108,15 +110,15 @@ pub struct Storage {
     lease_expires_at: Time,
     /// The highest epoch in any peer's message, which may exceed that of `cluster_map`.
     highest_peer_epoch: u32,
-    /// Reads that wait for confirmations of the epoch, by request ID.
-    pending_reads: BTreeMap<u32, PendingRead>,
+    /// Requests that wait for confirmations of the epoch, by request ID.
+    pending_requests: BTreeMap<u32, PendingRequest>,
     recent_writes: RecentWrites,
     /// The latest epoch at which this node entered service or another member left it. A write that
     /// was sent under an older map may have completed since, without an entry in `recent_writes`
     /// that is still valid. It is rejected, and a client that still waits for it sends it again.
     min_put_epoch: u32,
     /// Topology changes that this node resends to the controller until the map reflects them.
-    requested_tasks: Vec<TopologyTask>,
+    requested_tasks: RequestedTasks,
     pending_writes: BTreeMap<u32, PendingWrite>,
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
     /// match.
@@ -162,10 +164,10 @@ impl Storage {
             // The controller starts no earlier than time zero, and counts silence from its start.
             lease_expires_at: Time::ZERO + config.lease_duration(),
             highest_peer_epoch: 0,
-            pending_reads: BTreeMap::new(),
+            pending_requests: BTreeMap::new(),
             recent_writes: RecentWrites::new(config.client_deadline),
             min_put_epoch: 0,
-            requested_tasks: Vec::new(),
+            requested_tasks: RequestedTasks::default(),
             pending_writes: BTreeMap::new(),
             last_request_id: ctx.rng.next_u64() as u32,
             streams: BTreeMap::new(),
@@ -213,6 +215,17 @@ impl Storage {
         self.pending_writes.len()
     }
 
+    /// Whether the node is still asking for a change to its own membership or weight.
+    pub(crate) fn has_requested_changes(&self) -> bool {
+        self.requested_tasks.has_own_changes()
+    }
+
+    /// Whether the node's own map makes it a serving owner of `key`.
+    pub(crate) fn serves(&self, key: &Key, me: NodeId) -> bool {
+        let map = &self.cluster_map.ownership;
+        self.is_serving_incarnation(me) && map.owners(key).contains(me) && !map.is_stranded(key)
+    }
+
     pub fn step(&mut self, me: NodeId, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
         self.unsynced.mark_durable(ctx.completed_writes);
         match input {
@@ -222,12 +235,15 @@ impl Storage {
             Input::Timer(_) => {}
             Input::WriteFailed(_) => ctx.halt(),
             Input::Request { id, request } => {
-                match request {
-                    Request::Leave => self.requested_tasks.push(TopologyTask::Leave(me)),
-                    Request::Weight(weight) => {
-                        self.requested_tasks.push(TopologyTask::Weight { node: me, weight });
-                    }
-                    _ => {}
+                let task = match request {
+                    Request::Leave => Some(TopologyTask::Leave(me)),
+                    Request::Weight(weight) => Some(TopologyTask::Weight { node: me, weight }),
+                    Request::ChangeTopology(task) => Some(task),
+                    _ => None,
+                };
+                if let Some(task) = task {
+                    let is_member = self.cluster_map.ownership.member(me).is_some();
+                    self.requested_tasks.push_own_change(task, is_member);
                 }
                 ctx.reply(id, Reply::Accepted);
                 self.send_requested_tasks(ctx);
@@ -246,11 +262,17 @@ impl Storage {
         match message {
             Message::Get { op, key } => {
                 let query = Query::Get(key);
-                self.on_read(ClientRead { client: from, op, query, received_at: ctx.now }, ctx);
+                self.on_request(
+                    ClientRequest { client: from, op, query, received_at: ctx.now },
+                    ctx,
+                );
             }
             Message::Scan { op, epoch, from: start, count } => {
                 let query = Query::Scan { epoch, from: start, count };
-                self.on_read(ClientRead { client: from, op, query, received_at: ctx.now }, ctx);
+                self.on_request(
+                    ClientRequest { client: from, op, query, received_at: ctx.now },
+                    ctx,
+                );
             }
             Message::ConfirmEpoch { request_id, epoch } => {
                 self.on_confirm_epoch(from, request_id, epoch, ctx);
@@ -258,7 +280,13 @@ impl Storage {
             Message::EpochConfirmed { request_id } => {
                 self.on_epoch_confirmed(from, request_id, ctx);
             }
-            Message::Put { id, epoch, item } => self.coordinate_write(me, id, epoch, &item, ctx),
+            Message::Put { id, .. } if self.recent_writes.is_expired(id) => {}
+            Message::Put { id, epoch, item } => {
+                let query = Query::Put(ClientWrite { id, epoch, item, received_at_wall: ctx.wall });
+                let request =
+                    ClientRequest { client: id.client, op: id.op, query, received_at: ctx.now };
+                self.on_request(request, ctx);
+            }
             Message::Replicate { request_id, epoch, id, item } => {
                 if epoch < self.cluster_map.epoch {
                     ctx.send(
@@ -372,7 +400,7 @@ impl Storage {
 
     /// Whether the node has restarted and either has no map yet, or its map still lists the
     /// previous incarnation as serving. It ignores clients until a newer map arrives.
-    fn awaits_map(&self, me: NodeId) -> bool {
+    pub(crate) fn awaits_map(&self, me: NodeId) -> bool {
         !self.has_map || self.cluster_map.ownership.serves(me) && !self.is_serving_incarnation(me)
     }
 
@@ -413,23 +441,13 @@ impl Storage {
         true
     }
 
-    fn coordinate_write(
-        &mut self,
-        me: NodeId,
-        id: WriteId,
-        client_epoch: u32,
-        item: &Item,
-        ctx: &mut ProcessContext<'_>,
-    ) {
+    fn coordinate_write(&mut self, me: NodeId, write: &ClientWrite, ctx: &mut ProcessContext<'_>) {
+        let (id, item) = (write.id, &*write.item);
         let WriteId { client, op, .. } = id;
         if self.awaits_map(me) || self.recent_writes.is_expired(id) {
             return;
         }
-        if !self.is_serving_incarnation(me)
-            || client_epoch < self.min_put_epoch
-            || self.cluster_map.ownership.is_stranded(&item.key)
-            || !self.cluster_map.ownership.serving_owners(&item.key).contains(me)
-        {
+        if write.epoch < self.min_put_epoch || !self.serves(&item.key, me) {
             ctx.send(client, Message::Rejected { op, cluster_map: self.cluster_map.clone() });
             return;
         }
@@ -439,7 +457,7 @@ impl Storage {
             Some(version) if self.may_keep_version(&item.key, version) => {
                 Rc::new(Item { version, ..item.clone() })
             }
-            Some(_) | None => self.assign_version(me, item, ctx.wall),
+            Some(_) | None => self.assign_version(me, item, write.received_at_wall),
         };
         self.recent_writes.record(id, item.version);
         self.put_if_newer(&item);
@@ -500,9 +518,7 @@ impl Storage {
             Some(count) => count + 1,
             None => self.items.iter().filter(in_range).count() as u32,
         };
-        if count <= *max_keys
-            || self.requested_tasks.iter().any(|task| matches!(task, TopologyTask::Edit(_)))
-        {
+        if count <= *max_keys || self.requested_tasks.split.is_some() {
             self.range_sizes.insert(partition.start.clone(), count);
             return;
         }
@@ -510,10 +526,10 @@ impl Storage {
             self.items.iter().filter(in_range).map(|item| item.key.text()).collect();
         keys.sort();
         if let Some(median) = keys.get(keys.len() / 2) {
-            let task = TopologyTask::Edit(TableEdit::Split(Rc::from(*median)));
+            let split = TableEdit::Split(Rc::from(*median));
             self.range_sizes.insert(partition.start.clone(), count);
-            self.requested_tasks.push(task.clone());
-            self.request_task(task, ctx);
+            self.requested_tasks.split = Some(split.clone());
+            self.request_task(TopologyTask::Edit(split), ctx);
         }
     }
 
@@ -546,7 +562,7 @@ impl Storage {
             self.min_put_epoch = cluster_map.epoch;
         }
         self.cluster_map = cluster_map;
-        self.prune_requested_tasks(me);
+        self.requested_tasks.prune(&self.cluster_map.ownership, me);
         self.range_sizes.clear();
         self.cleanup.clear();
         // A member that is not serving is only known to have the writes before `synced_until`.
@@ -575,12 +591,12 @@ impl Storage {
             }
         }
         self.report_phase_done(me, ctx);
-        self.restart_pending_reads(ctx);
+        self.restart_pending_requests(ctx);
     }
 
     fn on_hello_timer(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         ctx.set_timer(Timer::Hello, HELLO_INTERVAL);
-        self.expire_pending_reads(ctx.now);
+        self.expire_pending_requests(ctx.now);
         // A node that was removed as failed still receives heartbeats, but must ask to join again.
         if ctx.now.since(self.last_heartbeat) > HELLO_INTERVAL + HELLO_INTERVAL
             || self.cluster_map.task == Some(TopologyTask::RemoveFailed(me))
@@ -588,24 +604,8 @@ impl Storage {
         {
             self.send_hello(ctx);
         }
-        self.prune_requested_tasks(me);
+        self.requested_tasks.prune(&self.cluster_map.ownership, me);
         self.send_requested_tasks(ctx);
-    }
-
-    /// Drops completed requests, so that a node that rejoins does not ask to leave again.
-    fn prune_requested_tasks(&mut self, me: NodeId) {
-        let map = &self.cluster_map.ownership;
-        self.requested_tasks.retain(|task| match task {
-            TopologyTask::Leave(_) => map.member(me).is_some(),
-            TopologyTask::Weight { weight, .. } => {
-                map.member(me).is_some_and(|m| m.weight != *weight)
-            }
-            // An edit, here a range split, is finished once applying it fails or changes nothing.
-            TopologyTask::Edit(edit) => map.edited(edit).is_some(),
-            TopologyTask::Join { .. } | TopologyTask::RemoveFailed(_) | TopologyTask::CatchUp => {
-                false
-            }
-        });
     }
 
     fn send_hello(&self, ctx: &mut ProcessContext<'_>) {
@@ -617,8 +617,8 @@ impl Storage {
     }
 
     fn send_requested_tasks(&self, ctx: &mut ProcessContext<'_>) {
-        for task in &self.requested_tasks {
-            self.request_task(task.clone(), ctx);
+        for task in self.requested_tasks.due() {
+            self.request_task(task, ctx);
         }
     }
 

@@ -362,6 +362,10 @@ impl MetricHooks for Spec {
         super::replication::under_replicated(cluster, ledger)
     }
 
+    fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
+        super::availability::outage(cluster, ledger)
+    }
+
     fn record_processing(
         metrics: &mut ShardMetrics,
         message: &Message,

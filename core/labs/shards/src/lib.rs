@@ -18,6 +18,7 @@
 extern crate alloc;
 
 mod app;
+mod availability;
 mod breaker;
 pub mod bugs;
 pub mod build;

@@ -10,6 +10,7 @@
 //! Corrupt disks and lying disks (which lose writes that they reported durable) are outside Raft's
 //! fault model; they are exempt from the durability check, but not from the other invariants.
 
+mod availability;
 mod definitions;
 mod entries;
 mod state;
@@ -22,6 +23,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+pub use availability::has_reachable_quorum;
 pub use definitions::{RaftCoverage, RaftInvariant, Violation};
 use entries::{EntryHistory, MAX_INDEXES, ObservedEntry};
 use shardlab_base::{NodeId, Time};

@@ -1,7 +1,15 @@
 //! Invariants shared by all key-value stores.
 //!
-//! `common.ledger` tracks which nodes hold each acknowledged key. A *rejected* operation is one
-//! that its client dropped before starting it.
+//! Clients touch only some keys at some times, so their results alone would miss most damage. The
+//! invariants therefore also consult `common.ledger`, which tracks the nodes that hold the newest
+//! acknowledged write of each key. `durable` and `replicated` count those copies.
+//!
+//! For `available`, a running copy is necessary but not sufficient. For example, the one survivor
+//! of three Raft replicas holds every key and can serve none. The lab is therefore asked for an
+//! *outage*, which is its own reason why a key cannot be served. In addition, no operation may fail
+//! or be *rejected*, which means that its client dropped it before starting it. An operation whose
+//! fate is unknown, because its client crashed or the run ended during a long wait, leaves the
+//! invariant untested.
 
 use super::metrics::{ClientMetrics, NO_CHECKED_READS};
 use crate::lab::ErasedCheckInput;
@@ -13,7 +21,7 @@ use shardlab_base::number::pluralize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientInvariant {
-    /// Every key has a running owner and every operation an answer.
+    /// Every key has enough running replicas to be served, and every operation has an answer.
     Available,
     /// No acknowledged write is lost.
     Durable,
@@ -66,6 +74,7 @@ impl ClientInvariant {
                 cluster.common.ledger.unavailable() == 0
                     && cluster.client.failed == 0
                     && cluster.client.rejected == 0
+                    && cluster.input.outage().is_none()
             }
             Self::Durable => cluster.common.ledger.lost() == 0,
             Self::Replicated => cluster.input.under_replicated() == 0,
@@ -80,7 +89,12 @@ impl ClientInvariant {
     pub fn vacuous_reason(self, cluster: &ClientObservations<'_>) -> Option<&'static str> {
         let (ledger, client) = (&cluster.common.ledger, cluster.client);
         let (reason_if_unexercised, exercised) = match self {
-            Self::Available if client.has_stalled_op(cluster.input.now) => {
+            Self::Available if client.has_abandoned_op() => {
+                ("a client crashed while it was waiting for an answer", false)
+            }
+            Self::Available
+                if client.answered_count() > 0 && client.has_stalled_op(cluster.input.now) =>
+            {
                 ("the run ended while an operation had long been waiting for its answer", false)
             }
             Self::Available => ("no operation was answered", client.answered_count() > 0),
@@ -106,11 +120,11 @@ impl ClientInvariant {
                     sum(|cluster| cluster.common.ledger.peak_unavailable()),
                     sum(|cluster| cluster.client.failed),
                 );
-                let text = format!(
-                    "{} unavailable at peak, {} failed",
-                    pluralize(peak, "key"),
-                    pluralize(failed, "operation")
-                );
+                let keys = match clusters.iter().find_map(|cluster| cluster.input.outage()) {
+                    Some(outage) if peak == 0 => String::from(outage),
+                    _ => format!("{} unavailable at peak", pluralize(peak, "key")),
+                };
+                let text = format!("{keys}, {} failed", pluralize(failed, "operation"));
                 match sum(|cluster| cluster.client.rejected) {
                     0 => text,
                     count => format!("{text}, {count} rejected by clients"),

@@ -94,7 +94,10 @@ pub const DURATION_METRICS: &[&str] = &[
 ];
 
 pub const INVARIANTS: &[KeywordDoc] = &[
-    ("available", "every key has a running owner and every operation is answered"),
+    (
+        "available",
+        "every key has enough running replicas to be served, and every operation is answered",
+    ),
     (
         "durable",
         "no acknowledged write is lost: the highest acknowledged version of each key is still \

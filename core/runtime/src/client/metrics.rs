@@ -8,13 +8,27 @@ use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
 use crate::metric::ledger::LatestAck;
 use crate::metric::write_history::WriteHistory;
 use crate::metric::{CommonMetrics, Histogram};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_storage::{Item, Key, Value};
+use shardlab_storage::{Item, Key, Value, Version};
 
-/// The least waiting time that counts as a stall. It equals the clients' default deadline.
-const MIN_STALL: Duration = Duration::seconds(1);
+/// The value that a write would store, by which a read of it can be recognized without its version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct WriteFingerprint {
+    key_position: u64,
+    /// `None` for an append, which could produce any value.
+    value_digest: Option<u64>,
+}
+
+impl WriteFingerprint {
+    fn new(key: &Key, value: Option<&Value>) -> Self {
+        Self { key_position: key.position(), value_digest: value.map(StableHasher::of) }
+    }
+}
 
 #[derive(Clone, Debug)]
 struct PendingOp {
@@ -22,6 +36,8 @@ struct PendingOp {
     queue_time: Duration,
     kind: OpKind,
     is_delete: bool,
+    /// `None` for a read or a delete.
+    fingerprint: Option<WriteFingerprint>,
     /// The operation reads at a past timestamp, and so may miss newer writes.
     is_historical: bool,
     key: Key,
@@ -70,8 +86,12 @@ pub struct ClientMetrics {
     write_history: WriteHistory,
     /// Deletes that are unfinished or indeterminate, and so may explain an absent key.
     pending_deletes: PendingDeletes,
+    /// Writes that have ended without a version, and that may have taken effect or may still do so.
+    indeterminate_writes: Rc<BTreeSet<WriteFingerprint>>,
     /// Keyed by client and operation ID.
     pending: BTreeMap<(NodeId, u32), PendingOp>,
+    /// For each operation that was pending when its client crashed, how long it had waited.
+    abandoned_waits: Vec<Duration>,
 }
 
 impl ClientMetrics {
@@ -95,12 +115,16 @@ impl ClientMetrics {
                 if is_delete {
                     self.pending_deletes.begin(key);
                 }
+                let stored_value = value.as_ref().filter(|_| kind != OpKind::Append);
+                let is_value_write = !kind.is_read() && !is_delete;
+                let fingerprint = is_value_write.then(|| WriteFingerprint::new(key, stored_value));
                 let (key, is_historical) = (key.clone(), *is_historical);
                 let pending = PendingOp {
                     started_at: at,
                     queue_time: *queue_time,
                     kind,
                     is_delete,
+                    fingerprint,
                     is_historical,
                     key,
                     latest_ack,
@@ -127,17 +151,15 @@ impl ClientMetrics {
         None
     }
 
-    /// Forgets a crashed client's operations; its deletes become indeterminate.
-    pub fn remove_client(&mut self, client: NodeId) {
-        let pending_deletes = &mut self.pending_deletes;
-        self.pending.retain(|(node, _), pending| {
-            let is_removed = *node == client;
-            if is_removed && pending.is_delete {
-                let is_indeterminate = true;
-                pending_deletes.end(&pending.key, is_indeterminate);
+    /// Abandons the operations of a client that crashed at `now`. Its writes become indeterminate.
+    pub fn remove_client(&mut self, client: NodeId, now: Time) {
+        for (_, pending) in self.pending.extract_if((client, 0)..=(client, u32::MAX), |_, _| true) {
+            self.abandoned_waits.push(now.since(pending.started_at) + pending.queue_time);
+            Rc::make_mut(&mut self.indeterminate_writes).extend(pending.fingerprint);
+            if pending.is_delete {
+                self.pending_deletes.end(&pending.key, /* indeterminate */ true);
             }
-            !is_removed
-        });
+        }
     }
 
     fn record_completion(
@@ -149,10 +171,13 @@ impl ClientMetrics {
     ) -> Option<CompletedOp> {
         let pending = self.pending.remove(&(node, op_id))?;
         let latency = now.since(pending.started_at) + pending.queue_time;
+        // Neither outcome reports a version, so the ledger cannot order the write, and later reads
+        // may legitimately see its effect.
+        let is_indeterminate = matches!(outcome, Outcome::Unknown | Outcome::Committed);
+        if is_indeterminate {
+            Rc::make_mut(&mut self.indeterminate_writes).extend(pending.fingerprint);
+        }
         if pending.is_delete {
-            // Neither outcome reports a version, so the ledger cannot order the delete, and later
-            // reads may legitimately find the key absent.
-            let is_indeterminate = matches!(outcome, Outcome::Unknown | Outcome::Committed);
             self.pending_deletes.end(&pending.key, is_indeterminate);
         }
         let mut missed_write_at = None;
@@ -231,7 +256,10 @@ impl ClientMetrics {
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
         match found {
-            Some(item) => write_history.stale_since(key, item.version, latest_ack, at),
+            Some(item) => {
+                let version = self.replayed_version(item, latest_ack).unwrap_or(item.version);
+                write_history.stale_since(key, version, latest_ack, at)
+            }
             // Absence is correct if an unfinished or acknowledged delete may be the last write.
             None if self.pending_deletes.may_be_absent(key)
                 || write_history.explains_absence(key, (latest_ack.last_write_start, at)) =>
@@ -247,6 +275,23 @@ impl ClientMetrics {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
         }
+    }
+
+    /// The version under which `item` was acknowledged, if the store has executed that write again.
+    ///
+    /// A duplicate request can store an old value under a new version, which would pass for a
+    /// recent write. It is told apart by its value, unless an unacknowledged write has that too.
+    fn replayed_version(&self, item: &Item, latest_ack: LatestAck) -> Option<Version> {
+        if item.version <= latest_ack.version {
+            return None;
+        }
+        let acked_version = self.write_history.acked_version_of_value(item)?;
+        let is_unacknowledged = |value: Option<&Value>| {
+            let fingerprint = WriteFingerprint::new(&item.key, value);
+            self.indeterminate_writes.contains(&fingerprint)
+                || self.pending.values().any(|pending| pending.fingerprint == Some(fingerprint))
+        };
+        (!is_unacknowledged(Some(&item.value)) && !is_unacknowledged(None)).then_some(acked_version)
     }
 
     /// Applies `stale_since` to every key that a scan covers, except those written during the scan.
@@ -308,7 +353,8 @@ impl ClientMetrics {
         })
     }
 
-    /// Counts operations pending for longer than `timeout`, plus those queued behind them.
+    /// Counts operations pending for longer than `timeout`, plus those queued behind them. An
+    /// operation that was overdue when its client crashed still counts.
     #[must_use]
     pub fn overdue_op_count(
         &self,
@@ -327,16 +373,21 @@ impl ClientMetrics {
                 };
             }
         }
-        count
+        count + self.abandoned_waits.iter().filter(|wait| **wait > timeout).count() as u64
     }
 
-    /// Whether an operation has waited for longer than any answered one, and for so long that it
-    /// cannot pass for ordinary traffic in flight. With a long deadline, it has not failed yet.
+    /// Whether a client crashed with an operation pending, which might never have been answered.
+    #[must_use]
+    pub fn has_abandoned_op(&self) -> bool {
+        !self.abandoned_waits.is_empty()
+    }
+
+    /// Whether an operation has waited for longer than any answered one, so that it cannot pass for
+    /// ordinary traffic in flight, although it has not reached its deadline yet.
     #[must_use]
     pub fn has_stalled_op(&self, now: Time) -> bool {
         let longest_answered = self.latency.quantile(1_000);
-        let limit = longest_answered.max(MIN_STALL);
-        self.pending.values().any(|pending| now.since(pending.started_at) > limit)
+        self.pending.values().any(|pending| now.since(pending.started_at) > longest_answered)
     }
 
     #[must_use]

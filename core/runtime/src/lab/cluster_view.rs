@@ -7,7 +7,7 @@ use super::metrics::ClusterMetrics;
 use super::{ClusterSpec, Lab, Message, Process};
 use core::marker::PhantomData;
 use shardlab_base::{NodeId, NodeTable, Time};
-use shardlab_sim::{DiskProfile, World};
+use shardlab_sim::{DiskProfile, PowerState, World};
 
 /// The current state of the nodes of one cluster of lab `L`.
 #[derive(Debug)]
@@ -82,6 +82,12 @@ impl<'w, L: Lab> ClusterView<'w, L> {
     #[must_use]
     pub fn machine(&self, node: NodeId) -> Option<&'w L> {
         self.world.machine(node)?.get::<L>()
+    }
+
+    /// Like `machine`, but also `None` while the node is paused.
+    #[must_use]
+    pub fn running_machine(&self, node: NodeId) -> Option<&'w L> {
+        self.machine(node).filter(|_| self.world.power(node) == PowerState::Up)
     }
 
     #[must_use]

@@ -265,6 +265,15 @@ pub trait MetricHooks: Setup {
         None
     }
 
+    /// The reason why some live key cannot be served now, even if a running node holds it. For
+    /// example, its replicas may lack a quorum. The `available` invariant asks after every event.
+    fn outage(
+        _cluster: ClusterView<'_, Self::Process>,
+        _ledger: &ReplicaLedger,
+    ) -> Option<&'static str> {
+        None
+    }
+
     /// Records that a node sent a message.
     fn record_sent(
         _metrics: &mut <Self::Process as Lab>::Metrics,

@@ -83,10 +83,19 @@ pub struct ErasedCheckInput<'p> {
 }
 
 impl ErasedCheckInput<'_> {
-    /// The number of live keys that lack an up-to-date replica.
+    /// The number of keys that lack an up-to-date replica.
     pub(crate) fn under_replicated(&self) -> u64 {
         let from_ledger = || self.metrics.common.ledger.under_replicated(self.replicas);
-        self.monitor.under_replicated(self).unwrap_or_else(from_ledger)
+        let lacking_replicas = self.monitor.under_replicated(self).unwrap_or_else(from_ledger);
+        lacking_replicas.max(self.metrics.common.ledger.lost())
+    }
+
+    /// The lab's reason why some live key cannot be served now.
+    pub(crate) fn outage(&self) -> Option<&'static str> {
+        match self.metrics.common.ledger.live_key_count() {
+            0 => None,
+            _ => self.monitor.outage(self),
+        }
     }
 
     /// The inputs of the client-level invariants, which do not depend on the lab.

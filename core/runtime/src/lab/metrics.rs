@@ -238,7 +238,7 @@ impl ClusterMetrics {
             _ => {}
         }
         if matches!(fault, Fault::Crashed | Fault::Halted) {
-            self.client.remove_client(node);
+            self.client.remove_client(node, now);
             *self.common.process_exits.entry(node).or_default() += 1;
         }
     }

@@ -14,6 +14,7 @@ mod read;
 mod unavailability;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use durable_logs::DurableLogs;
 use entry::{KeyReplica, KeyStatus, LedgerEntry};
@@ -76,6 +77,8 @@ pub struct ReplicaLedger {
     /// Whether any key has ever been live.
     has_acked_values: bool,
     lost: u64,
+    /// Keys that the lab found to be lost although the versions on record suggest otherwise.
+    reported_lost: Rc<BTreeSet<Key>>,
     unavailable: u64,
     /// Keys that rebalancing has copied to a new node, each counted once per placement change.
     moved_keys: u64,
@@ -160,10 +163,9 @@ impl ReplicaLedger {
                 old_version > Version(0) && !was_tombstone,
                 entry.is_live(),
             );
-            // `logs` counts live keys per acknowledged version; move this key to its new one.
-            for (version_and_tombstone, is_added) in [(before, false), (after, true)] {
-                logs.adjust_key_count(version_and_tombstone, is_added);
-            }
+            // `logs` counts keys per acknowledged version; move this key to its new one.
+            logs.adjust_key_count(old_version, /* increment */ false);
+            logs.adjust_key_count(entry.highest_acked_version, /* increment */ true);
             self.recount_from_logs(now);
             return;
         }
@@ -231,8 +233,8 @@ impl ReplicaLedger {
             true => self.live_keys,
             false => logs.keys_after(max_durable_index),
         };
-        self.unavailable =
-            max_running_index.map_or(self.live_keys, |last_index| logs.keys_after(last_index));
+        let keys_after = |last_index| logs.keys_after(last_index).min(self.live_keys);
+        self.unavailable = max_running_index.map_or(self.live_keys, keys_after);
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
         // Only counts are known here, so track the outage as that of one dummy key with hash 0.
         match self.unavailable {
@@ -312,6 +314,9 @@ impl ReplicaLedger {
     /// Records the acknowledgement of a write invoked at `started_at`.
     pub fn record_acked_write(&mut self, item: &Item, started_at: Time, now: Time) {
         self.has_acked_values |= item.value != Value::Tombstone;
+        if self.reported_lost.contains(&item.key) {
+            Rc::make_mut(&mut self.reported_lost).remove(&item.key);
+        }
         self.update_entry(&item.key, now, |entry, _| {
             entry.last_write_start = entry.last_write_start.max(started_at);
             if item.version >= entry.highest_acked_version {
@@ -319,6 +324,12 @@ impl ReplicaLedger {
                 entry.is_tombstone = item.value == Value::Tombstone;
             }
         });
+    }
+
+    /// Replaces the keys that the lab found to be lost by inspecting its replicas. Each counts as
+    /// lost until it is written again.
+    pub fn report_lost(&mut self, keys: BTreeSet<Key>) {
+        self.reported_lost = Rc::new(keys);
     }
 
     /// Keys in lexicographic order, starting at `from`, while `predicate` holds.

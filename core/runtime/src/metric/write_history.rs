@@ -8,6 +8,7 @@ use super::ledger::LatestAck;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
+use shardlab_base::hash::StableHasher;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
 #[derive(Clone, Copy, Debug)]
@@ -18,6 +19,8 @@ struct AckedWrite {
     started_at: Time,
     acked_at: Time,
     is_tombstone: bool,
+    /// The hash of the value; `None` for a preloaded one.
+    value_digest: Option<u64>,
 }
 
 impl AckedWrite {
@@ -69,6 +72,7 @@ impl WriteHistory {
                 started_at: Time::ZERO,
                 acked_at: Time::ZERO,
                 is_tombstone: newest.is_tombstone,
+                value_digest: None,
             };
             let writes = Rc::new(previous_ack.map(write).into_iter().collect());
             self.0.put(KeyHistory { key: item.key.clone(), writes });
@@ -88,6 +92,7 @@ impl WriteHistory {
             started_at,
             acked_at: now,
             is_tombstone,
+            value_digest: Some(StableHasher::of(&item.value)),
         };
         let writes = Rc::make_mut(&mut history.writes);
         writes.insert(index, write);
@@ -124,6 +129,15 @@ impl WriteHistory {
         let later_writes =
             history.writes.iter().filter(|write| write.acked_at <= at && write.follows(observed));
         later_writes.map(|write| write.acked_at).min()
+    }
+
+    /// The version of the last acknowledged write that stored the value of `item`.
+    #[must_use]
+    pub fn acked_version_of_value(&self, item: &Item) -> Option<Version> {
+        let digest = Some(StableHasher::of(&item.value));
+        let writes = self.0.get(&item.key)?.writes.iter();
+        let same_value = writes.filter(|write| write.value_digest == digest);
+        same_value.max_by_key(|write| write.acked_at).map(|write| write.version)
     }
 
     /// Whether a write to `key` was acknowledged at or after `at`.

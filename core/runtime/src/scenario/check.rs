@@ -482,8 +482,8 @@ fn warn_inapplicable_invariant(
             format!("expected a cluster, found `{subject}`; invariants apply to whole clusters")
         }
         None => {
-            let mut invariants =
-                scenario.clusters.iter().flat_map(|it| it.lab_spec.lab().invariants);
+            let clusters = targets().filter_map(|cluster| scenario.clusters.get(cluster));
+            let mut invariants = clusters.flat_map(|cluster| cluster.lab_spec.lab().invariants);
             let similar = invariants.find(|(keyword, _)| keyword.starts_with(invariant));
             let similar = similar
                 .map_or_else(String::new, |(keyword, _)| format!("; did you mean `{keyword}`?"));

@@ -129,7 +129,11 @@ impl Node {
         if self.rebuild_cursors.is_empty() {
             return true;
         }
-        let replicas = self.config.layout.preference_list(key).replicas;
+        self.has_rebuilt_from(&self.config.layout.preference_list(key).replicas)
+    }
+
+    /// Whether none of `replicas` has rebuild pages outstanding.
+    pub(crate) fn has_rebuilt_from(&self, replicas: &[NodeId]) -> bool {
         !replicas.iter().any(|replica| self.rebuild_cursors.contains_key(replica))
     }
 }

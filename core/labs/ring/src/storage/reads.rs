@@ -14,23 +14,40 @@
 //! For example, n1 and n2 own a key, and only the link between the controller and n1 is cut. The
 //! controller suspects n1, and n2 starts to acknowledge writes alone. By then n1's lease has
 //! expired, so it asks n2 before it answers. It receives the newer map, and redirects the client.
+//!
+//! A write needs the same proof before it gets a version. Otherwise n1, waking from a pause, could
+//! store an old request that n2 has long since executed. The copy would carry a newer timestamp
+//! than the writes that followed, and would overwrite them when the owners compare their keys.
 
 use super::Storage;
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::{MigrationPhase, OwnershipMap};
-use crate::message::Message;
+use crate::message::{Message, WriteId};
 use crate::scan::scan_local;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
-use shardlab_storage::Key;
+use shardlab_storage::{Item, Key};
 
-/// The data that a client asks for.
+/// A write as its coordinator received it.
+#[derive(Clone, Debug)]
+pub(super) struct ClientWrite {
+    pub(super) id: WriteId,
+    /// The epoch of the client's map.
+    pub(super) epoch: u32,
+    pub(super) item: Rc<Item>,
+    /// The timestamp for the write's version. It precedes the witnesses' confirmations, and so also
+    /// precedes any write that bypasses this node.
+    pub(super) received_at_wall: Time,
+}
+
+/// The operation that a client asks for.
 #[derive(Clone, Debug)]
 pub(super) enum Query {
     Get(Key),
+    Put(ClientWrite),
     /// Up to `count` keys, divided among the nodes according to the map of `epoch`.
     Scan {
         epoch: u32,
@@ -39,9 +56,9 @@ pub(super) enum Query {
     },
 }
 
-/// A read that this node has received and not yet answered.
+/// A request that this node has received and not yet answered.
 #[derive(Clone, Debug)]
-pub(super) struct ClientRead {
+pub(super) struct ClientRequest {
     pub(super) client: NodeId,
     /// The client's operation ID.
     pub(super) op: u32,
@@ -49,45 +66,47 @@ pub(super) struct ClientRead {
     pub(super) received_at: Time,
 }
 
-/// A read that waits for its witnesses to confirm the epoch.
+/// A request that waits for its witnesses to confirm the epoch.
 #[derive(Clone, Debug)]
-pub(super) struct PendingRead {
-    read: ClientRead,
+pub(super) struct PendingRequest {
+    request: ClientRequest,
     unconfirmed_witnesses: Vec<NodeId>,
 }
 
 impl Storage {
-    /// Answers the read, rejects it, or asks its witnesses first.
-    pub(super) fn on_read(&mut self, read: ClientRead, ctx: &mut ProcessContext<'_>) {
+    /// Executes the request, rejects it, or asks its witnesses first.
+    pub(super) fn on_request(&mut self, request: ClientRequest, ctx: &mut ProcessContext<'_>) {
         if self.awaits_map(ctx.id) {
             return;
         }
-        if !self.is_responsible_for(&read.query, ctx.id) {
+        if !self.is_responsible_for(&request.query, ctx.id) {
             let cluster_map = self.cluster_map.clone();
-            return ctx.send(read.client, Message::Rejected { op: read.op, cluster_map });
+            return ctx.send(request.client, Message::Rejected { op: request.op, cluster_map });
         }
-        let witnesses = self.required_witnesses(&read.query, ctx.id, ctx.now);
+        let witnesses = self.required_witnesses(&request.query, ctx.id, ctx.now);
         if witnesses.is_empty() {
-            return self.answer(&read, ctx);
+            return self.answer(&request, ctx);
         }
         self.last_request_id = self.last_request_id.wrapping_add(1);
         let (request_id, epoch) = (self.last_request_id, self.cluster_map.epoch);
         for &witness in &witnesses {
             ctx.send(witness, Message::ConfirmEpoch { request_id, epoch });
         }
-        self.pending_reads
-            .insert(request_id, PendingRead { read, unconfirmed_witnesses: witnesses });
+        self.pending_requests
+            .insert(request_id, PendingRequest { request, unconfirmed_witnesses: witnesses });
     }
 
     fn is_responsible_for(&self, query: &Query, me: NodeId) -> bool {
         let map = &self.cluster_map.ownership;
-        self.is_serving_incarnation(me)
-            && match query {
-                Query::Get(key) => map.owners(key).contains(me) && !map.is_stranded(key),
-                Query::Scan { epoch, .. } => {
-                    *epoch == self.cluster_map.epoch && !map.may_have_stranded_keys()
-                }
+        match query {
+            Query::Get(key) => self.serves(key, me),
+            Query::Put(write) => self.serves(&write.item.key, me),
+            Query::Scan { epoch, .. } => {
+                self.is_serving_incarnation(me)
+                    && *epoch == self.cluster_map.epoch
+                    && !map.may_have_stranded_keys()
             }
+        }
     }
 
     /// The nodes that must confirm the epoch before `query` is answered; none under a lease.
@@ -99,6 +118,7 @@ impl Storage {
         let serving_owners = |map: &OwnershipMap| -> Vec<NodeId> {
             match query {
                 Query::Get(key) => map.serving_owners(key).as_slice().to_vec(),
+                Query::Put(write) => map.serving_owners(&write.item.key).as_slice().to_vec(),
                 Query::Scan { .. } => map.serving_members().collect(),
             }
         };
@@ -125,26 +145,28 @@ impl Storage {
         self.has_finished_streaming()
             && match query {
                 Query::Get(key) => !next.owners(key).contains(me),
+                Query::Put(write) => !next.owners(&write.item.key).contains(me),
                 Query::Scan { .. } => true,
             }
     }
 
-    fn answer(&mut self, read: &ClientRead, ctx: &mut ProcessContext<'_>) {
-        let op = read.op;
-        match &read.query {
+    fn answer(&mut self, request: &ClientRequest, ctx: &mut ProcessContext<'_>) {
+        let op = request.op;
+        match &request.query {
             Query::Get(key) => {
                 let found = self.items.get(key).map(|item| Rc::new(item.clone()));
                 // Do not reveal a value that a crash could still lose.
                 if self.unsynced.contains(key.position()) {
                     ctx.fence();
                 }
-                ctx.send(read.client, Message::Response { op, found });
+                ctx.send(request.client, Message::Response { op, found });
             }
+            Query::Put(write) => self.coordinate_write(ctx.id, write, ctx),
             Query::Scan { epoch, from, count } => {
                 let map = &self.cluster_map.ownership;
                 let rows = scan_local(map, ctx.id, &mut self.items, (from, *count));
                 ctx.fence();
-                ctx.send(read.client, Message::ScanReply { op, epoch: *epoch, rows });
+                ctx.send(request.client, Message::ScanReply { op, epoch: *epoch, rows });
             }
         }
     }
@@ -180,25 +202,26 @@ impl Storage {
         request_id: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(pending) = self.pending_reads.get_mut(&request_id) else { return };
+        let Some(pending) = self.pending_requests.get_mut(&request_id) else { return };
         pending.unconfirmed_witnesses.retain(|node| *node != witness);
         if pending.unconfirmed_witnesses.is_empty()
-            && let Some(pending) = self.pending_reads.remove(&request_id)
+            && let Some(pending) = self.pending_requests.remove(&request_id)
         {
-            self.answer(&pending.read, ctx);
+            self.answer(&pending.request, ctx);
         }
     }
 
-    /// Starts the pending reads again under a new map.
-    pub(super) fn restart_pending_reads(&mut self, ctx: &mut ProcessContext<'_>) {
-        for pending in core::mem::take(&mut self.pending_reads).into_values() {
-            self.on_read(pending.read, ctx);
+    /// Starts the pending requests again under a new map.
+    pub(super) fn restart_pending_requests(&mut self, ctx: &mut ProcessContext<'_>) {
+        for pending in core::mem::take(&mut self.pending_requests).into_values() {
+            self.on_request(pending.request, ctx);
         }
     }
 
-    /// Forgets the reads whose clients have stopped waiting.
-    pub(super) fn expire_pending_reads(&mut self, now: Time) {
+    /// Forgets the requests whose clients have stopped waiting.
+    pub(super) fn expire_pending_requests(&mut self, now: Time) {
         let deadline = self.config.client_deadline;
-        self.pending_reads.retain(|_, pending| now.since(pending.read.received_at) <= deadline);
+        self.pending_requests
+            .retain(|_, pending| now.since(pending.request.received_at) <= deadline);
     }
 }

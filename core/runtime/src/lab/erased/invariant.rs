@@ -65,6 +65,9 @@ pub trait DynMonitor: Any + Debug + DynClone {
 
     /// See [`MetricHooks::under_replicated`].
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64>;
+
+    /// See [`MetricHooks::outage`].
+    fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
 }
 
 dyn_clone::clone_trait_object!(DynMonitor);
@@ -106,6 +109,11 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64> {
         let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
         L::Spec::under_replicated(view, &cluster.metrics.common.ledger)
+    }
+
+    fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
+        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
+        L::Spec::outage(view, &cluster.metrics.common.ledger)
     }
 }
 

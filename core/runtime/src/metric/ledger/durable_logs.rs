@@ -18,7 +18,8 @@ pub(super) struct DurableLogs {
     pub(super) wiped: BTreeSet<NodeId>,
     /// Every disk holds the log up to this index.
     floor: u64,
-    /// Number of live keys per latest acknowledged version, for versions above `floor`.
+    /// Number of keys per latest acknowledged version, for versions above `floor`. Deleted keys
+    /// count too, because a log that lacks the delete brings their values back.
     key_counts: BTreeMap<u64, u32>,
 }
 
@@ -33,13 +34,9 @@ impl DurableLogs {
         logs
     }
 
-    pub(super) fn adjust_key_count(
-        &mut self,
-        (version, is_tombstone): (Version, bool),
-        increment: bool,
-    ) {
+    pub(super) fn adjust_key_count(&mut self, version: Version, increment: bool) {
         let version = version.0;
-        if version <= self.floor || is_tombstone {
+        if version <= self.floor {
             return;
         }
         let keys = self.key_counts.entry(version).or_default();
@@ -52,7 +49,7 @@ impl DurableLogs {
     fn rebuild(&mut self, entries: &CowMap<LedgerEntry>) {
         self.key_counts.clear();
         for entry in entries.iter() {
-            self.adjust_key_count((entry.highest_acked_version, entry.is_tombstone), true);
+            self.adjust_key_count(entry.highest_acked_version, /* increment */ true);
         }
     }
 
@@ -84,7 +81,7 @@ impl DurableLogs {
         !self.last_index.is_empty() && self.last_index.keys().all(|node| self.wiped.contains(node))
     }
 
-    /// Number of live keys whose acknowledged version is above `index`.
+    /// Number of keys whose acknowledged version is above `index`.
     pub(super) fn keys_after(&self, index: u64) -> u64 {
         self.key_counts.range(index.saturating_add(1)..).map(|(_, keys)| u64::from(*keys)).sum()
     }

@@ -41,10 +41,16 @@ impl ReplicaLedger {
         live.map(|entry| (&entry.key, entry.highest_acked_version))
     }
 
+    /// Like `live_versions`, but includes the keys whose newest acknowledged write is a delete.
+    pub fn acked_versions(&self) -> impl Iterator<Item = (&Key, Version)> {
+        let acked = self.entries.iter().filter(|entry| entry.highest_acked_version > Version(0));
+        acked.map(|entry| (&entry.key, entry.highest_acked_version))
+    }
+
     /// Live keys with no up-to-date replica left, and deleted keys that have only older values left.
     #[must_use]
     pub fn lost(&self) -> u64 {
-        self.lost
+        self.lost.max(self.reported_lost.len() as u64)
     }
 
     /// Live keys with no up-to-date replica on a running node.
@@ -87,7 +93,8 @@ impl ReplicaLedger {
         self.node_usage.get(&node).copied().unwrap_or_default()
     }
 
-    /// Live keys with fewer than `replicas` up-to-date replicas on running nodes.
+    /// Keys with fewer than `replicas` up-to-date replicas on running nodes. A deleted key counts
+    /// only while some node still holds an older value.
     #[must_use]
     pub fn under_replicated(&self, replicas: usize) -> u64 {
         if let Some(logs) = &self.logs {
@@ -103,12 +110,13 @@ impl ReplicaLedger {
                 copy.version >= entry.highest_acked_version && self.usage(copy.node).running
             });
             let lacks_sibling = entry.siblings != SiblingStatus::Replicated;
-            entry.is_live() && (lacks_sibling || up_to_date.count() < replicas)
+            let needs_copies = entry.is_live() || entry.depends_on_tombstone();
+            needs_copies && (lacks_sibling || up_to_date.count() < replicas)
         };
         self.entries.iter().filter(is_under_replicated).count() as u64
     }
 
-    /// In a log-replicated store, the live keys of which `node` is no up-to-date, running replica.
+    /// In a log-replicated store, the keys of which `node` is no up-to-date, running replica.
     #[must_use]
     pub fn keys_missing_from_log(&self, node: NodeId) -> u64 {
         match (&self.logs, self.durable_index(node)) {

@@ -1,0 +1,66 @@
+//! The topology changes that a node asks the controller for, until its map reflects them.
+//!
+//! The map is the only acknowledgement, so a change cannot be judged before the earlier changes to
+//! the same node are done. For example, a node that is told to leave while it is still joining is
+//! not in the map, but it has not left either. The node's own changes therefore form a queue, of
+//! which only the first is requested and compared with the map.
+
+use crate::map::{OwnershipMap, TableEdit, TopologyTask};
+use alloc::collections::VecDeque;
+use shardlab_base::NodeId;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct RequestedTasks {
+    /// Changes to this node's membership and weight, in the order of the operator's commands.
+    own_changes: VecDeque<TopologyTask>,
+    /// The first of `own_changes` was ordered while the node was not a member, and waits until it
+    /// is one.
+    awaits_membership: bool,
+    /// The split of a range that has outgrown its limit.
+    pub(super) split: Option<TableEdit>,
+}
+
+impl RequestedTasks {
+    pub(super) fn has_own_changes(&self) -> bool {
+        !self.own_changes.is_empty()
+    }
+
+    pub(super) fn push_own_change(&mut self, task: TopologyTask, is_member: bool) {
+        let is_join = matches!(task, TopologyTask::Join { .. });
+        if is_join && self.awaits_membership {
+            // The node is to become a member, so the join supersedes what has been waiting for that.
+            self.own_changes.clear();
+            self.awaits_membership = false;
+            return;
+        }
+        if self.own_changes.is_empty() {
+            self.awaits_membership = !is_member && !is_join;
+        }
+        self.own_changes.push_back(task);
+    }
+
+    /// The tasks to request now.
+    pub(super) fn due(&self) -> impl Iterator<Item = TopologyTask> {
+        let own_change = self.own_changes.front().filter(|_| !self.awaits_membership);
+        own_change.cloned().into_iter().chain(self.split.clone().map(TopologyTask::Edit))
+    }
+
+    /// Drops the completed tasks, so that a node that rejoins does not ask to leave again.
+    pub(super) fn prune(&mut self, map: &OwnershipMap, me: NodeId) {
+        // A split is finished once applying it fails or changes nothing.
+        self.split = self.split.take().filter(|split| map.edited(split).is_some());
+        let member = map.member(me);
+        self.awaits_membership &= member.is_none();
+        let is_done = |task: &TopologyTask| match task {
+            TopologyTask::Join { .. } => member.is_some(),
+            TopologyTask::Leave(_) => member.is_none(),
+            TopologyTask::Weight { weight, .. } => {
+                member.is_none_or(|member| member.weight == *weight)
+            }
+            TopologyTask::Edit(_) | TopologyTask::RemoveFailed(_) | TopologyTask::CatchUp => true,
+        };
+        while !self.awaits_membership && self.own_changes.front().is_some_and(is_done) {
+            self.own_changes.pop_front();
+        }
+    }
+}
