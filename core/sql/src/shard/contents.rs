@@ -1,6 +1,8 @@
 //! Enumerates the user data in messages and stores, for checkers that trace where it goes.
 
 use super::{Change, LockTarget, SchemaOp, ShardRequest, ShardResponse, ShardStore, TransferBatch};
+use crate::Settings;
+use crate::catalog::Table;
 use crate::executor::{PhysicalExpr, PhysicalPlan};
 use crate::value::Value;
 
@@ -13,6 +15,15 @@ fn visit_constants(plan: &PhysicalPlan, visit: ValueVisitor<'_>) {
         PhysicalExpr::InKeys(_, keys) => keys.keys().for_each(|key| visit(None, key)),
         _ => {}
     });
+}
+
+/// A constant default is a value of future rows, and every shard stores it with the definition.
+fn visit_defaults(table: &Table, visit: ValueVisitor<'_>) {
+    for column in &table.columns {
+        if let Ok(value) = column.default_value(&Settings::default()) {
+            visit(None, &[value]);
+        }
+    }
 }
 
 impl Change {
@@ -46,8 +57,13 @@ impl ShardRequest {
             }
             Self::StageSchema { ops, .. } => {
                 for op in ops {
-                    if let SchemaOp::Load { table, rows } = op {
-                        rows.iter().for_each(|row| visit(Some(table), row));
+                    match op {
+                        SchemaOp::Load { table, rows } => {
+                            rows.iter().for_each(|row| visit(Some(table), row));
+                        }
+                        SchemaOp::Define(table) => visit_defaults(table, visit),
+                        SchemaOp::AddColumns(_, values) => visit(None, values),
+                        _ => {}
                     }
                 }
             }

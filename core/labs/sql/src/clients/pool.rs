@@ -34,6 +34,10 @@ pub(crate) enum ClientId {
 }
 
 impl ClientId {
+    pub(crate) fn workload_name(number: u32) -> alloc::string::String {
+        format!("client {number}")
+    }
+
     /// Whether the session called `name` belongs to the workload, or is shared by the parts that
     /// act on its behalf. A scripted client's name has no spaces.
     pub(crate) fn serves_workload(name: &str) -> bool {
@@ -132,7 +136,7 @@ impl Pool {
                 ClientId::Scripted(name) => Rc::clone(name),
                 ClientId::Part(part, _) => part.session_name(number).into(),
                 ClientId::Shared(_) => format!("part session {number}").into(),
-                ClientId::Workload(number) => format!("client {number}").into(),
+                ClientId::Workload(number) => ClientId::workload_name(*number).into(),
             };
             Session { name, number, connection: None, statement: None }
         });

@@ -55,6 +55,12 @@ impl Call {
     pub(super) fn is_workload_autocommit(&self) -> bool {
         !self.in_block && matches!(self.session, ClientId::Workload(_))
     }
+
+    /// The name under which gateways and shards know the session, if it belongs to the workload.
+    pub(super) fn workload_session(&self) -> Option<alloc::string::String> {
+        let ClientId::Workload(number) = self.session else { return None };
+        Some(ClientId::workload_name(number))
+    }
 }
 
 #[derive(Clone, Debug)]

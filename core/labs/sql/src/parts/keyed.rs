@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::shard::{Change, ValueVisitor};
+use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, cast};
 use shardlab_sql::{Dialect, Value};
 
@@ -54,6 +55,7 @@ impl fmt::Display for Key {
 pub(super) struct KeyedChange {
     table: Rc<Table>,
     images: [Option<Row>; 2],
+    pub(super) timestamp: Timestamp,
     /// The row holds only one share of a salted counter.
     pub(super) is_salted: bool,
 }
@@ -82,7 +84,7 @@ fn field(table: &Table, row: &Row, column: &str) -> Value {
 }
 
 /// Removes trailing zeros, because `id = 1` selects the NUMERIC 1.0 and must be the same key.
-fn normalize(value: Value) -> Value {
+pub(super) fn normalize(value: Value) -> Value {
     match &value {
         Value::Numeric(number) if number.scale() > 0 => Value::text(
             value.to_text(Dialect::Postgres).trim_end_matches('0').trim_end_matches('.'),
@@ -127,7 +129,12 @@ impl KeyWatcher {
         let Some(table) = table.filter(|it| shard == 0 || !it.is_reference()) else {
             return changes;
         };
-        let empty = || KeyedChange { table: Rc::clone(table), images: [None, None], is_salted };
+        let empty = || KeyedChange {
+            table: Rc::clone(table),
+            images: [None, None],
+            timestamp: change.timestamp,
+            is_salted,
+        };
         for (side, row) in [change.before.as_ref(), change.after.row()].into_iter().enumerate() {
             let Some(row) = row else { continue };
             for columns in &self.column_sets {

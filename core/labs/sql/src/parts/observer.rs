@@ -1,7 +1,6 @@
 //! Measures and checks parts from outside, using only the trace and the committed rows.
 
 use super::egress::Charge;
-use super::lifecycle::PartitionSizes;
 use super::{Deployment, PartId, Payload};
 use crate::clients::ClientId;
 use crate::geography::Geography;
@@ -33,6 +32,7 @@ pub enum Observation<'a> {
     /// A shard's share of a commit, reported once. Rows end in their row ID.
     Committed {
         shard: usize,
+        txn: TxnId,
         changes: &'a [Rc<Change>],
         /// The transaction, if it is an autocommit statement that a part ran with `query`.
         part_query: Option<TxnId>,
@@ -86,9 +86,6 @@ pub trait Observer: DynClone + Debug {
     /// are reported for the first shard only.
     fn on_own_commit(&mut self, _meta: EventMeta, _txn: TxnId, _changes: &[Rc<Change>]) {}
 
-    /// Receives the sizes of the time partitions at deployment.
-    fn inherit_partitions(&mut self, _sizes: &PartitionSizes) {}
-
     /// Offers the committed rows at deployment and after each schema change, which no row event shows.
     fn reload_rows(&mut self, _tables: Tables<'_>) {}
 
@@ -118,7 +115,6 @@ dyn_clone::clone_trait_object!(Observer);
 pub struct Observers {
     parts: Vec<(Rc<Deployment>, Box<dyn Observer>)>,
     catalog: Rc<Catalog>,
-    partitions: PartitionSizes,
     last_seq: u32,
     /// A part was deployed or the schema changed since the last `reload_rows`.
     needs_rows: bool,
@@ -145,7 +141,6 @@ impl Observers {
         }
         if let SqlEvent::Deployed(deployment) = event {
             let mut observer = Rc::clone(&deployment.spec).observer();
-            observer.inherit_partitions(&self.partitions);
             observer.observe(meta, Observation::Catalog(&self.catalog));
             self.parts.push((Rc::clone(deployment), observer));
             self.needs_rows = true;
@@ -180,6 +175,7 @@ impl Observers {
                     meta,
                     Observation::Committed {
                         shard: it.call.shard.index(),
+                        txn: txn.id,
                         changes: &it.effects.changes,
                         part_query: ClientId::is_shared(&txn.client).then_some(txn.id),
                     },
@@ -208,7 +204,6 @@ impl Observers {
     }
 
     fn notify(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        self.partitions.observe(observation);
         self.parts.iter_mut().for_each(|(_, observer)| observer.observe(meta, observation));
     }
 

@@ -303,8 +303,8 @@ at 500ms disk n1 n2 sync 150ms\nat 600ms disk n1 n2 sync 1ms\nend 2s"
     assert_verdict(
         "exact-counters",
         &with_bug("salt t, key 1"),
-        Outcome::Held,
-        "repeated increments",
+        Outcome::Failed,
+        "more than the requested",
     );
 }
 

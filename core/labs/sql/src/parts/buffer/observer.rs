@@ -259,7 +259,7 @@ impl Observer for BufferObserver {
                     self.violation.get_or_insert(Verdict::Violated(text.into(), Some(meta.seq)));
                 }
             }
-            Observation::Committed { shard, changes, part_query } => {
+            Observation::Committed { shard, changes, part_query, .. } => {
                 for (key, change) in changes.iter().flat_map(|it| self.watcher.attribute(shard, it))
                 {
                     let is_expected = self.ledger.expects(&key, &change);

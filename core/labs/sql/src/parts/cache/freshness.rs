@@ -1,4 +1,7 @@
 //! Compares cached values with the writes that the shards have committed.
+//!
+//! A cached result carries no version, so the checker walks back through the writes to its key until
+//! one explains the value. The oldest write that it passes is the one since which the value is stale.
 
 use super::protocol::Fill;
 use crate::invariants::Tables;
@@ -67,10 +70,19 @@ impl WriteHistory {
         // A rewrite may have restored a value that an earlier write had replaced.
         let rewritten_at = self.rewrites.iter().rfind(|rewrite| **rewrite <= fetched_at);
         let writes = core::iter::successors(newest, |it| self.writes.get(it.2?));
-        for (at, change, _) in writes.take_while(|(at, ..)| Some(at) >= rewritten_at) {
+        for (at, change, previous) in writes.take_while(|(at, ..)| Some(at) >= rewritten_at) {
             let [before, after] = change.project(&fill.reply.columns);
+            // A commit that replaces or moves a row may report the insertion before the removal.
+            let is_replaced = || {
+                let earlier = previous.and_then(|position| self.writes.get(position));
+                earlier.is_some_and(|(_, other, _)| {
+                    let [_, inserted] = other.project(&fill.reply.columns);
+                    other.timestamp == change.timestamp && inserted == before
+                })
+            };
             match change.is_salted {
                 _ if before == after => {}
+                false if after.is_none() && is_replaced() => {}
                 // New sub-keys start at zero.
                 true if before.is_none() => {}
                 false if holds(&after) => break,

@@ -80,6 +80,14 @@ impl FollowSpec {
         is_routable.then_some((user.clone(), shape.filter_start?))
     }
 
+    /// Whether a statement selects one user's row, with or without a condition on its home.
+    fn names_user(&self, sql: &Sql) -> bool {
+        sql.shape_on(&self.table).is_some_and(|shape| {
+            let has_user = shape.equalities.contains_key(&self.user_column);
+            has_user && shape.is_point && shape.operation != Operation::Query
+        })
+    }
+
     /// A statement that returns the user's home, after changing it to `new_home` if that is given.
     fn home_statement(&self, user: &Value, new_home: Option<&Value>) -> String {
         let (table, home) = (identifier(&self.table), identifier(&self.home_column));
@@ -133,6 +141,7 @@ enum Pending {
     Home,
 }
 
+/// Whether a statement neither returned nor changed a row.
 fn matched_no_row(reply: &Reply) -> bool {
     reply.rows.is_empty() && (!reply.columns.is_empty() || reply.command_tag.ends_with(" 0"))
 }
@@ -186,8 +195,8 @@ impl Part for Directory {
         }
         let ((head, filter), column) =
             (call.sql.split_at(offset), identifier(&self.spec.home_column));
-        let token = self.track(id.clone(), Pending::AtHome(call.clone(), cx.now()));
-        cx.trace(Routed { user: id, is_abroad });
+        let token = self.track(id, Pending::AtHome(call.clone(), cx.now()));
+        cx.trace(Routed { is_abroad, session: call.workload_session() });
         let sql = format!(
             "{} {column} = {} and {filter}",
             head.trim_end_matches(' '),
@@ -200,6 +209,7 @@ impl Part for Directory {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
         let Some((id, pending)) = self.pending.remove(&token) else { return };
         let is_miss = result.as_ref().is_ok_and(matched_no_row);
+        let is_own_view = matches!(&pending, Pending::Everywhere(call, _) if call.in_block);
         match pending {
             Pending::AtHome(call, since) if is_miss && !cx.config.has_bug(Bug::TrustCachedHome) => {
                 self.refresh_home(&call, &id, None, cx);
@@ -208,7 +218,7 @@ impl Part for Directory {
             }
             Pending::AtHome(call, since) | Pending::Everywhere(call, since) => {
                 if is_miss {
-                    cx.trace(NotFound { user: id, latency: cx.now().since(since) });
+                    cx.trace(NotFound { user: id, latency: cx.now().since(since), is_own_view });
                 }
                 cx.respond(&call, result);
             }

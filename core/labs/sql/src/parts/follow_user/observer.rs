@@ -1,11 +1,15 @@
 //! Checks each "no such user" against the committed rows.
+//!
+//! The observer knows since when each user has had a row. A move keeps the row's ID and does not
+//! interrupt that time. A statement that finds nothing violates the invariant if the row existed from
+//! its start to its end. The statements that did find their row are the evidence for a pass.
 
-use super::FollowSpec;
-use crate::SqlEvent;
+use super::{FollowSpec, matched_no_row};
+use crate::Message;
 use crate::invariants::Tables;
 use crate::parts::shape::literal;
 use crate::parts::{Observation, Observer, Payload, Verdict};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,14 +17,16 @@ use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::Value;
+use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::shard::{Change, RowWrite};
-use shardlab_workload::{Outcome, TrafficEvent};
+use shardlab_sql::value::{Row, Type, cast};
+use shardlab_sql::{Dialect, Value};
 
 #[derive(Debug)]
 pub(super) struct Routed {
-    pub(super) user: Value,
     pub(super) is_abroad: bool,
+    /// The name of the session, if that belongs to the workload.
+    pub(super) session: Option<String>,
 }
 
 impl Payload for Routed {
@@ -41,6 +47,9 @@ impl Payload for Routed {
 pub(super) struct NotFound {
     pub(super) user: Value,
     pub(super) latency: Duration,
+    /// The statement searched all regions inside a transaction block, which may have an older
+    /// snapshot or may have deleted the row itself.
+    pub(super) is_own_view: bool,
 }
 
 impl Payload for NotFound {
@@ -57,56 +66,77 @@ impl Payload for NotFound {
 pub(super) struct HomeObserver {
     spec: Rc<FollowSpec>,
     user_position: Option<usize>,
+    user_type: Option<Type>,
     exists_since: Rc<BTreeMap<Value, Time>>,
+    /// The user of each row, by row ID.
+    users: Rc<BTreeMap<i64, Value>>,
     requests: u64,
     requests_abroad: u64,
-    /// The requests that named a user whose row existed.
-    checked: u64,
-    /// The workload has received a result since the first of them.
-    has_answer: bool,
+    /// The sessions whose routed statement has yet to find its row.
+    searching: BTreeSet<String>,
+    found: u64,
     moves: u64,
     violation: Option<Verdict>,
 }
 
 impl HomeObserver {
     pub(super) fn new(spec: Rc<FollowSpec>) -> Self {
-        let (user_position, exists_since, requests, requests_abroad, moves, violation) =
-            Default::default();
         Self {
             spec,
-            user_position,
-            exists_since,
-            requests,
-            requests_abroad,
-            checked: 0,
-            has_answer: false,
-            moves,
-            violation,
+            user_position: None,
+            user_type: None,
+            exists_since: Rc::default(),
+            users: Rc::default(),
+            requests: 0,
+            requests_abroad: 0,
+            searching: BTreeSet::new(),
+            found: 0,
+            moves: 0,
+            violation: None,
         }
     }
 
+    fn user_of<'r>(&self, row: &'r Row) -> Option<&'r Value> {
+        row.get(self.user_position?)
+    }
+
     fn on_change(&mut self, change: &Change, at: Time) {
+        // The row's new shard reports its new values, either before or after this change.
         if let RowWrite::MoveTo(_) = change.after {
             self.moves += 1;
             return;
         }
-        let [old, new] =
-            [change.before.as_ref(), change.after.row()].map(|row| row?.get(self.user_position?));
-        if let Some(old) = old.filter(|_| old != new) {
-            Rc::make_mut(&mut self.exists_since).remove(old);
+        let new = change.after.row().and_then(|row| self.user_of(row));
+        if self.users.get(&change.row_id) == new {
+            return;
         }
-        if let Some(new) = new.filter(|it| !self.exists_since.contains_key(*it)) {
-            Rc::make_mut(&mut self.exists_since).insert(new.clone(), at);
+        let exists_since = Rc::make_mut(&mut self.exists_since);
+        let users = Rc::make_mut(&mut self.users);
+        if let Some(old) = users.remove(&change.row_id) {
+            exists_since.remove(&old);
+        }
+        if let Some(new) = new {
+            users.insert(change.row_id, new.clone());
+            exists_since.entry(new.clone()).or_insert(at);
         }
     }
 
+    /// A quoted literal takes the type of the column, so `'1'` is the user 1.
+    fn existing_since(&self, user: &Value) -> Option<Time> {
+        let typed = match user {
+            Value::Text(_) => cast(user, self.user_type?, Dialect::Postgres).ok()?,
+            _ => user.clone(),
+        };
+        self.exists_since.get(&typed).copied()
+    }
+
     fn on_event(&mut self, meta: EventMeta, event: &dyn Payload) {
-        if let Some(Routed { user, is_abroad }) = event.get() {
-            self.checked += u64::from(self.exists_since.contains_key(user));
+        if let Some(Routed { is_abroad, session }) = event.get() {
+            self.searching.extend(session.clone());
             self.requests += 1;
             self.requests_abroad += u64::from(*is_abroad);
-        } else if let Some(NotFound { user, latency }) = event.get()
-            && self.exists_since.get(user).is_some_and(|since| *since + *latency < meta.at)
+        } else if let Some(NotFound { user, latency, is_own_view: false }) = event.get()
+            && self.existing_since(user).is_some_and(|since| since + *latency < meta.at)
         {
             let text = format!("a statement missed the row of user {}", literal(user));
             self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
@@ -118,15 +148,6 @@ impl Observer for HomeObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
             Observation::Own(event) => self.on_event(meta, event),
-            Observation::Catalog(catalog) => {
-                let table = catalog.tables.get(&*self.spec.table);
-                self.user_position =
-                    table.and_then(|it| it.column_position(&self.spec.user_column));
-            }
-            Observation::Other(SqlEvent::Workload(TrafficEvent::Ended {
-                outcome: Outcome::Committed,
-                ..
-            })) => self.has_answer |= self.checked > 0,
             Observation::Committed { changes, .. } => {
                 let table = Rc::clone(&self.spec.table);
                 changes
@@ -138,11 +159,32 @@ impl Observer for HomeObserver {
         }
     }
 
+    fn on_sent(&mut self, message: &Message, _: Transmission) {
+        // The session's next statement may be about something else, if this one fails.
+        if let Message::Result { outcome, .. } = message
+            && self.searching.contains(&*outcome.client)
+            && outcome.result.reply().is_some_and(|reply| !matched_no_row(reply))
+            && self.spec.names_user(&Rc::clone(&outcome.text).into())
+        {
+            self.searching.remove(&*outcome.client);
+            self.found += 1;
+        }
+    }
+
     fn reload_rows(&mut self, tables: Tables<'_>) {
-        let users =
-            tables.rows(&self.spec.table).filter_map(|(_, row)| row.get(self.user_position?));
-        let since = |user: &Value| self.exists_since.get(user).copied().unwrap_or(tables.now());
-        self.exists_since = Rc::new(users.map(|user| (user.clone(), since(user))).collect());
+        let table = tables.catalog().tables.get(&*self.spec.table);
+        self.user_position = table.and_then(|table| table.column_position(&self.spec.user_column));
+        self.user_type =
+            table.zip(self.user_position).map(|(table, at)| table.columns[at].data_type);
+        let (mut users, mut exists_since) = (BTreeMap::new(), BTreeMap::new());
+        for (_, row) in tables.rows(&self.spec.table) {
+            if let (Some(user), Some(Value::Integer(row_id))) = (self.user_of(row), row.last()) {
+                let since = self.exists_since.get(user).copied().unwrap_or(tables.now());
+                exists_since.insert(user.clone(), since);
+                users.insert(*row_id, user.clone());
+            }
+        }
+        (self.users, self.exists_since) = (Rc::new(users), Rc::new(exists_since));
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
@@ -152,12 +194,12 @@ impl Observer for HomeObserver {
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == "reachable-users").then(|| match &self.violation {
             Some(violation) => violation.clone(),
-            None if !self.has_answer => {
+            None if self.found == 0 => {
                 Verdict::Untested("no statement of `users` about an existing user was answered")
             }
             None => Verdict::Holds(format!(
                 "no row was missed in {}",
-                pluralize(self.checked, "statement")
+                pluralize(self.found, "statement")
             )),
         })
     }

@@ -1,7 +1,13 @@
 //! Checks copies against their originals, using only the changes that the shards committed.
 //!
-//! The shard of an original also holds a copy, so one commit there must change both.
+//! The shards apply a commit at different times, so a copy on one shard may briefly differ from the
+//! original on another. But the shard of the original also holds a copy, and one commit there must
+//! change both or neither. The checker compares those two after each commit on that shard.
+//!
+//! ALTER TABLE changes rows without a commit, so all copies are compared again after each schema
+//! change, and once more at the end.
 
+use super::renames::{CheckedTables, FollowedTable};
 use crate::invariants::Tables;
 use crate::parts::Verdict;
 use crate::parts::shape::literal;
@@ -11,102 +17,137 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::number::pluralize;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
+/// A row of the base table, and the shard that stores it.
+#[derive(Clone, Debug)]
+struct Original {
+    shard: usize,
+    row: Row,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct CopyChecker {
-    pub key_column: String,
     pub copy_writes: u64,
     /// The newest version of each copy.
     copies: BTreeMap<Value, (Timestamp, Option<Row>)>,
+    /// The originals of the keys in `copies`.
+    originals: BTreeMap<Value, Original>,
     commits: u64,
-    violation: Option<Verdict>,
+    pub violation: Option<Verdict>,
 }
 
-fn are_equal([base, side]: [&Table; 2], original: &Row, copy: &Row) -> bool {
-    let mut values = side.columns.iter().zip(copy.iter());
-    values.all(|(column, value)| {
-        base.column_position(&column.name).is_none_or(|it| original.get(it) == Some(value))
+/// Compares the columns that the tables share under their present or former names.
+fn are_equal(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
+    checked.side.column_names().all(|name| {
+        let values = checked.base.field(original, name).zip(checked.side.field(copy, name));
+        values.is_none_or(|(original, copy)| original == copy)
     })
 }
 
+fn changed_key<'c>(table: &FollowedTable, column: &str, change: &'c Change) -> Option<&'c Value> {
+    let row = change.before.as_ref().or(change.after.row());
+    table.field(row.filter(|_| table.is_target_of(change))?, column)
+}
+
 impl CopyChecker {
-    fn key<'r>(&self, table: &Table, row: &'r Row) -> Option<&'r Value> {
-        row.get(table.column_position(&self.key_column)?)
-    }
-
-    fn changed_key<'c>(&self, table: &Table, change: &'c Change) -> Option<&'c Value> {
-        let row = change.before.as_ref().or(change.after.row());
-        self.key(table, row.filter(|_| *change.table == table.name)?)
-    }
-
     pub(super) fn on_commit(
         &mut self,
-        pair @ [base, side]: [&Table; 2],
+        checked: &CheckedTables,
+        shard: usize,
         changes: &[Rc<Change>],
         seq: u32,
     ) {
+        let CheckedTables { base, side, key_column } = checked;
         for change in changes {
-            let Some(key) = self.changed_key(side, change) else { continue };
+            let Some(key) = changed_key(side, key_column, change) else { continue };
             self.copy_writes += 1;
             if self.copies.get(key).is_none_or(|(at, _)| *at <= change.timestamp) {
                 self.copies.insert(key.clone(), (change.timestamp, change.after.row().cloned()));
             }
         }
         for change in changes {
-            let Some(key) = self.changed_key(base, change) else { continue };
-            let Some((_, Some(copy))) =
-                self.copies.get(key).filter(|(at, _)| *at <= change.timestamp)
-            else {
-                continue;
-            };
-            self.commits += 1;
-            if !change.after.row().is_some_and(|row| are_equal(pair, row, copy)) {
-                let text = format!("a write to key {} left its copies stale", literal(key));
+            if let Some(key) = changed_key(base, key_column, change) {
+                self.on_original_changed(checked, shard, key, change, seq);
+            }
+        }
+        // A write to the copies alone could be undone before anything else is compared.
+        for change in changes {
+            if let Some(key) = changed_key(side, key_column, change)
+                && let Some(original) = self.originals.get(key)
+                && original.shard == shard
+                && change.after.row().is_some_and(|copy| !are_equal(checked, &original.row, copy))
+            {
+                let text = format!("a write made the copies of key {} differ", literal(key));
                 self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
             }
         }
     }
 
-    /// ALTER TABLE can change an original without a row event, and a later write would hide that.
-    pub(super) fn on_schema_change(&mut self, pair: [&Table; 2], tables: Tables<'_>) {
-        if let Some(key) = self.stale_key(pair, tables) {
+    fn on_original_changed(
+        &mut self,
+        checked: &CheckedTables,
+        shard: usize,
+        key: &Value,
+        change: &Change,
+        seq: u32,
+    ) {
+        let Some((copied_at, copy)) = self.copies.get(key) else { return };
+        let has_key = |row: &&Row| checked.base.field(row, &checked.key_column) == Some(key);
+        let row = change.after.row().filter(has_key);
+        match row {
+            Some(row) => self.originals.insert(key.clone(), Original { shard, row: row.clone() }),
+            None => self.originals.remove(key),
+        };
+        let Some(copy) = copy.as_ref().filter(|_| *copied_at <= change.timestamp) else { return };
+        self.commits += 1;
+        if !row.is_some_and(|row| are_equal(checked, row, copy)) {
+            let text = format!("a write to key {} left its copies stale", literal(key));
+            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+        }
+    }
+
+    pub(super) fn on_schema_change(&mut self, checked: &CheckedTables, tables: Tables<'_>) {
+        if let Some(key) = self.stale_key(checked, tables) {
             let text = format!("the copies of key {key} were stale after a schema change");
             self.violation.get_or_insert(Verdict::Violated(text, None));
+        }
+        // The originals may have other columns now, or lie on other shards.
+        self.originals.clear();
+        for (shard, row) in tables.rows(checked.base.name()) {
+            let key = checked.base.field(row, &checked.key_column);
+            if let Some(key) = key.filter(|key| self.copies.contains_key(*key)) {
+                self.originals.insert(key.clone(), Original { shard, row: row.clone() });
+            }
         }
     }
 
     /// The key of a copy that equals no original, as a literal.
-    fn stale_key(&self, pair @ [base, side]: [&Table; 2], tables: Tables<'_>) -> Option<String> {
+    fn stale_key(&self, checked: &CheckedTables, tables: Tables<'_>) -> Option<String> {
+        let CheckedTables { base, side, key_column } = checked;
         let has_original =
-            |copy: &Row| tables.rows(&base.name).any(|(_, row)| are_equal(pair, row, copy));
+            |copy: &Row| tables.rows(base.name()).any(|(_, row)| are_equal(checked, row, copy));
         // A commit that some shard has yet to apply may have reached only the copy or the original.
         let is_settled = |copy: &Row| {
-            let newest = self.key(side, copy).and_then(|key| self.copies.get(key));
+            let newest = side.field(copy, key_column).and_then(|key| self.copies.get(key));
             newest.is_none_or(|(written_at, _)| *written_at < tables.settled_before())
         };
         let (_, stale) =
-            tables.rows(&side.name).find(|(_, copy)| is_settled(copy) && !has_original(copy))?;
-        self.key(side, stale).map(literal)
+            tables.rows(side.name()).find(|(_, copy)| is_settled(copy) && !has_original(copy))?;
+        side.field(stale, key_column).map(literal)
     }
 
-    fn final_mismatch(&self, pair: [&Table; 2], tables: Tables<'_>) -> Option<Verdict> {
-        let key = self.stale_key(pair, tables)?;
-        Some(Verdict::Violated(format!("the copies of key {key} ended up stale"), None))
-    }
-
-    pub(super) fn verdict(&self, pair: Option<[&Table; 2]>, tables: Tables<'_>) -> Verdict {
-        self.violation.clone().or_else(|| self.final_mismatch(pair?, tables)).unwrap_or_else(|| {
-            match self.commits {
-                0 => Verdict::Untested("no row was copied"),
-                count => Verdict::Holds(format!(
-                    "the copies matched after {}",
-                    pluralize(count, "commit")
-                )),
+    pub(super) fn verdict(&self, checked: &CheckedTables, tables: Tables<'_>) -> Verdict {
+        if let Some(key) = self.stale_key(checked, tables) {
+            return Verdict::Violated(format!("the copies of key {key} ended up stale"), None);
+        }
+        match self.commits {
+            0 => Verdict::Untested("no row was copied"),
+            count => {
+                Verdict::Holds(format!("the copies matched after {}", pluralize(count, "commit")))
             }
-        })
+        }
     }
 }

@@ -1,4 +1,8 @@
 //! Compares each window's report with exact counts.
+//!
+//! The detector's sketch may undercount a key by a sixteenth of its shard's requests. A report is
+//! wrong if it names a key that is not hot, or omits one that would be hot even with that error.
+//! A window in which the error hid a hot key is no violation, but it has not matched either.
 
 use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS};
 use crate::parts::Verdict;
@@ -11,8 +15,10 @@ use shardlab_base::number::pluralize;
 pub(super) struct DetectionChecker {
     /// The requests of the current window, by shard and key.
     counts: BTreeMap<(usize, String), u64>,
-    /// The windows with enough requests for a key to be hot.
+    /// The windows that matched, and had enough requests for a key to be hot.
     windows: u64,
+    /// The windows in which a hot key was missed within the error bound.
+    inexact_windows: u64,
     /// The statements on the table that name no single key.
     pub uncounted: u64,
     violation: Option<Verdict>,
@@ -23,6 +29,11 @@ impl DetectionChecker {
         *self.counts.entry((shard, key)).or_default() += 1;
     }
 
+    /// Forgets the current window, as the detector does when its node crashes.
+    pub(super) fn discard_window(&mut self) {
+        self.counts.clear();
+    }
+
     /// Allows for the error bound of Space-Saving, and for 10 % in the number of distinct keys.
     pub(super) fn close_window(&mut self, reported: &[HotKey], threshold: u64, seq: u32) {
         let counts = core::mem::take(&mut self.counts);
@@ -31,7 +42,6 @@ impl DetectionChecker {
             .iter()
             .for_each(|((shard, _), count)| *shard_totals.entry(*shard).or_default() += count);
         let total: u64 = shard_totals.values().sum();
-        self.windows += u64::from(total >= MIN_REQUESTS);
         if let Some(hot) =
             reported.iter().find(|hot| !counts.contains_key(&(hot.shard, hot.key.clone())))
         {
@@ -43,23 +53,38 @@ impl DetectionChecker {
         let is_hot = |count: u64, keys: u64| {
             count >= MIN_REQUESTS && count * (keys.max(2) - 1) >= threshold * (total - count).max(1)
         };
+        let mut is_exact = true;
         for ((shard, key), &count) in &counts {
             let lower_bound = count.saturating_sub(shard_totals[shard] / COUNTERS_PER_SHARD as u64);
             let finding = match reported.iter().any(|it| (&it.shard, &it.key) == (shard, key)) {
                 true if !is_hot(count, keys + keys.div_ceil(10)) => "was reported",
                 false if is_hot(lower_bound, keys - keys.div_ceil(10)) => "was missed",
+                false if is_hot(count, keys - keys.div_ceil(10)) => {
+                    is_exact = false;
+                    continue;
+                }
                 _ => continue,
             };
             let text = format!("key {key} {finding} with {count} of {total} requests");
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
+        self.windows += u64::from(is_exact && total >= MIN_REQUESTS);
+        self.inexact_windows += u64::from(!is_exact);
     }
 
     pub(super) fn verdict(&self) -> Verdict {
         self.violation.clone().unwrap_or_else(|| match self.windows {
+            0 if self.inexact_windows > 0 => {
+                Verdict::Untested("every window missed a hot key within the sketch's error bound")
+            }
             0 => Verdict::Untested("no window had enough requests by key for a key to be hot"),
             count => {
-                let checked = format!("{} matched the exact counts", pluralize(count, "window"));
+                let mut checked =
+                    format!("{} matched the exact counts", pluralize(count, "window"));
+                if self.inexact_windows > 0 {
+                    let windows = pluralize(self.inexact_windows, "window");
+                    checked += &format!("; {windows} missed a hot key within the error bound");
+                }
                 Verdict::holds_except(checked, self.uncounted, "statement")
             }
         })

@@ -2,8 +2,8 @@
 
 use super::detector::HotKey;
 use super::statement::{Access, row_count};
-use crate::parts::Payload;
 use crate::parts::shape::literal;
+use crate::parts::{Call, Payload};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,14 +17,17 @@ pub(super) struct CounterRequest {
     pub column: String,
     /// `None` for a read.
     pub increment: Option<i64>,
+    /// The name of the session, if that belongs to the workload.
+    pub session: Option<String>,
 }
 
 impl CounterRequest {
     /// `None` unless the statement is a point read or a point increment of `counter`.
-    pub(super) fn of(access: &Access<'_>, counter: &str) -> Option<Self> {
+    pub(super) fn of(access: &Access<'_>, counter: &str, call: &Call) -> Option<Self> {
         let increment = access.increment().filter(|(column, _)| column == counter);
         let key = access.key.clone().filter(|_| increment.is_some() || access.is_point_read())?;
-        Some(Self { key, column: counter.into(), increment: increment.map(|(_, amount)| *amount) })
+        let increment = increment.map(|(_, amount)| *amount);
+        Some(Self { key, column: counter.into(), increment, session: call.workload_session() })
     }
 
     /// The number of rows that were incremented, or the value that was read.

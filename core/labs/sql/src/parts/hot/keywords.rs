@@ -50,7 +50,7 @@ pub(crate) const SALT: PartKind = PartKind {
     duration_metrics: &["switch-time"],
     invariants: &[(
         "exact-counters",
-        "salting loses no acknowledged increment, and reads return the whole count",
+        "salting loses no acknowledged increment and applies none twice, and reads return the whole count",
     )],
     events: &[("hot-key-switched", "a hot key has begun to use its sub-keys or copies")],
     parse: |table, reader| HotSpec::parse(Mode::Salt, table, reader),

@@ -5,12 +5,14 @@
 mod check_copies;
 mod check_counters;
 mod check_detection;
+mod check_repeats;
 mod copy;
 mod detector;
 mod event;
 mod job;
 mod keywords;
 mod observer;
+mod renames;
 mod router;
 mod salt;
 mod statement;

@@ -5,8 +5,10 @@ use super::check_counters::CounterChecker;
 use super::check_detection::DetectionChecker;
 use super::detector::HotKey;
 use super::event::HotEvent;
+use super::renames::{CheckedTables, FollowedTable, SchemaEffect};
 use super::statement::key_column;
 use super::{HotSpec, Mode};
+use crate::Message;
 use crate::invariants::Tables;
 use crate::parts::shape::literal;
 use crate::parts::{Observation, Observer, Verdict};
@@ -16,20 +18,23 @@ use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
-use shardlab_base::{Duration, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_runtime::lab::hooks::Transmission;
+use shardlab_sim::Fault;
 use shardlab_sql::shard::Change;
+use shardlab_sql::txn::TxnId;
 use shardlab_sql::{Dialect, Value};
 
-const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was renamed or dropped");
+const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was dropped");
 
 #[derive(Clone, Debug)]
 pub(super) struct HotObserver {
     spec: Rc<HotSpec>,
-    side_table: String,
-    catalog: Rc<Catalog>,
-    /// Whether a table or a checked column has been renamed or dropped since the switch began.
+    checked: CheckedTables,
+    /// The node that runs the detector.
+    detector: Option<NodeId>,
+    /// Whether a table or a checked column has been dropped since the switch began.
     has_lost_tables: bool,
     stats: Stats,
     detection: DetectionChecker,
@@ -48,18 +53,18 @@ struct Stats {
     merged: u64,
 }
 
-fn table_pair<'c>(catalog: &'c Catalog, base: &str, side: &str) -> Option<[&'c Table; 2]> {
-    Some([&**catalog.tables.get(base)?, &**catalog.tables.get(side)?])
-}
-
 impl HotObserver {
     pub(super) fn new(spec: Rc<HotSpec>) -> Self {
-        let (catalog, stats, detection, counters, copies) = Default::default();
-        let side_table = spec.mode.side_table(&spec.table).unwrap_or_default();
+        let (stats, detection, counters, copies) = Default::default();
+        let checked = CheckedTables {
+            base: FollowedTable::new(&spec.table),
+            side: FollowedTable::new(&spec.mode.side_table(&spec.table).unwrap_or_default()),
+            key_column: String::new(),
+        };
         Self {
             spec,
-            side_table,
-            catalog,
+            checked,
+            detector: None,
             has_lost_tables: false,
             stats,
             detection,
@@ -72,6 +77,7 @@ impl HotObserver {
         let stats = &mut self.stats;
         match event {
             HotEvent::Counted { shard, key } => {
+                self.detector = Some(meta.node);
                 self.detection.count(*shard, key.to_text(Dialect::Postgres));
             }
             HotEvent::Uncounted => self.detection.uncounted += 1,
@@ -87,12 +93,7 @@ impl HotObserver {
                 stats.longest_switch = stats.longest_switch.max(start.map(|it| meta.at.since(it)));
             }
             HotEvent::Requested(id, request) => {
-                self.counters.first_version.get_or_insert(self.catalog.version);
-                self.counters.on_request(
-                    (meta.node, *id),
-                    request,
-                    stats.keys.contains_key(&request.key),
-                );
+                self.counters.on_request(meta, *id, request, stats.keys.contains_key(&request.key));
             }
             HotEvent::Answered(id, answer) => {
                 self.counters.on_answer(meta, *id, *answer, stats.redirected > 0);
@@ -102,47 +103,45 @@ impl HotObserver {
         }
     }
 
-    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        if !self.catalog.tables.contains_key(&self.side_table)
-            && let Some(table) = catalog.tables.get(&*self.spec.table)
+    fn follow_schema(&mut self, tables: Tables<'_>) {
+        let CheckedTables { base, side, key_column: key } = &mut self.checked;
+        let had_both_tables = base.table.is_some() && side.table.is_some();
+        let had_side_table = side.table.is_some();
+        let effect = base.follow_columns(tables).max(side.follow_columns(tables));
+        if !had_side_table
+            && let Some(table) =
+                base.table.as_ref().filter(|table| !table.sharding.columns.is_empty())
         {
-            self.counters.key_column.clone_from(&key_column(table).name);
-            self.copies.key_column.clone_from(&key_column(table).name);
+            key.clone_from(&key_column(table).name);
         }
-        // The checkers know the tables and columns by name, and cannot follow them to other names.
-        if let Some(before) = table_pair(&self.catalog, &self.spec.table, &self.side_table) {
-            let after = table_pair(catalog, &self.spec.table, &self.side_table);
-            self.has_lost_tables |= after.is_none_or(|after| !self.can_follow(before, after));
+        if effect != SchemaEffect::Kept {
+            self.counters.on_rewrite();
         }
-        self.catalog = Rc::clone(catalog);
+        let has_key = base.position(key).is_some() && side.position(key).is_some();
+        let has_columns = has_key && self.counters.has_column(&self.checked);
+        self.has_lost_tables |=
+            had_both_tables && (effect == SchemaEffect::Dropped || !has_columns);
     }
 
-    /// Whether the base and side tables are still the same, with the columns that are checked.
-    fn can_follow(&self, before: [&Table; 2], after: [&Table; 2]) -> bool {
-        let counter = before[1].columns.last().filter(|_| self.spec.mode == Mode::Salt);
-        let key = self.counters.key_column.as_str();
-        let columns = [key, counter.map_or(key, |column| column.name.as_str())];
-        before.into_iter().zip(after).all(|(old, new)| {
-            old.created_at == new.created_at
-                && columns.iter().all(|name| new.column_position(name).is_some())
-        })
+    fn can_compare_copies(&self) -> bool {
+        let CheckedTables { base, side, .. } = &self.checked;
+        self.spec.mode == Mode::Copy && base.table.is_some() && side.table.is_some()
     }
 
-    fn on_commit(&mut self, shard: usize, changes: &[Rc<Change>], seq: u32) {
-        let names @ [base, side] = [&*self.spec.table, &*self.side_table];
-        if self.spec.mode == Mode::Salt {
-            for change in changes.iter().filter(|it| names.contains(&&*it.table)) {
-                if let Some(table) = self
-                    .catalog
-                    .tables
-                    .get(&*change.table)
-                    .filter(|it| shard == 0 || !it.is_reference())
+    fn on_commit(&mut self, shard: usize, txn: TxnId, changes: &[Rc<Change>], seq: u32) {
+        if self.can_compare_copies() {
+            self.copies.on_commit(&self.checked, shard, changes, seq);
+        } else if self.spec.mode == Mode::Salt {
+            let CheckedTables { base, side, key_column } = &self.checked;
+            for followed in [base, side] {
+                let is_replica =
+                    followed.table.as_ref().is_some_and(|table| shard > 0 && table.is_reference());
+                for change in
+                    changes.iter().filter(|change| !is_replica && followed.is_target_of(change))
                 {
-                    self.counters.on_change(table, change);
+                    self.counters.on_change(followed, key_column, change, txn, seq);
                 }
             }
-        } else if let Some(pair) = table_pair(&self.catalog, base, side) {
-            self.copies.on_commit(pair, changes, seq);
         }
     }
 
@@ -161,20 +160,26 @@ impl Observer for HotObserver {
             Observation::Own(payload) if let Some(event) = payload.get() => {
                 self.on_event(meta, event);
             }
-            Observation::Catalog(catalog) => self.on_catalog(catalog),
-            Observation::Committed { shard, changes, .. } => {
-                self.on_commit(shard, changes, meta.seq);
+            Observation::Committed { shard, txn, changes, .. } => {
+                self.on_commit(shard, txn, changes, meta.seq);
+            }
+            Observation::Fault(Fault::Crashed) if self.detector == Some(meta.node) => {
+                self.detection.discard_window();
             }
             _ => {}
         }
     }
 
+    fn on_sent(&mut self, message: &Message, transmission: Transmission) {
+        if self.spec.mode == Mode::Salt {
+            self.counters.repeats.on_sent(message, transmission);
+        }
+    }
+
     fn reload_rows(&mut self, tables: Tables<'_>) {
-        if self.spec.mode == Mode::Copy
-            && !self.has_lost_tables
-            && let Some(pair) = table_pair(tables.catalog(), &self.spec.table, &self.side_table)
-        {
-            self.copies.on_schema_change(pair, tables);
+        self.follow_schema(tables);
+        if self.can_compare_copies() && !self.has_lost_tables {
+            self.copies.on_schema_change(&self.checked, tables);
         }
     }
 
@@ -198,19 +203,15 @@ impl Observer for HotObserver {
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
-        let names @ [base, side] = [&*self.spec.table, &*self.side_table];
+        let earlier = self.counters.repeats.violation.as_ref().or(self.copies.violation.as_ref());
         Some(match (keyword, self.spec.mode) {
             ("accurate-detection", _) if self.spec.keys.is_empty() => self.detection.verdict(),
-            ("exact-counters", Mode::Salt) if self.has_lost_tables => LOST_TABLES,
-            ("exact-counters", Mode::Salt) => {
-                self.counters.verdict(names, tables, self.stats.redirected)
-            }
-            ("identical-copies", Mode::Copy) => {
-                let pair =
-                    table_pair(tables.catalog(), base, side).filter(|_| !self.has_lost_tables);
-                let verdict = self.copies.verdict(pair, tables);
-                if self.has_lost_tables { verdict.max(LOST_TABLES) } else { verdict }
-            }
+            ("exact-counters", Mode::Salt) | ("identical-copies", Mode::Copy) => match earlier {
+                Some(violation) => violation.clone(),
+                None if self.has_lost_tables => LOST_TABLES,
+                None if self.spec.mode == Mode::Copy => self.copies.verdict(&self.checked, tables),
+                None => self.counters.verdict(&self.checked, tables, self.stats.redirected),
+            },
             _ => return None,
         })
     }

@@ -5,6 +5,7 @@
 use super::detector::{Detector, HotKey};
 use super::event::{CounterRequest, Handshake, HotEvent};
 use super::job::Job;
+use super::renames::FollowedTable;
 use super::statement::{Access, Route, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
@@ -27,6 +28,8 @@ pub(super) const WINDOW_TIMER: u64 = 1;
 pub(super) struct Router {
     pub spec: Rc<HotSpec>,
     pub catalog: Option<Rc<Catalog>>,
+    pub base: FollowedTable,
+    pub side: FollowedTable,
     pub tables: Option<TablePair>,
     pub counter: Option<String>,
     pub detector: Detector,
@@ -83,6 +86,8 @@ impl Router {
         }
         let (catalog, tables, detector, hot, keys, jobs, held) = Default::default();
         let mut router = Self {
+            base: FollowedTable::new(&spec.table),
+            side: FollowedTable::new(&spec.mode.side_table(&spec.table).unwrap_or_default()),
             counter: spec.counter.clone(),
             unready: cx.config.application_nodes().skip(1).collect(),
             in_doubt_until: cx.now(),
@@ -172,7 +177,7 @@ impl Router {
         // The checker cannot judge statements that may roll back or read an old snapshot.
         let reads_are_current = cx.config.spec.max_staleness.is_none();
         let traced = counter
-            .and_then(|counter| CounterRequest::of(access, counter))
+            .and_then(|counter| CounterRequest::of(access, counter, &call))
             .filter(|request| !call.in_block && (request.increment.is_some() || reads_are_current));
         let is_transaction = steps.len() > 1 && !call.in_block;
         let (key, uses_counter) = (access.key.clone(), counter.is_some());
@@ -311,12 +316,14 @@ impl Router {
 impl Part for Router {
     fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
         if self.catalog.as_ref().is_none_or(|known| known.version < catalog.version) {
-            (self.tables, self.catalog) = (self.find_tables(catalog), Some(Rc::clone(catalog)));
+            self.base.follow_table(catalog);
+            self.side.follow_table(catalog);
+            (self.tables, self.catalog) = (self.find_tables(), Some(Rc::clone(catalog)));
         }
     }
 
     fn intercepted_table(&self) -> Option<&str> {
-        (self.spec.mode != Mode::Detect).then_some(&*self.spec.table)
+        (self.spec.mode != Mode::Detect).then_some(self.base.name())
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
@@ -326,7 +333,7 @@ impl Part for Router {
         }
         let (sql, catalog) = (call.sql.clone(), self.catalog.clone());
         let table =
-            self.tables.as_ref().map(|it| Rc::clone(&it.base)).or_else(|| self.base_table());
+            self.tables.as_ref().map(|it| Rc::clone(&it.base)).or_else(|| self.base.table.clone());
         let Some((table, catalog)) = table.zip(catalog) else { return Some(call) };
         let Some(access) = Access::of(&sql, &table, &catalog) else {
             if self.spec.mode == Mode::Detect

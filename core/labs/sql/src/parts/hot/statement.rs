@@ -1,6 +1,7 @@
 //! Classifies a statement by how it can affect the hot keys of one table.
 
 use crate::parts::Sql;
+use crate::parts::keyed::normalize;
 use crate::parts::shape::{Operation, Shape, identifier, literal};
 use crate::parts::usage::Usage;
 use alloc::format;
@@ -123,6 +124,11 @@ pub(super) fn to_key(value: &Value, table: &Table) -> Option<Value> {
 pub(crate) fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
     match shape.equalities.get(&key_column(table).name)? {
         text @ Value::Text(_) => to_key(text, table),
+        // `1` and `1.0` select the same row, so they must be counted as one key.
+        number @ Value::Numeric(_) => {
+            let key = to_key(&normalize(number.clone()), table).filter(|key| key == number);
+            Some(key.unwrap_or_else(|| number.clone()))
+        }
         value => Some(value.clone()),
     }
 }

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::Time;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::catalog::Table;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -23,14 +23,10 @@ pub(super) enum Phase {
 }
 
 impl Router {
-    pub(super) fn base_table(&self) -> Option<Rc<Table>> {
-        self.catalog.as_ref()?.tables.get(&*self.spec.table).cloned()
-    }
-
-    pub(super) fn find_tables(&self, catalog: &Catalog) -> Option<TablePair> {
-        let side = catalog.tables.get(&self.spec.mode.side_table(&self.spec.table)?)?;
+    pub(super) fn find_tables(&self) -> Option<TablePair> {
+        let side = self.side.table.as_ref()?;
         // A new shard key must not change how the existing side rows are matched.
-        let mut base = Rc::clone(catalog.tables.get(&*self.spec.table)?);
+        let mut base = self.base.table.clone()?;
         let key = side.indexes.iter().find(|it| it.primary)?.columns.first()?;
         Rc::make_mut(&mut base).sharding.columns =
             vec![base.column_position(&side.columns[*key].name)?];
@@ -70,11 +66,11 @@ impl Router {
 
     /// Takes the next step towards switching the hot keys.
     pub(super) fn advance(&mut self, cx: &mut PartContext<'_, '_>) {
-        let Some(base) = self.base_table().filter(|_| cx.is_client()) else { return };
+        let Some(base) = self.base.table.clone().filter(|_| cx.is_client()) else { return };
         if let Some(obstacle) = self.spec.mode.obstacle(&base, self.counter.as_deref()) {
             return self.report(&obstacle, cx);
         }
-        let Some(side) = self.spec.mode.side_table(&base.name) else { return };
+        let Some(side) = self.spec.mode.side_table(&self.spec.table) else { return };
         self.choose_keys(&base, cx);
         match self.tables.clone() {
             _ if self.is_busy() => {}

@@ -1,4 +1,7 @@
 //! Checks the age of each row that the shards delete on behalf of row expiry.
+//!
+//! The age is that of the deleted version at the time of the commit. A row that was refreshed after
+//! the worker had selected it therefore counts as young.
 
 use super::age_of;
 use super::expiry::ExpirySpec;
@@ -17,6 +20,8 @@ use shardlab_sql::txn::TxnId;
 #[derive(Clone, Debug)]
 pub(super) struct ExpiryObserver {
     spec: Rc<ExpirySpec>,
+    /// The table that stores the rows, which differs if the part names one of its partitions.
+    table: Rc<str>,
     column: Option<usize>,
     deleted: u64,
     max_age: Duration,
@@ -25,7 +30,8 @@ pub(super) struct ExpiryObserver {
 
 impl ExpiryObserver {
     pub(super) fn new(spec: Rc<ExpirySpec>) -> Self {
-        Self { spec, column: None, deleted: 0, max_age: Duration::ZERO, violation: None }
+        let table = Rc::clone(&spec.table);
+        Self { spec, table, column: None, deleted: 0, max_age: Duration::ZERO, violation: None }
     }
 
     fn lag(&self) -> Option<Number> {
@@ -36,14 +42,18 @@ impl ExpiryObserver {
 impl Observer for ExpiryObserver {
     fn observe(&mut self, _: EventMeta, observation: Observation<'_>) {
         if let Observation::Catalog(catalog) = observation {
-            let table = catalog.tables.get(&*self.spec.table);
-            self.column = table.and_then(|it| it.column_position(&self.spec.column));
+            let table = catalog.table(&self.spec.table);
+            self.column = table.as_ref().and_then(|table| table.column_position(&self.spec.column));
+            if let Some(table) = table {
+                self.table = table.name.as_str().into();
+            }
         }
     }
 
     fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
-        let deletions =
-            changes.iter().filter(|it| it.table == self.spec.table && it.after == RowWrite::Delete);
+        let deletions = changes
+            .iter()
+            .filter(|change| change.table == self.table && change.after == RowWrite::Delete);
         for time in deletions.filter_map(|it| it.before.as_ref()?.get(self.column?)) {
             let age = age_of(time, meta.at);
             self.deleted += 1;

@@ -10,7 +10,6 @@ mod sizes;
 
 pub(super) use expiry::KIND as EXPIRY;
 pub(super) use retention::KIND as RETENTION;
-pub(super) use sizes::PartitionSizes;
 
 use super::PartContext;
 use super::shape::literal;

@@ -1,7 +1,11 @@
 //! Measures the tiers of a table, and checks the age of the rows in each dropped partition.
+//!
+//! Dropping partitions is a schema change that advances the start of the table's time range. When a
+//! part commits one, the newest row of each partition that it passes must be `drop-after` old.
 
+use super::age_of;
 use super::retention::RetentionSpec;
-use super::{PartitionSizes, age_of};
+use super::sizes::PartitionSizes;
 use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::{Observation, Observer, PartId, Verdict};
@@ -15,9 +19,8 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::message::ShardingEvent;
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::ShardRequest;
-use shardlab_sql::time_partitions::TimePartitions;
 use shardlab_sql::txn::Timestamp;
 
 #[derive(Clone, Debug)]
@@ -28,11 +31,6 @@ pub(super) struct RetentionObserver {
     /// The latest schema change that a part has staged. Users may drop partitions at any age.
     own_version: Timestamp,
     violation: Option<Verdict>,
-}
-
-fn partitioned<'c>(catalog: &'c Catalog, name: &str) -> Option<(&'c Table, TimePartitions)> {
-    let table = catalog.tables.get(name)?;
-    Some((table, table.time_partitions?))
 }
 
 impl RetentionObserver {
@@ -48,11 +46,12 @@ impl RetentionObserver {
 
     fn check_drop(&mut self, meta: EventMeta, catalog: &Catalog) {
         let name = &self.spec.table;
-        let versions = partitioned(&self.sizes.catalog, name).zip(partitioned(catalog, name));
-        let Some(((_, old), (table, new))) = versions else { return };
-        for size in self.sizes.range(table, old.start, new.start) {
+        let old = self.sizes.table.as_ref().and_then(|table| table.time_partitions);
+        let new = catalog.tables.get(&**name).and_then(|table| table.time_partitions);
+        let Some((old, new)) = old.zip(new) else { return };
+        for size in self.sizes.range(old.start, new.start) {
             self.dropped_rows += size.rows.unsigned_abs();
-            let age = size.newest.as_ref().map(|it| age_of(it, meta.at));
+            let age = size.newest().map(|time| age_of(time, meta.at));
             if let Some(age) = age.filter(|age| Some(*age) < self.spec.drop_after) {
                 let text = format!("a row of {name} was only {} old", Number::time(age.0).format());
                 self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
@@ -62,17 +61,18 @@ impl RetentionObserver {
 
     /// The hot and the cold bytes.
     fn tiers(&self) -> Option<(u64, u64)> {
-        let (table, it) = partitioned(&self.sizes.catalog, &self.spec.table)?;
+        let partitions = self.sizes.table.as_ref()?.time_partitions?;
         let bytes = |from, to| {
-            self.sizes.range(table, from, to).map(|it| it.bytes.max(0).unsigned_abs()).sum::<u64>()
+            self.sizes.range(from, to).map(|size| size.bytes.max(0).unsigned_abs()).sum::<u64>()
         };
-        Some((bytes(it.cold_before, it.end), bytes(it.start, it.cold_before)))
+        let cold_before = partitions.cold_before;
+        Some((bytes(cold_before, partitions.end), bytes(partitions.start, cold_before)))
     }
 }
 
 impl Observer for RetentionObserver {
-    fn inherit_partitions(&mut self, sizes: &PartitionSizes) {
-        self.sizes = sizes.clone();
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        self.sizes = PartitionSizes::load(&self.spec.table, tables);
     }
 
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
@@ -90,9 +90,11 @@ impl Observer for RetentionObserver {
                     self.own_version = self.own_version.max(version);
                 }
             }
+            Observation::Committed { shard, changes, .. } => {
+                changes.iter().for_each(|change| self.sizes.on_change(shard, change));
+            }
             _ => {}
         }
-        self.sizes.observe(observation);
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {

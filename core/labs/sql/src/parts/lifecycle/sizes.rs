@@ -1,64 +1,71 @@
-//! The sizes of all time partitions, derived from the committed changes.
+//! The contents of a table's time partitions, derived from the committed rows.
+//!
+//! A schema change can rewrite or remove rows without a row event, so the rows are counted anew
+//! after each. In between, the counts follow the commits.
 
-use crate::parts::Observation;
+use crate::invariants::Tables;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::txn::Timestamp;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::shard::Change;
 use shardlab_sql::value::Row;
 
+/// The rows of one time partition, over all shards.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionSize {
     /// Signed, because a row that changes shards is reported by both in either order.
     pub(super) rows: i64,
     pub(super) bytes: i64,
-    /// The latest time value ever written.
-    pub(super) newest: Option<Value>,
+    rows_by_time: BTreeMap<Value, i64>,
 }
 
+impl PartitionSize {
+    /// The latest time of a row that is still in the partition.
+    pub(super) fn newest(&self) -> Option<&Value> {
+        self.rows_by_time.iter().rfind(|(_, rows)| **rows > 0).map(|(time, _)| time)
+    }
+}
+
+/// The time partitions of one table.
 #[derive(Clone, Debug, Default)]
-pub struct PartitionSizes {
-    pub(super) catalog: Rc<Catalog>,
-    /// By the table's creation timestamp and the partition's start. Includes dropped partitions.
-    sizes: Rc<BTreeMap<(Timestamp, i64), PartitionSize>>,
+pub(super) struct PartitionSizes {
+    pub(super) table: Option<Rc<Table>>,
+    /// By the partition's start. Checkpoints share the partitions that no longer change.
+    sizes: BTreeMap<i64, Rc<PartitionSize>>,
 }
 
 impl PartitionSizes {
-    pub(crate) fn observe(&mut self, observation: Observation<'_>) {
-        match observation {
-            Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),
-            Observation::Committed { changes, .. } => {
-                for change in changes {
-                    self.add(&change.table, change.before.as_ref(), -1);
-                    self.add(&change.table, change.after.row(), 1);
-                }
-            }
-            _ => {}
+    pub(super) fn load(name: &str, tables: Tables<'_>) -> Self {
+        let table = tables.catalog().tables.get(name).cloned();
+        let mut sizes = Self { table, sizes: BTreeMap::new() };
+        tables.rows(name).for_each(|(_, row)| sizes.add(Some(row), 1));
+        sizes
+    }
+
+    /// Every shard reports a change to a reference table, but only the first one counts.
+    pub(super) fn on_change(&mut self, shard: usize, change: &Change) {
+        let Some(table) = &self.table else { return };
+        if *change.table == *table.name && (shard == 0 || !table.is_reference()) {
+            self.add(change.before.as_ref(), -1);
+            self.add(change.after.row(), 1);
         }
     }
 
-    fn add(&mut self, table: &str, row: Option<&Row>, sign: i64) {
-        if let Some((_, values)) = row.and_then(|it| it.split_last())
-            && let Some(table) = self.catalog.tables.get(table)
-            && let Some(partitions) = table.time_partitions
+    fn add(&mut self, row: Option<&Row>, sign: i64) {
+        if let Some((_, values)) = row.and_then(|row| row.split_last())
+            && let Some(partitions) = self.table.as_ref().and_then(|table| table.time_partitions)
             && let Some(start) = partitions.partition_of(values)
         {
-            let size = Rc::make_mut(&mut self.sizes).entry((table.created_at, start)).or_default();
+            let size = Rc::make_mut(self.sizes.entry(start).or_default());
             size.rows += sign;
             size.bytes += sign * values.iter().map(Value::size_bytes).sum::<u64>() as i64;
-            size.newest = size.newest.take().max(values.get(partitions.column).cloned());
+            *size.rows_by_time.entry(values[partitions.column].clone()).or_default() += sign;
         }
     }
 
     /// The non-empty partitions that start in `from..to`.
-    pub(super) fn range(
-        &self,
-        table: &Table,
-        from: i64,
-        to: i64,
-    ) -> impl Iterator<Item = &PartitionSize> {
-        let range = (table.created_at, from)..(table.created_at, to.max(from));
-        self.sizes.range(range).map(|(_, size)| size).filter(|size| size.rows > 0)
+    pub(super) fn range(&self, from: i64, to: i64) -> impl Iterator<Item = &PartitionSize> {
+        self.sizes.range(from..to.max(from)).map(|(_, size)| &**size).filter(|size| size.rows > 0)
     }
 }

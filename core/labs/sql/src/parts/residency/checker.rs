@@ -1,12 +1,16 @@
 //! Learns the personal values from the table's rows, and recognises them wherever they reappear.
 //!
+//! A value often travels before any row has it, as a literal of an UPDATE or as a column default.
+//! `sightings` therefore remembers where each text has been, and judges it once its home is known.
+//!
 //! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
 //! count or a key. A rule that names a column of another type is therefore untested, and never holds.
 
 use super::Rule;
 use super::contents::{visit_disk, visit_message};
+use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
-use crate::geography::{Geography, RegionId};
+use crate::geography::Geography;
 use crate::invariants::Tables;
 use crate::parts::{Observation, Observer, Verdict};
 use crate::{Message, Process};
@@ -24,12 +28,6 @@ use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::value::Type;
 use shardlab_sql::{Dialect, Value};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Medium {
-    Message,
-    Disk,
-}
 
 /// The table with the personal data, and the positions of the rule's columns in it.
 #[derive(Clone, Debug)]
@@ -79,21 +77,10 @@ pub(super) struct Checker {
     /// The personal values of rows that name no region.
     homeless: Rc<BTreeSet<Rc<str>>>,
     unreadable_statements: u64,
-    /// A value may be in the home of any row that has had it.
-    homes: Rc<BTreeMap<Rc<str>, BTreeSet<RegionId>>>,
+    sightings: Sightings,
     /// The last entry seen of each log.
     scanned: BTreeMap<(NodeId, GroupId), EntryId>,
-    leaked: Rc<BTreeSet<Rc<str>>>,
-    stored_abroad: Rc<BTreeSet<Rc<str>>>,
-    first_leak: Option<(String, u32)>,
     last_seq: u32,
-}
-
-/// Avoids copying a set that checkpoints share.
-fn insert(set: &mut Rc<BTreeSet<Rc<str>>>, value: &Rc<str>) {
-    if !set.contains(value) {
-        Rc::make_mut(set).insert(Rc::clone(value));
-    }
 }
 
 impl Checker {
@@ -124,15 +111,13 @@ impl Checker {
         let Some(source) = self.source.as_ref().filter(is_source) else { return };
         let home_name = row.get(source.home).map(|home| home.to_text(Dialect::Postgres));
         let home = home_name.and_then(|name| self.geography.find(&name));
+        let row_id = row.get(source.table.columns.len());
         for value in source.personal.iter().filter_map(|position| row.get(*position)) {
             match (value, home) {
                 (Value::Text(text), _) if text.is_empty() => {}
-                (Value::Text(text), None) => insert(&mut self.homeless, text),
-                (Value::Text(text), Some(home))
-                    if self.homes.get(text).is_none_or(|homes| !homes.contains(&home)) =>
-                {
-                    let homes = Rc::make_mut(&mut self.homes);
-                    homes.entry(Rc::clone(text)).or_default().insert(home);
+                (Value::Text(text), Some(home)) => self.sightings.add_home(text, home, row_id),
+                (Value::Text(text), None) if !self.homeless.contains(text) => {
+                    Rc::make_mut(&mut self.homeless).insert(Rc::clone(text));
                 }
                 _ => {}
             }
@@ -143,33 +128,22 @@ impl Checker {
         self.learn(table, values);
         let region = self.geography.region_of(node);
         // Without a region, `clients` stands for users everywhere.
-        if region.is_none() && self.nodes.get(node).is_none_or(|it| it.role == Role::Client) {
+        if region.is_none() && self.nodes.get(node).is_none_or(|info| info.role == Role::Client) {
             return;
         }
+        let seq = self.last_seq;
+        let sighting = Sighting { seq, node, region, medium, table: table.map(Rc::from) };
         for value in values {
-            visit_value(value, &mut |text| {
-                if let Some((personal, homes)) = self.homes.get_key_value(text)
-                    && region.is_none_or(|region| !homes.contains(&region))
-                {
-                    self.record_leak(&Rc::clone(personal), node, medium, table);
-                }
-            });
+            visit_value(value, &mut |text| self.sightings.record(text, &sighting));
         }
     }
 
-    fn record_leak(&mut self, value: &Rc<str>, node: NodeId, medium: Medium, table: Option<&str>) {
-        insert(&mut self.leaked, value);
-        if medium == Medium::Disk {
-            insert(&mut self.stored_abroad, value);
-        }
-        if self.first_leak.is_none() {
-            let region =
-                self.geography.region_of(node).map_or("no region", |it| &self.geography.names[it]);
-            let place = if medium == Medium::Disk { "on the disk" } else { "in a message" };
-            let source = table.map(|name| format!(", in a row of {name}")).unwrap_or_default();
-            let text = format!("'{value}' {place} of {} ({region}){source}", self.nodes.name(node));
-            self.first_leak = Some((text, self.last_seq));
-        }
+    fn describe_leak(&self, value: &str, leak: &Sighting) -> String {
+        let region = leak.region.map_or("no region", |region| &self.geography.names[region]);
+        let place = if leak.medium == Medium::Disk { "on the disk" } else { "in a message" };
+        let source =
+            leak.table.as_ref().map(|name| format!(", in a row of {name}")).unwrap_or_default();
+        format!("'{value}' {place} of {} ({region}){source}", self.nodes.name(leak.node))
     }
 
     fn untested_reason(&self) -> Option<&'static str> {
@@ -177,9 +151,9 @@ impl Checker {
             "a personal column is not text, and only text can be recognized in other places"
         } else if self.has_lost_column {
             "one of the columns was dropped"
-        } else if self.homes.is_empty() && self.source.is_none() {
+        } else if self.sightings.personal_count() == 0 && self.source.is_none() {
             "the table or one of the columns does not exist"
-        } else if self.homes.is_empty() {
+        } else if self.sightings.personal_count() == 0 {
             "no row has personal text and names a region"
         } else if self.geography.names.len() < 2 {
             "the cluster has no other region"
@@ -207,11 +181,23 @@ impl Observer for Checker {
 
     fn on_sent(&mut self, message: &Message, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
+        let is_request = matches!(message, Message::Statement(_) | Message::Shard(..));
+        let medium = if is_request { Medium::Request } else { Medium::OtherMessage };
         let is_readable = visit_message(message, &mut |table, values| {
-            self.check(to, Medium::Message, table, values);
-            self.check(sent.node, Medium::Message, table, values);
+            self.check(to, medium, table, values);
+            self.check(sent.node, medium, table, values);
         });
         self.unreadable_statements += u64::from(!is_readable);
+    }
+
+    /// ADD COLUMN and ALTER COLUMN can give a row a personal value without a row event.
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        // At deployment the regions are not known yet, and `inspect` learns from the disks instead.
+        let Some(source) = self.source.as_ref().filter(|_| !self.scanned.is_empty()) else {
+            return;
+        };
+        let table = Rc::clone(&source.table);
+        tables.rows(&table.name).for_each(|(_, row)| self.learn(Some(table.name.as_str()), row));
     }
 
     fn inspect(&mut self, cluster: &ClusterView<'_, Process>, geography: &Rc<Geography>) {
@@ -237,13 +223,13 @@ impl Observer for Checker {
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
-        let values = match keyword {
-            "residency-violations" => &self.leaked,
-            "stored-abroad" => &self.stored_abroad,
+        let count = match keyword {
+            "residency-violations" => self.sightings.leaked_count(),
+            "stored-abroad" => self.sightings.stored_abroad_count(),
             _ => return None,
         };
-        let is_known = self.untested_reason().is_none() || !self.leaked.is_empty();
-        is_known.then(|| Number::count(values.len() as u64))
+        let is_known = self.untested_reason().is_none() || self.sightings.leaked_count() > 0;
+        is_known.then(|| Number::count(count as u64))
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
@@ -251,16 +237,17 @@ impl Observer for Checker {
             return None;
         }
         let values = |count: usize| pluralize(count, "personal value");
-        Some(match (&self.first_leak, self.untested_reason()) {
-            (Some((text, seq)), _) => Verdict::Violated(
-                format!("{} leaked; first: {text}", values(self.leaked.len())),
-                Some(*seq),
-            ),
+        let sightings = &self.sightings;
+        Some(match (sightings.first_leak(), self.untested_reason()) {
+            (Some(leak), _) => {
+                let first = self.describe_leak(leak.value, leak.sighting);
+                let text = format!("{} leaked; first: {first}", values(sightings.leaked_count()));
+                Verdict::Violated(text, Some(leak.sighting.seq))
+            }
             (None, Some(reason)) => Verdict::Untested(reason),
             (None, None) => {
-                let mut checked = format!("{} stayed at home", values(self.homes.len()));
-                let homeless =
-                    self.homeless.iter().filter(|value| !self.homes.contains_key(*value));
+                let mut checked = format!("{} stayed at home", values(sightings.personal_count()));
+                let homeless = self.homeless.iter().filter(|value| !sightings.is_personal(value));
                 if let count @ 1.. = homeless.count() {
                     checked += &format!("; {} without a region unchecked", values(count));
                 }
@@ -270,18 +257,23 @@ impl Observer for Checker {
     }
 
     fn status(&self, _: Time) -> Vec<(&'static str, String)> {
-        if let Some(reason) = self.untested_reason().filter(|_| self.leaked.is_empty()) {
+        if let Some(reason) = self.untested_reason().filter(|_| self.sightings.leaked_count() == 0)
+        {
             return vec![("Waiting", reason.into())];
         }
         let counts = [
-            ("Personal values", self.homes.len()),
-            ("Seen abroad", self.leaked.len()),
-            ("Stored abroad", self.stored_abroad.len()),
+            ("Personal values", self.sightings.personal_count()),
+            ("Seen abroad", self.sightings.leaked_count()),
+            ("Stored abroad", self.sightings.stored_abroad_count()),
         ];
         let counts = counts.map(|(label, count)| (label, Number::count(count as u64).format()));
+        let first_leak = self.sightings.first_leak();
         counts
             .into_iter()
-            .chain(self.first_leak.iter().map(|(it, _)| ("First leak", it.clone())))
+            .chain(
+                first_leak
+                    .map(|leak| ("First leak", self.describe_leak(leak.value, leak.sighting))),
+            )
             .collect()
     }
 }

@@ -4,6 +4,7 @@
 
 mod checker;
 mod contents;
+mod sightings;
 mod texts;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};

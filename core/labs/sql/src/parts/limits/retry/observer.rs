@@ -6,7 +6,7 @@ use crate::parts::{Observation, Observer, Payload, Verdict};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
 use shardlab_base::Time;
-use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_runtime::lab::EventMeta;
 
 #[derive(Debug)]
@@ -56,7 +56,8 @@ impl RetryObserver {
     }
 
     fn summary(&self) -> String {
-        format!("{} retries for {} statements", self.retries, self.statements)
+        let noun = if self.retries == 1 { "retry" } else { "retries" };
+        format!("{} {noun} for {}", self.retries, pluralize(self.statements, "statement"))
     }
 }
 

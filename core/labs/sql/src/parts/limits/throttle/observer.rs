@@ -1,73 +1,97 @@
-//! Counts the requests that shards answered in overlapping windows, without looking at any bucket.
+//! Checks the requests that shards answered against the limits, without looking at any bucket.
+//!
+//! A limit allows `rate * (length + burst)` requests in a period of any length. Instead of trying
+//! all periods, the checker passes through the requests once and keeps the period that is furthest
+//! ahead of the rate. That period begins anew whenever the rate has caught up with it.
+//!
+//! The requests of all gateways count together and in true time, so a gateway whose clock runs fast
+//! cannot hide the capacity that it hands out.
 
 use super::{INVARIANT, MIN_BURST, Throttle};
 use crate::invariants::Tables;
 use crate::parts::limits::{Access, LimitEvent, MILLION};
 use crate::parts::{Observation, Observer, Verdict};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
-use core::ops::Range;
+use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 
-/// A window opens each second. The first and the latest few are kept.
-const MAX_WINDOWS: usize = 6;
-
-#[derive(Clone, Debug)]
-struct Window {
-    start: Time,
-    served: BTreeMap<Access, u64>,
-    /// Reads and writes.
-    totals: [u64; 2],
+/// A request that a shard has answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Served {
+    sent_at: Time,
+    access: Access,
+    seq: u32,
 }
 
-impl Window {
-    /// Counts an access, and describes the limit that it exceeds, if any.
-    fn add(&mut self, access: Access, throttle: &Throttle, now: Time) -> Option<String> {
-        let (spec, elapsed) = (throttle.spec, now.since(self.start));
-        let allowed = |rate: u64, burst: Duration| {
-            rate.saturating_mul((elapsed + burst).0) / MILLION / throttle.gateways
-        };
-        let count = *self.served.entry(access).and_modify(|it| *it += 1).or_insert(1);
-        let total = &mut self.totals[usize::from(access.is_write)];
-        *total += 1;
-        let noun = if access.is_write { "writes" } else { "reads" };
-        // However low the rate, each shard can save up for one request.
-        if count > allowed(spec.hard_limit(access.is_write), MIN_BURST) + 1 {
-            return Some(format!("s{} served {count} {noun} in {elapsed}", access.shard));
+/// The number of requests that a limit admits.
+#[derive(Clone, Copy, Debug)]
+struct Allowance {
+    per_second: u64,
+    burst: Duration,
+    /// However low the rate, each bucket can save up for one request.
+    buckets: u64,
+}
+
+/// The period that ends with the latest request and is furthest ahead of a rate.
+#[derive(Clone, Copy, Debug, Default)]
+struct BusyPeriod {
+    start: Time,
+    requests: u64,
+}
+
+impl BusyPeriod {
+    /// Counts a request, and describes the period if it now exceeds the allowance.
+    fn add(&mut self, request: Served, allowance: Allowance) -> Option<String> {
+        let earned = |time: Duration| allowance.per_second.saturating_mul(time.0) / MILLION;
+        if self.requests <= earned(request.sent_at.since(self.start)) {
+            *self = Self { start: request.sent_at, requests: 0 };
         }
-        (*total > allowed(spec.provisioned?, spec.burst) + self.served.len() as u64)
-            .then(|| format!("the shards served {total} {noun} in {elapsed}"))
+        self.requests += 1;
+        let length = request.sent_at.since(self.start);
+        let noun = if request.access.is_write { "write" } else { "read" };
+        (self.requests > earned(length + allowance.burst) + allowance.buckets)
+            .then(|| format!("{} in {length}", pluralize(self.requests, noun)))
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ThrottleObserver {
     throttle: Option<Throttle>,
-    windows: BTreeMap<NodeId, Vec<Window>>,
-    served: u64,
+    /// In the order of the answers.
+    served: CowLog<Served>,
     throttled: BTreeMap<u16, u64>,
-    violation: Option<Verdict>,
 }
 
 impl ThrottleObserver {
-    fn on_served(&mut self, meta: EventMeta, access: Access, period: &Range<Time>) {
-        let Some(throttle) = &self.throttle else { return };
-        self.served += 1;
-        let windows = self.windows.entry(meta.node).or_default();
-        if windows.last().is_none_or(|it| period.start.since(it.start) >= MIN_BURST) {
-            windows.push(Window { start: period.start, served: BTreeMap::new(), totals: [0; 2] });
-        }
-        if windows.len() > MAX_WINDOWS {
-            windows.remove(1);
-        }
-        for window in windows.iter_mut().filter(|it| it.start <= period.start) {
-            if let Some(excess) = window.add(access, throttle, period.end) {
-                self.violation.get_or_insert(Verdict::Violated(excess, Some(meta.seq)));
-            }
-        }
+    fn violation(&self) -> Option<Verdict> {
+        let Throttle { spec, gateways, .. } = self.throttle?;
+        let mut requests = Vec::from_iter(self.served.iter_from(0).copied());
+        requests.sort_unstable();
+        let shards = BTreeSet::from_iter(requests.iter().map(|request| request.access.shard));
+        let provisioned = spec.provisioned.map(|per_second| Allowance {
+            per_second,
+            burst: spec.burst,
+            buckets: gateways * shards.len() as u64,
+        });
+        let mut by_shard = BTreeMap::<Access, BusyPeriod>::new();
+        let mut reads_and_writes = [BusyPeriod::default(); 2];
+        requests.into_iter().find_map(|request| {
+            let Served { access, seq, .. } = request;
+            let per_second = spec.hard_limit(access.is_write);
+            let hard_limit = Allowance { per_second, burst: MIN_BURST, buckets: gateways };
+            let text = match by_shard.entry(access).or_default().add(request, hard_limit) {
+                Some(excess) => format!("s{} served {excess}", access.shard),
+                None => {
+                    let total = &mut reads_and_writes[usize::from(access.is_write)];
+                    format!("the shards served {}", total.add(request, provisioned?)?)
+                }
+            };
+            Some(Verdict::Violated(text, Some(seq)))
+        })
     }
 }
 
@@ -77,8 +101,9 @@ impl Observer for ThrottleObserver {
         self.throttle = self.throttle.or(event.get().copied());
         match event.get() {
             Some(LimitEvent::Served { accesses, period }) => {
-                for access in accesses {
-                    self.on_served(meta, *access, period);
+                let sent_at = Time(meta.at.0.saturating_sub(period.end.since(period.start).0));
+                for &access in accesses {
+                    self.served.push(Served { sent_at, access, seq: meta.seq });
                 }
             }
             Some(LimitEvent::Throttled(shard)) => *self.throttled.entry(*shard).or_default() += 1,
@@ -95,12 +120,12 @@ impl Observer for ThrottleObserver {
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
-        (keyword == INVARIANT).then(|| match &self.violation {
-            Some(violation) => violation.clone(),
-            None if self.served == 0 => Verdict::Untested("no request passed the throttle"),
+        (keyword == INVARIANT).then(|| match self.violation() {
+            Some(violation) => violation,
+            None if self.served.is_empty() => Verdict::Untested("no request passed the throttle"),
             None => Verdict::Holds(format!(
                 "{} within the limits",
-                pluralize(self.served, "shard request")
+                pluralize(self.served.len(), "shard request")
             )),
         })
     }
@@ -108,7 +133,7 @@ impl Observer for ThrottleObserver {
     fn status(&self, _: Time) -> Vec<(&'static str, String)> {
         let worst = self.throttled.iter().max_by_key(|(_, count)| **count);
         vec![
-            ("Served", self.served.to_string()),
+            ("Served", self.served.len().to_string()),
             ("Throttled", self.throttled.values().sum::<u64>().to_string()),
             ("Most throttled", worst.map_or("none".into(), |(shard, _)| format!("s{shard}"))),
         ]

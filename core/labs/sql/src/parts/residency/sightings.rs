@@ -1,0 +1,133 @@
+//! Remembers where each text has been seen, and which of those places were abroad.
+//!
+//! A text becomes personal when a row has it, which may be long after it was first sent. Its earlier
+//! sightings are judged at that moment, and later ones as they happen.
+//!
+//! Two people can share a value, and it may then be in the home of either. If an American is also
+//! called Kim, the INSERT of her row looks like a leak of the European Kim until that row exists. A
+//! new row therefore excuses the literals that were seen in its region. It excuses no query result
+//! and no stored row, and a row that merely moves excuses nothing.
+
+use crate::geography::RegionId;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_sql::Value;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Medium {
+    /// A statement, or a request to a shard.
+    Request,
+    OtherMessage,
+    Disk,
+}
+
+/// One appearance of a text on a node.
+#[derive(Clone, Debug)]
+pub(super) struct Sighting {
+    pub seq: u32,
+    pub node: NodeId,
+    pub region: Option<RegionId>,
+    pub medium: Medium,
+    /// The table or index, if the text was in one of its rows.
+    pub table: Option<Rc<str>>,
+}
+
+impl Sighting {
+    /// Whether the text may have been on its way into a row.
+    fn is_literal(&self) -> bool {
+        self.table.is_none() && self.medium != Medium::OtherMessage
+    }
+
+    /// Whether the two sightings always get the same judgement, so that the first suffices.
+    fn is_like(&self, other: &Self) -> bool {
+        self.region == other.region
+            && self.medium == other.medium
+            && self.is_literal() == other.is_literal()
+    }
+}
+
+/// A personal value that was seen outside its home.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Leak<'a> {
+    pub value: &'a str,
+    pub sighting: &'a Sighting,
+}
+
+/// The regions and the IDs of the rows that have had a personal value.
+#[derive(Clone, Debug, Default)]
+struct Owners {
+    homes: BTreeSet<RegionId>,
+    row_ids: BTreeSet<Value>,
+}
+
+impl Owners {
+    fn is_abroad(&self, sighting: &Sighting) -> bool {
+        sighting.region.is_none_or(|region| !self.homes.contains(&region))
+    }
+}
+
+/// Checkpoints share the maps, so each method avoids writing to them if nothing is new.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sightings {
+    owners: Rc<BTreeMap<Rc<str>, Owners>>,
+    /// The sightings of the texts that are not personal so far.
+    unjudged: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
+    /// The sightings of personal values abroad. No list is empty.
+    leaks: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
+}
+
+impl Sightings {
+    pub(super) fn record(&mut self, text: &str, sighting: &Sighting) {
+        let lists = match self.owners.get(text) {
+            Some(owners) if owners.is_abroad(sighting) => &mut self.leaks,
+            Some(_) => return,
+            None => &mut self.unjudged,
+        };
+        if !lists.get(text).is_some_and(|seen| seen.iter().any(|old| old.is_like(sighting))) {
+            Rc::make_mut(lists).entry(text.into()).or_default().push(sighting.clone());
+        }
+    }
+
+    /// Records that a row of the region `home` has the value. Some messages omit the row's ID.
+    pub(super) fn add_home(&mut self, value: &Rc<str>, home: RegionId, row_id: Option<&Value>) {
+        let known = self.owners.get(value);
+        let is_new_row = row_id.is_some_and(|id| known.is_none_or(|old| !old.row_ids.contains(id)));
+        if !is_new_row && known.is_some_and(|old| old.homes.contains(&home)) {
+            return;
+        }
+        let owners = Rc::make_mut(&mut self.owners).entry(Rc::clone(value)).or_default();
+        owners.homes.insert(home);
+        owners.row_ids.extend(row_id.cloned());
+        let mut leaks = Rc::make_mut(&mut self.leaks).remove(value).unwrap_or_default();
+        leaks.retain(|leak| !(is_new_row && leak.is_literal() && leak.region == Some(home)));
+        let earlier = Rc::make_mut(&mut self.unjudged).remove(value).unwrap_or_default();
+        leaks.extend(earlier.into_iter().filter(|sighting| owners.is_abroad(sighting)));
+        if !leaks.is_empty() {
+            Rc::make_mut(&mut self.leaks).insert(Rc::clone(value), leaks);
+        }
+    }
+
+    pub(super) fn is_personal(&self, text: &str) -> bool {
+        self.owners.contains_key(text)
+    }
+
+    pub(super) fn personal_count(&self) -> usize {
+        self.owners.len()
+    }
+
+    pub(super) fn leaked_count(&self) -> usize {
+        self.leaks.len()
+    }
+
+    pub(super) fn stored_abroad_count(&self) -> usize {
+        let is_stored = |leak: &Sighting| leak.medium == Medium::Disk;
+        self.leaks.values().filter(|leaks| leaks.iter().any(is_stored)).count()
+    }
+
+    pub(super) fn first_leak(&self) -> Option<Leak<'_>> {
+        let firsts = self.leaks.iter().map(|(value, leaks)| Leak { value, sighting: &leaks[0] });
+        firsts.min_by_key(|leak| leak.sighting.seq)
+    }
+}
