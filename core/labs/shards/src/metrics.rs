@@ -621,6 +621,9 @@ impl MetricsCollector for ShardMetrics {
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
+        if matches!(name, "worst-p99" | "scatter-ratio") && !self.monitor.has_operations() {
+            return Some("no operation completed");
+        }
         let is_unexercised = match name {
             "shard-downtime" | "key-downtime" => {
                 self.migrations.iter().all(|it| it.source_stopped_at.is_none())

@@ -161,6 +161,12 @@ impl HealthMonitor {
         self.interval.scatter_ops += u64::from(scatters);
     }
 
+    /// Whether any client operation has been recorded.
+    #[must_use]
+    pub fn has_operations(&self) -> bool {
+        self.total_completed > 0 || self.interval.latency.sample_count() > 0
+    }
+
     pub fn record_copy(&mut self, bytes: u64) {
         self.interval.copied_bytes += bytes;
     }
