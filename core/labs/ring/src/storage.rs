@@ -421,10 +421,11 @@ impl Storage {
         Rc::new(Item { version, ..item.clone() })
     }
 
-    /// Whether a repeated write keeps its version. A version below the floor is replaced, because a
-    /// catch-up would skip it, unless that would lift the write above one that has overwritten it.
+    /// Whether a repeated write keeps its version. A new version is a last resort, because the
+    /// write may have completed at another owner, and would be lifted above the writes that
+    /// followed. It is needed only if a catch-up would skip the write and nothing has overwritten it.
     fn may_keep_version(&self, key: &Key, version: Version) -> bool {
-        version >= Version::min_at(self.cluster_map.version_floor)
+        version >= migration::oldest_resent_version(self.cluster_map.version_floor)
             || self.items.get(key).is_some_and(|stored| stored.version > version)
     }
 

@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_storage::{Item, Key, Value, Version};
+use shardlab_storage::{Item, Key, Value};
 
 /// The value that a write would store, by which a read of it can be recognized without its version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -256,10 +256,8 @@ impl ClientMetrics {
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
         match found {
-            Some(item) => {
-                let version = self.replayed_version(item, latest_ack).unwrap_or(item.version);
-                write_history.stale_since(key, version, latest_ack, at)
-            }
+            Some(item) if item.version > latest_ack.version => self.replay_stale_since(item, at),
+            Some(item) => write_history.stale_since(key, item.version, latest_ack, at),
             // Absence is correct if an unfinished or acknowledged delete may be the last write.
             None if self.pending_deletes.may_be_absent(key)
                 || write_history.explains_absence(key, (latest_ack.last_write_start, at)) =>
@@ -277,21 +275,19 @@ impl ClientMetrics {
         }
     }
 
-    /// The version under which `item` was acknowledged, if the store has executed that write again.
+    /// Like `stale_since`, for an item whose version is above every acknowledged one.
     ///
     /// A duplicate request can store an old value under a new version, which would pass for a
     /// recent write. It is told apart by its value, unless an unacknowledged write has that too.
-    fn replayed_version(&self, item: &Item, latest_ack: LatestAck) -> Option<Version> {
-        if item.version <= latest_ack.version {
-            return None;
-        }
-        let acked_version = self.write_history.acked_version_of_value(item)?;
+    fn replay_stale_since(&self, item: &Item, at: Time) -> Option<Time> {
+        let overwritten_at = self.write_history.value_overwritten_at(item, at)?;
         let is_unacknowledged = |value: Option<&Value>| {
             let fingerprint = WriteFingerprint::new(&item.key, value);
             self.indeterminate_writes.contains(&fingerprint)
                 || self.pending.values().any(|pending| pending.fingerprint == Some(fingerprint))
         };
-        (!is_unacknowledged(Some(&item.value)) && !is_unacknowledged(None)).then_some(acked_version)
+        (!is_unacknowledged(Some(&item.value)) && !is_unacknowledged(None))
+            .then_some(overwritten_at)
     }
 
     /// Applies `stale_since` to every key that a scan covers, except those written during the scan.

@@ -131,13 +131,17 @@ impl WriteHistory {
         later_writes.map(|write| write.acked_at).min()
     }
 
-    /// The version of the last acknowledged write that stored the value of `item`.
+    /// The earliest acknowledgement, up to `at`, of a write that started after the value of `item`
+    /// was last acknowledged. Unlike `stale_since`, this ignores versions.
     #[must_use]
-    pub fn acked_version_of_value(&self, item: &Item) -> Option<Version> {
+    pub fn value_overwritten_at(&self, item: &Item, at: Time) -> Option<Time> {
         let digest = Some(StableHasher::of(&item.value));
-        let writes = self.0.get(&item.key)?.writes.iter();
-        let same_value = writes.filter(|write| write.value_digest == digest);
-        same_value.max_by_key(|write| write.acked_at).map(|write| write.version)
+        let writes = &self.0.get(&item.key)?.writes;
+        let same_value = writes.iter().filter(|write| write.value_digest == digest);
+        let value_acked_at = same_value.map(|write| write.acked_at).max()?;
+        let later_writes =
+            writes.iter().filter(|write| write.started_at > value_acked_at && write.acked_at <= at);
+        later_writes.map(|write| write.acked_at).min()
     }
 
     /// Whether a write to `key` was acknowledged at or after `at`.

@@ -412,9 +412,10 @@ fn membership_node(goal: &CommandGoal) -> Option<NodeId> {
 /// Whether `later` makes `earlier` obsolete.
 fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
     match (later, earlier) {
-        (CommandGoal::Weight { node: later, .. }, CommandGoal::Weight { node: earlier, .. }) => {
-            later == earlier
-        }
+        (
+            CommandGoal::Weight { node: later, .. } | CommandGoal::Leave(later),
+            CommandGoal::Weight { node: earlier, .. },
+        ) => later == earlier,
         // Only the latest change at the same key is checked.
         (
             CommandGoal::Split(later)

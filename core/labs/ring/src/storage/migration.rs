@@ -29,8 +29,14 @@ use shardlab_storage::{Item, Key, Version};
 const MAX_BATCH_ITEMS: usize = 128;
 
 /// Catch-up also resends the writes from this long before `synced_until`, in case the member's disk
-/// lost writes that it had reported as durable.
+/// lost writes that it had reported as durable. The margin also covers the writes that were still
+/// being replicated when the member was suspected, so that they can keep their versions.
 const CATCH_UP_MARGIN: Duration = Duration::seconds(2);
+
+/// The lowest version that catch-up sends to a member with this `synced_until`.
+pub(super) fn oldest_resent_version(synced_until: u64) -> Version {
+    Version::min_at((Time(synced_until) - CATCH_UP_MARGIN).0)
+}
 
 impl Storage {
     /// Nodes that must persist a write before it is acknowledged: the serving owners and, while
@@ -51,7 +57,6 @@ impl Storage {
     /// Replicates each pending write under the new map, or rejects it if `me` no longer serves it.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let request_ids: Vec<u32> = self.pending_writes.keys().copied().collect();
-        let version_floor = Version::min_at(self.cluster_map.version_floor);
         let (mut reversioned, mut local_request_ids) = (Vec::new(), Vec::new());
         for request_id in request_ids {
             let Some(mut write) = self.pending_writes.remove(&request_id) else { continue };
@@ -64,9 +69,9 @@ impl Storage {
             }
             let mut request_id = request_id;
             let mut awaits_local_write = write.awaiting_acks.contains(&me);
-            if write.item.version < version_floor {
+            if !self.may_keep_version(&write.item.key, write.item.version) {
                 // A member that the new map suspects will miss this write, and its catch-up would
-                // skip a version below the floor. Assign a new version, and a new request ID so
+                // skip so old a version. Assign a new version, and a new request ID so
                 // that acknowledgements of the old version do not count.
                 write.item = self.assign_version(me, &write.item, ctx.wall);
                 self.put_if_newer(&write.item);
@@ -116,9 +121,7 @@ impl Storage {
                 .ownership
                 .member(node)
                 .filter(|member| member.status == RingMemberStatus::CatchingUp);
-            lagging.map_or(Version(0), |member| {
-                Version::min_at((Time(member.synced_until) - CATCH_UP_MARGIN).0)
-            })
+            lagging.map_or(Version(0), |member| oldest_resent_version(member.synced_until))
         };
         let mut by_target: BTreeMap<NodeId, Vec<Item>> = BTreeMap::new();
         for item in self.items.iter() {
