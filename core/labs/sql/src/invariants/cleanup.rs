@@ -26,10 +26,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::configuration::{Configuration, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::display::{controller_command, group_name};
 use shardlab_sharding::message::ShardingEvent;
@@ -47,7 +49,7 @@ enum Work {
     /// The registration of a prepared transaction under its global identifier.
     Prepared(String),
     SchemaChange,
-    Migrations,
+    Migration(ShardId),
 }
 
 /// What the final state shows about `cleaned-up`.
@@ -81,6 +83,9 @@ pub(super) struct CleanupChecker {
     /// When a shard last ended a transaction.
     last_release: Option<Time>,
     has_migrated: bool,
+    /// When a migration last copied a chunk.
+    last_copy: Option<Time>,
+    configuration: Option<Rc<Configuration>>,
     commands: BTreeMap<u64, Rc<ControllerCommand>>,
     has_undelivered_command: bool,
 }
@@ -93,6 +98,12 @@ impl CleanupChecker {
 
     pub(super) fn on_disturbance(&mut self, now: Time) {
         self.disturbed_at = now;
+    }
+
+    /// A client has sent COMMIT PREPARED or ROLLBACK PREPARED.
+    pub(super) fn on_decision(&mut self, gid: &str, now: Time) {
+        self.progress.entry(Work::Prepared(gid.into())).and_modify(|at| *at = now);
+        self.on_disturbance(now);
     }
 
     pub(super) fn observe(&mut self, event: &SqlEvent, now: Time) {
@@ -152,21 +163,47 @@ impl CleanupChecker {
             ApplyResult::Service(LogOutput::Metadata(metadata)) => {
                 let held: BTreeSet<Work> = metadata_work(metadata).collect();
                 self.progress.retain(|work, _| {
-                    matches!(work, Work::Txn(..) | Work::Migrations) || held.contains(work)
+                    matches!(work, Work::Txn(..) | Work::Migration(_)) || held.contains(work)
                 });
                 for work in held {
                     self.progress.entry(work).or_insert(now);
                 }
             }
-            ApplyResult::Service(_) | ApplyResult::NoOp | ApplyResult::Rejected(..) => {}
-            _ => {
-                self.has_migrated |= matches!(
-                    result,
-                    ApplyResult::Released { .. } | ApplyResult::OutgoingAborted { .. }
-                );
-                self.progress.insert(Work::Migrations, now);
-            }
+            _ => self.on_migration_step(result, now),
         }
+    }
+
+    fn on_migration_step(&mut self, result: &ApplyResult<SqlService>, now: Time) {
+        let shards: Vec<ShardId> = match result {
+            ApplyResult::Configured(new) => {
+                let old = self.configuration.replace(Rc::clone(new));
+                let old_owner = |shard| old.as_ref().and_then(|old| old.owner(shard));
+                new.shards().filter(|shard| new.owner(*shard) != old_owner(*shard)).collect()
+            }
+            ApplyResult::Adopted(transition) => {
+                let moving = transition.awaited.iter().chain(&transition.outgoing);
+                moving.map(|(shard, _)| *shard).collect()
+            }
+            ApplyResult::Copied(chunk) => {
+                self.last_copy = Some(now);
+                vec![chunk.shard]
+            }
+            ApplyResult::Installed(installed) => {
+                self.last_copy = Some(now);
+                vec![installed.chunk.shard]
+            }
+            ApplyResult::Released { outgoing, .. } => {
+                self.has_migrated = true;
+                vec![outgoing.shard]
+            }
+            ApplyResult::IncomingAborted { shard, .. }
+            | ApplyResult::OutgoingAborted { shard, .. } => {
+                self.has_migrated = true;
+                vec![*shard]
+            }
+            _ => return,
+        };
+        self.progress.extend(shards.into_iter().map(|shard| (Work::Migration(shard), now)));
     }
 
     pub(super) fn finish(
@@ -181,16 +218,19 @@ impl CleanupChecker {
             return cleanup;
         };
         let (now, active_time) = (cluster.now(), config.ticks(ACTIVE_TICKS));
-        let is_releasing = self.last_release.is_some_and(|at| now.since(at) <= active_time);
+        let is_recent = |at: Time| now.since(at) <= active_time;
         for Unfinished { work, owner, description } in unfinished_work(state) {
             let progress = self.progress.get(&work).copied().unwrap_or_default();
             let is_undisturbed = self.disturbed_at <= progress;
             let is_overdue = now.since(progress.max(self.disturbed_at)) > cleanup_time(config);
-            // A statement can wait for long in a lock queue that is moving.
-            let is_queued = is_releasing && owner.is_some_and(|txn| is_running(cluster, txn));
+            // Work can wait for long in a queue that is moving, of locks or of migrations.
+            let is_queued = match owner {
+                Some(txn) => self.last_release.is_some_and(is_recent) && is_running(cluster, txn),
+                None => matches!(work, Work::Migration(_)) && self.last_copy.is_some_and(is_recent),
+            };
             if self.is_left_open(&work, is_undisturbed, prepared) || is_overdue && !is_queued {
                 cleanup.leftovers.record(None, Err(description));
-            } else if is_undisturbed && now.since(progress) <= active_time {
+            } else if is_undisturbed && is_recent(progress) {
                 cleanup.in_progress += 1;
             } else {
                 cleanup.doubtful.push(description);
@@ -216,7 +256,7 @@ impl CleanupChecker {
                 is_undisturbed && self.scripts.values().any(is_idle_in)
             }
             Work::Prepared(gid) => are_all_idle && prepared.is_undecided(gid),
-            Work::SchemaChange | Work::Migrations => false,
+            Work::SchemaChange | Work::Migration(_) => false,
         }
     }
 
@@ -268,8 +308,8 @@ fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
             ),
         }));
     }
-    if let Some(description) = unfinished_migration(state) {
-        unfinished.push(Unfinished { work: Work::Migrations, owner: None, description });
+    for (shard, description) in unfinished_migrations(state) {
+        unfinished.push(Unfinished { work: Work::Migration(shard), owner: None, description });
     }
     for work in state.metadata().into_iter().flat_map(metadata_work) {
         let description = match &work {
@@ -282,19 +322,26 @@ fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
 }
 
 /// A migration begins with the controller's decision, even if no group has learned of it yet.
-fn unfinished_migration(state: &FinalState) -> Option<String> {
+fn unfinished_migrations(state: &FinalState) -> BTreeMap<ShardId, String> {
+    let mut migrations = BTreeMap::new();
     for group in state.running_groups() {
-        let name = group_name(group.id());
-        let is_sending = group.outgoing_shards().next().is_some();
-        if is_sending || !group.is_settled() || !group.incoming.is_empty() {
-            return Some(format!("{name} has an unfinished migration"));
+        let served: BTreeSet<ShardId> = group.served().collect();
+        let unserved = group.shards.keys().copied().filter(|shard| !served.contains(shard));
+        let awaited = unserved.filter(|_| !group.is_settled());
+        let incoming = group.incoming.keys().map(|(shard, _)| *shard);
+        let outgoing = group.outgoing_shards().map(|outgoing| outgoing.shard);
+        for shard in awaited.chain(incoming).chain(outgoing) {
+            let name = group_name(group.id());
+            let description = format!("{name} has an unfinished migration of s{}", shard.0);
+            migrations.entry(shard).or_insert(description);
         }
-        for shard in group.served() {
-            let owner = state.configuration().and_then(|config| config.owner(shard));
+        for shard in &served {
+            let owner = state.configuration().and_then(|config| config.owner(*shard));
             if let Some(owner) = owner.filter(|owner| *owner != group.id()) {
-                return Some(format!("s{} has not moved to {}", shard.0, group_name(owner)));
+                let description = format!("s{} has not moved to {}", shard.0, group_name(owner));
+                migrations.insert(*shard, description);
             }
         }
     }
-    None
+    migrations
 }

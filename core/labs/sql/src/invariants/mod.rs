@@ -175,10 +175,11 @@ impl Checkers {
                 let statement = parse_one(text).map(Rc::new);
                 if let Some(statement) = &statement {
                     self.prepared.on_started(meta.seq, client, statement);
-                    if let Statement::Transaction(TransactionControl::FinishPrepared { .. }) =
-                        **statement
+                    if let Statement::Transaction(TransactionControl::FinishPrepared {
+                        gid, ..
+                    }) = &**statement
                     {
-                        self.progress.on_disturbance(meta.at);
+                        self.progress.on_decision(gid, meta.at);
                     }
                 }
                 self.results.on_started(client, statement, meta.at);
