@@ -154,16 +154,23 @@ impl BankMonitor {
     }
 
     fn update_lock_ages(&mut self, now: Time, ledger: &GlobalLedger<'_>) {
-        let previous = core::mem::take(&mut self.locked_since);
         self.oldest_lock_since = None;
+        let mut lock_count = 0;
         for node in &ledger.nodes {
+            lock_count += node.state.prepared.len();
             for txn in node.state.prepared.keys() {
-                let since = previous.get(&(node.address, *txn)).copied().unwrap_or(now);
-                self.locked_since.insert((node.address, *txn), since);
+                let since = *self.locked_since.entry((node.address, *txn)).or_insert(now);
                 if node.running_on.is_some() {
                     self.oldest_lock_since = Time::earlier(self.oldest_lock_since, Some(since));
                 }
             }
+        }
+        // Most events release no lock, and so need no search for entries to remove.
+        if self.locked_since.len() > lock_count {
+            self.locked_since.retain(|(shard, txn), _| {
+                let node = ledger.nodes.iter().find(|node| node.address == *shard);
+                node.is_some_and(|node| node.state.prepared.contains_key(txn))
+            });
         }
     }
 
