@@ -101,8 +101,8 @@ pub const INVARIANTS: &[KeywordDoc] = &[
     (
         "durable",
         "no acknowledged write is lost: the highest acknowledged version of each key is still \
-         stored; writes misordered by clock skew are detected by `fresh` and `linearizable` \
-         instead",
+         stored, as are its siblings; writes misordered by clock skew are detected by `fresh` and \
+         `linearizable` instead",
     ),
     ("replicated", "every key is fully replicated on running nodes at the end of the run"),
     (

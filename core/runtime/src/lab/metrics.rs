@@ -239,7 +239,6 @@ impl ClusterMetrics {
         }
         if matches!(fault, Fault::Crashed | Fault::Halted) {
             self.client.remove_client(node, now);
-            *self.common.process_exits.entry(node).or_default() += 1;
         }
     }
 

@@ -28,8 +28,6 @@ pub struct CommonMetrics {
     pub series: Series,
     /// For each node that joined or left after the start: whether it is a member now.
     pub membership: BTreeMap<NodeId, bool>,
-    /// Number of times each node's process has terminated.
-    pub process_exits: BTreeMap<NodeId, u32>,
     /// A write reported by the trace event being processed that counts as acknowledged although no
     /// client will learn its version. An example is a Percolator-style secondary key, which commits
     /// in the background.

@@ -56,10 +56,11 @@ impl KeyRead<'_> {
             || self.is_scan && !state.lww && self.shows_higher_sibling(last.version, state)
     }
 
+    /// Dots break ties between versions, so a tombstone can also hide a value of the same version.
     fn shows_higher_sibling(&self, version: Version, state: &KeyState) -> bool {
         match self.versions.first() {
             Some(found) => *found > version,
-            None => state.known_writes().any(|write| write.is_delete && write.version > version),
+            None => state.known_writes().any(|write| write.is_delete && write.version >= version),
         }
     }
 
