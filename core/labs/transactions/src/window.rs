@@ -14,7 +14,21 @@ use shardlab_check::isolation::{
     StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
-use shardlab_isolation::{AccessKind, Filter, Key, Value, VersionId};
+use shardlab_isolation::{Access, AccessKind, Filter, Key, Value, VersionId};
+
+/// Stands for the version of a row that a `skip locked` read did not return.
+const SKIPPED: VersionId = VersionId::MAX;
+
+/// Edits the accesses of a `skip locked` read. A row that it did not return may have been locked,
+/// so the session learned nothing about that row and does not depend on its version.
+pub(super) fn mark_skipped_rows(accesses: &mut [Access], is_returned: impl Fn(Key) -> bool) {
+    for access in accesses {
+        let AccessKind::Read(_, visible) = &mut access.kind else { continue };
+        for (_, version) in visible.iter_mut().filter(|(key, _)| !is_returned(*key)) {
+            *version = SKIPPED;
+        }
+    }
+}
 
 /// A transaction of a client or a scripted session, as the engine's access log describes it.
 #[derive(Clone, Debug, Default)]
@@ -72,7 +86,7 @@ impl WorkloadTxn {
     /// The versions of other transactions that this one examined.
     pub(super) fn versions_read(&self) -> Vec<(Key, VersionId)> {
         let examined = self.reads().flat_map(|read| read.visible.iter().copied());
-        examined.filter(|(_, version)| !self.has_written(*version)).collect()
+        examined.filter(|(_, version)| *version != SKIPPED && !self.has_written(*version)).collect()
     }
 }
 
@@ -151,6 +165,10 @@ impl HistoryBuilder<'_> {
             }
         }
         for (key, number) in examined {
+            if number == SKIPPED {
+                ignored.push(self.symbols.intern(&catalog.row_name(key)));
+                continue;
+            }
             let row = self.version(key, number).key;
             keys.push(row);
             visible.push((row, number));
