@@ -370,12 +370,13 @@ impl Controller {
         let cluster_map = &self.persistent.cluster_map;
         let mut nodes = cluster_map.all_nodes();
         for task in &self.persistent.tasks {
-            // Skip joiners whose names a controller crash erased; without heartbeats they resend
-            // `Hello`.
-            if let TopologyTask::Join { node, .. } = task
-                && self.liveness.get(node).is_some_and(|liveness| liveness.name.is_some())
-            {
+            let TopologyTask::Join { node, .. } = task else { continue };
+            if self.liveness.get(node).is_some_and(|liveness| liveness.name.is_some()) {
                 nodes.push(*node);
+            } else if cluster_map.ownership.member(*node).is_none() {
+                // A controller crash has erased the joiner's name. Without heartbeats it resends
+                // `Hello`, so skip it even if the map still mentions it as having left.
+                nodes.retain(|other| other != node);
             }
         }
         nodes.sort();
