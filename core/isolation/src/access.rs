@@ -1,10 +1,20 @@
 //! Log of the versions that transactions read and wrote; input to the isolation checker.
+//!
+//! Not finding a row is an observation too, and it matters why the row was absent. A read that comes
+//! before the insert must precede the inserter, whereas a read that comes after a deletion must
+//! follow the deleter. The log therefore lists the tombstone of a deleted row even after garbage
+//! collection has removed it from the table.
 
 use super::{Filter, Key, TransactionId, Value};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 /// Unique within an engine. Later versions of a key have higher IDs.
 pub type VersionId = u64;
+
+/// Stands for the version of a row that `SKIP LOCKED` passed over. The reader learned nothing about
+/// that row, not even whether it exists.
+pub const SKIPPED_VERSION: VersionId = VersionId::MAX;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Access {
@@ -25,24 +35,54 @@ pub enum AccessKind {
 
 /// Records nothing until enabled.
 #[derive(Clone, Debug, Default)]
-pub(super) struct AccessLog(Option<Vec<Access>>);
+pub(super) struct AccessLog {
+    accesses: Option<Vec<Access>>,
+    /// Each key's latest tombstone that garbage collection may have removed.
+    collected_tombstones: BTreeMap<Key, VersionId>,
+}
 
 impl AccessLog {
     pub(super) fn enable(&mut self) {
-        self.0.get_or_insert_default();
+        self.accesses.get_or_insert_default();
     }
 
     pub(super) fn is_enabled(&self) -> bool {
-        self.0.is_some()
+        self.accesses.is_some()
     }
 
     pub(super) fn record(&mut self, txn: TransactionId, kind: AccessKind) {
-        if let Some(log) = &mut self.0 {
+        if let Some(log) = &mut self.accesses {
             log.push(Access { txn, kind });
         }
     }
 
+    /// Records a read of the `visible` versions, and of the collected tombstones of the other keys
+    /// that it covers.
+    pub(super) fn record_read(
+        &mut self,
+        txn: TransactionId,
+        filter: Filter,
+        mut visible: Vec<(Key, VersionId)>,
+    ) {
+        let (first, last) = filter.bounds();
+        let tombstones = self.collected_tombstones.range(first..);
+        for (&key, &tombstone) in tombstones.take_while(|(key, _)| **key <= last) {
+            if filter.covers_key(key) && visible.iter().all(|(found, _)| *found != key) {
+                visible.push((key, tombstone));
+            }
+        }
+        self.record(txn, AccessKind::Read(filter, visible));
+    }
+
+    /// Notes that garbage collection has left nothing of a row before this tombstone.
+    pub(super) fn record_collected_tombstone(&mut self, key: Key, tombstone: VersionId) {
+        if self.is_enabled() {
+            let latest = self.collected_tombstones.entry(key).or_default();
+            *latest = tombstone.max(*latest);
+        }
+    }
+
     pub(super) fn take(&mut self) -> Vec<Access> {
-        self.0.as_mut().map(core::mem::take).unwrap_or_default()
+        self.accesses.as_mut().map(core::mem::take).unwrap_or_default()
     }
 }

@@ -11,7 +11,7 @@
 //! An *optimistic* transaction keeps its writes private and validates them at commit, so it works
 //! on the version that it sees rather than on the row's newest.
 
-use super::access::AccessKind;
+use super::access::{AccessKind, SKIPPED_VERSION};
 use super::bug::Bug;
 use super::engine::Engine;
 use super::level::WritePolicy;
@@ -66,6 +66,7 @@ impl Engine {
                     return self.fail(id, TxnError::Locked(other));
                 }
                 (Some(_), Statement::Lock(_, WaitPolicy::Skip)) => {
+                    active_statement.record_read(row_id, Some(SKIPPED_VERSION));
                     active_statement.rows.pop_front();
                     continue;
                 }
@@ -162,8 +163,7 @@ impl Engine {
             let versions =
                 active_statement.read_versions.drain(..).map(|((key, _), version)| (key, version));
             let is_covered = |(key, _): &(Key, VersionId)| filter.covers_key(*key);
-            self.access_log
-                .record(id, AccessKind::Read(filter, versions.filter(is_covered).collect()));
+            self.access_log.record_read(id, filter, versions.filter(is_covered).collect());
         }
     }
 

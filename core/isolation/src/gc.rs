@@ -79,7 +79,7 @@ impl Engine {
         // The candidates are rows that have superseded versions or only a tombstone.
         self.gc_candidates.sort();
         self.gc_candidates.dedup();
-        let rows = &mut self.rows;
+        let (rows, access_log) = (&mut self.rows, &mut self.access_log);
         self.gc_candidates.retain(|row_id| {
             let Some(position) = rows.position(row_id) else { return false };
             removed += rows.update_at(position, |row| {
@@ -89,6 +89,10 @@ impl Engine {
                 removed
             });
             let versions = &rows.row_at(position).versions;
+            let oldest = versions.first().filter(|version| is_below_watermark(version));
+            if let Some(tombstone) = oldest.filter(|version| version.value.is_none()) {
+                access_log.record_collected_tombstone(row_id.0, tombstone.id);
+            }
             let is_tombstone = versions.len() == 1 && versions[0].value.is_none();
             if is_tombstone && is_below_watermark(&versions[0]) {
                 rows.remove(row_id);

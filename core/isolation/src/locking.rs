@@ -8,6 +8,7 @@
 //! their gaps. `Statement::Lock` is `SELECT ... FOR UPDATE`. With `strict_fifo`, a lock request
 //! queues even behind waiters that its own transaction blocks.
 
+use super::access::SKIPPED_VERSION;
 use super::engine::Engine;
 use super::level::{IsolationRules, LockScope, ReadPolicy, WritePolicy};
 use super::lock_table::{LockMode, LockTarget};
@@ -256,7 +257,11 @@ impl Engine {
                 return Err(Interruption::Blocked(blockers));
             }
             self.locks.cancel_waits(id);
-            active_statement.record_read(row_id, committed.map(|version| version.id));
+            let examined = match active_statement.statement {
+                Statement::Lock(..) => Some(SKIPPED_VERSION),
+                _ => committed.map(|version| version.id),
+            };
+            active_statement.record_read(row_id, examined);
             return Ok(());
         }
         if plan.scope == LockScope::Ranges && !filter.is_point_lookup() {

@@ -17,6 +17,7 @@
 //! A transaction's `current_key` is the key that its statement is processing or waiting for.
 //! A `Bug` is a defect that can be enabled on purpose, to test the checkers.
 
+use super::access::SKIPPED_VERSION;
 use super::bug::Bug;
 use super::engine::Engine;
 use super::level::ReadPolicy;
@@ -194,7 +195,10 @@ impl Engine {
                 (Some((other, _)), Statement::Lock(_, WaitPolicy::NoWait)) => {
                     return Err(Interruption::Failed(TxnError::Locked(other)));
                 }
-                (Some(_), Statement::Lock(_, WaitPolicy::Skip)) => continue,
+                (Some(_), Statement::Lock(_, WaitPolicy::Skip)) => {
+                    active_statement.record_read(row_id, Some(SKIPPED_VERSION));
+                    continue;
+                }
                 (Some(other), _) => return Err(Interruption::Blocked(other)),
                 (None, _) => {}
             }

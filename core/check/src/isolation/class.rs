@@ -43,6 +43,9 @@ pub(super) enum CycleShape {
     Adjacent,
     /// A predicate `rw` directly follows the first `rw`.
     AdjacentPredicate,
+    /// Any cycle through a predicate `rw`. This shape catches those that no other class describes,
+    /// such as two adjacent item `rw` with a predicate `rw` elsewhere.
+    Remaining,
     /// One `rw`, and all edges are on its key.
     SingleKey,
     /// One `rw`. The transaction that missed a write had, in an earlier statement, observed a
@@ -62,7 +65,7 @@ const WW_WR: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
 /// All edges except session and real-time order.
 pub(super) const DATA_EDGES: EdgeKinds = WW_WR.union(EdgeKinds::RW).union(EdgeKinds::PREDICATE_RW);
 
-pub(super) const CLASSES: [CycleClass; 14] = [
+pub(super) const CLASSES: [CycleClass; 15] = [
     CycleClass {
         names: ["G0", "G0-process", "G0-realtime"],
         first_edge: EdgeKind::Ww,
@@ -94,13 +97,13 @@ pub(super) const CLASSES: [CycleClass; 14] = [
         shape: CycleShape::Adjacent,
     },
     CycleClass {
-        names: ["G-single", "", ""],
+        names: ["G-single", "G-single-process", "G-single-realtime"],
         first_edge: EdgeKind::PredicateRw,
         other_edges: WW_WR,
         shape: CycleShape::Any,
     },
     CycleClass {
-        names: ["G-nonadjacent", "", ""],
+        names: ["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-realtime"],
         first_edge: EdgeKind::PredicateRw,
         other_edges: DATA_EDGES,
         shape: CycleShape::NonAdjacent,
@@ -117,6 +120,12 @@ pub(super) const CLASSES: [CycleClass; 14] = [
         first_edge: EdgeKind::Rw,
         other_edges: DATA_EDGES,
         shape: CycleShape::AdjacentPredicate,
+    },
+    CycleClass {
+        names: ["G2", "G2-process", "G2-realtime"],
+        first_edge: EdgeKind::PredicateRw,
+        other_edges: DATA_EDGES,
+        shape: CycleShape::Remaining,
     },
     CycleClass {
         names: ["G-cursor", "", ""],

@@ -8,7 +8,8 @@
 //!
 //! An anomaly *class* specifies the kind of a cycle's first edge, the kinds of its other edges, and
 //! its shape. `NonAdjacent` has several `rw` but no two in a row. `Adjacent` starts with two `rw`,
-//! and in `AdjacentPredicate` the second comes from a predicate read. The remaining shapes are
+//! and in `AdjacentPredicate` the second comes from a predicate read. `Remaining` is any
+//! other cycle through a predicate read, so that every cycle has a class. The other shapes are
 //! special cases of Adya's G-single (exactly one `rw`). In `SingleKey`, all edges are on one key.
 //! In `EarlierRead` and `SameRead`, a transaction misses one write (the `rw`) although it observes
 //! a write that depends on it (the closing `wr`), in an earlier or in the same statement.
@@ -88,8 +89,13 @@ pub(super) fn find_from(
             // A session or real-time cycle adds nothing if the level that forbids it is already
             // violated. The search with data edges only (index 0) is never skipped for this.
             let levels = order_index.checked_sub(1).map(|order| WEAKEST_FORBIDDING_LEVELS[order]);
-            let level_column = usize::from(class.shape == CycleShape::Adjacent);
+            let level_column =
+                usize::from(matches!(class.shape, CycleShape::Adjacent | CycleShape::Remaining));
             if levels.is_some_and(|levels| !allows(anomalies, levels[level_column])) {
+                continue;
+            }
+            // The catch-all class would otherwise repeat a cycle that has a more precise name.
+            if class.shape == CycleShape::Remaining && !allows(anomalies, "serializable") {
                 continue;
             }
             let kinds = class.other_edges.union(order_edges);
@@ -190,6 +196,7 @@ impl<'g> CycleSearch<'g> {
             (_, EdgeKind::FromHub)
             | (
                 CycleShape::Any
+                | CycleShape::Remaining
                 | CycleShape::SingleKey
                 | CycleShape::EarlierRead
                 | CycleShape::SameRead,
@@ -216,7 +223,7 @@ impl<'g> CycleSearch<'g> {
             .zip(first.statement_index())
             .filter(|_| last.kind == EdgeKind::Wr);
         match self.shape {
-            CycleShape::Any | CycleShape::SingleKey => true,
+            CycleShape::Any | CycleShape::Remaining | CycleShape::SingleKey => true,
             CycleShape::EarlierRead => {
                 statements.is_some_and(|(observing_read, stale_read)| observing_read < stale_read)
             }
@@ -233,11 +240,11 @@ impl<'g> CycleSearch<'g> {
     fn shortest_cycle(&mut self, first: Edge, work: &mut u64) -> Option<Vec<Edge>> {
         self.generation += 1;
         let graph = self.graph;
-        let start_state = if self.shape == CycleShape::Any || self.shape.refines_g_single() {
-            0
-        } else {
-            AFTER_RW
-        };
+        let tracks_adjacency = matches!(
+            self.shape,
+            CycleShape::NonAdjacent | CycleShape::Adjacent | CycleShape::AdjacentPredicate
+        );
+        let start_state = if tracks_adjacency { AFTER_RW } else { 0 };
         let mut queue = VecDeque::from([(first.to, start_state)]);
         self.visited[first.to as usize][start_state as usize] = self.generation;
         while let Some((node, state)) = queue.pop_front() {

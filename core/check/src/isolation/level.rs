@@ -77,22 +77,36 @@ const DEFINITIONS: [LevelDefinition; 16] = [
     ),
     define(
         "strong-session-snapshot-isolation",
-        &["G0-process", "G1c-process", "G-single-item-process", "G-nonadjacent-item-process"],
+        &[
+            "G0-process",
+            "G1c-process",
+            "G-single-item-process",
+            "G-nonadjacent-item-process",
+            "G-single-process",
+            "G-nonadjacent-process",
+        ],
         &["snapshot-isolation"],
     ),
     define(
         "strong-session-serializable",
-        &["G2-item-process"],
+        &["G2-item-process", "G2-process"],
         &["serializable", "strong-session-snapshot-isolation"],
     ),
     define(
         "strong-snapshot-isolation",
-        &["G0-realtime", "G1c-realtime", "G-single-item-realtime", "G-nonadjacent-item-realtime"],
+        &[
+            "G0-realtime",
+            "G1c-realtime",
+            "G-single-item-realtime",
+            "G-nonadjacent-item-realtime",
+            "G-single-realtime",
+            "G-nonadjacent-realtime",
+        ],
         &["strong-session-snapshot-isolation"],
     ),
     define(
         "strict-serializable",
-        &["G2-item-realtime"],
+        &["G2-item-realtime", "G2-realtime"],
         &["strong-session-serializable", "strong-snapshot-isolation"],
     ),
 ];

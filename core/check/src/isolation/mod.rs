@@ -121,7 +121,8 @@ pub struct IsolationReport {
     pub committed_count: usize,
     /// The search hit its work limit, so `anomalies` may be incomplete.
     pub hit_work_limit: bool,
-    /// Levels that depend on an order of writes that could not be determined.
+    /// Levels that depend on an order of writes that could not be determined, or on whether a
+    /// G-single cycle is a fractured read.
     pub undecided: Vec<Level>,
 }
 
@@ -169,6 +170,15 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     if !unordered.is_empty() && !hit_work_limit {
         blind_writes::BlindWrites { history, graph: &inferred.graph, registers: &unordered }
             .decide(&mut report);
+    }
+    // Atomic visibility forbids fractured reads, which see only part of a transaction. They are
+    // among the G-single cycles, but the search does not tell them from the others.
+    if !report.allows("consistent-view") || report.undecided.contains(&"consistent-view") {
+        for level in ["read-atomic", "update-atomic"] {
+            if report.allows(level) && !report.undecided.contains(&level) {
+                report.undecided.push(level);
+            }
+        }
     }
     report
 }

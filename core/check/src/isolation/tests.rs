@@ -59,6 +59,15 @@ fn an_indeterminate_transaction_cannot_be_half_applied() {
 }
 
 #[test]
+fn a_fractured_read_does_not_pass_as_atomic() {
+    for (reads, verdict) in [("- ok r1:[1] r2:[]", None), ("- ok r1:[1] r2:[1]", Some(true))] {
+        let report = check_history(&["- ok a1:1 a2:1", reads], LISTS);
+        assert_eq!(report.verdict("read-atomic"), verdict, "{reads}");
+        assert_eq!(report.verdict("update-atomic"), verdict, "{reads}");
+    }
+}
+
+#[test]
 fn a_list_keeps_the_order_of_one_transactions_appends() {
     for (read, is_valid) in [("- ok r1:[1,2,3]", true), ("- ok r1:[2,1,3]", false)] {
         let report = check_history(&["- ok a1:1 a1:2", "- ok a1:3", read], LISTS);

@@ -14,7 +14,6 @@ use super::message::{
 use super::serve::ClientConnection;
 use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
 use super::step::{RowPredicate, SessionCommand, SessionStep, SnapshotChoice};
-use super::window::mark_skipped_rows;
 use super::workload::MAX_INSERTS;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
@@ -27,7 +26,7 @@ use shardlab_isolation::{
     self as isolation, Engine, Filter, IsolationLevel, Key, KeySet, SavepointName, SavepointOp,
     StatementOutput, TxnError,
 };
-use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId, WaitPolicy};
+use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId};
 
 #[derive(Clone, Debug)]
 struct Session {
@@ -455,17 +454,9 @@ impl Database {
         ctx: Ctx<'_, '_>,
     ) {
         let (mut examined_versions, mut writes, mut undone) = (None, Vec::new(), Vec::new());
-        let mut accesses = self.engine.take_accesses();
+        let accesses = self.engine.take_accesses();
         let session_accesses = match &mut self.access_log {
             Some(access_log) => {
-                if let (SessionStep::Read(_, Some(WaitPolicy::Skip)), StepResult::Rows(rows)) =
-                    (&step, &result)
-                {
-                    let is_returned = |key: Key| {
-                        rows.iter().any(|row| self.row_names.get(key as usize) == Some(&row.name))
-                    };
-                    mark_skipped_rows(&mut accesses, is_returned);
-                }
                 access_log.accesses.extend(accesses);
                 Vec::new()
             }

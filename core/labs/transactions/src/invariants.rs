@@ -4,9 +4,11 @@
 //! Transactions come from scripted sessions, whose statements the scenario lists step by step, or
 //! from workload clients, whose generated transactions an online checker examines.
 
-use super::history::{TransactionStatus, TxnRecord};
+use super::history::{History, TransactionStatus, TxnRecord};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
+use super::message::{StepError, StepOutcome, StepResult};
 use super::metrics::DatabaseMetrics;
+use super::step::SessionStep;
 use super::verdict::has_conflict;
 use crate::Process;
 use alloc::format;
@@ -14,6 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
+use shardlab_isolation::WaitPolicy;
 use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
@@ -83,7 +86,35 @@ fn isolation_untested_reason(
 fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     let transactions = clusters.iter().flat_map(|observed| &observed.metrics.history.transactions);
     let open_count = transactions.filter(|txn| txn.status == TransactionStatus::Open).count();
-    (open_count > 0).then(|| format!("not checked: {}", pluralize(open_count, "open transaction")))
+    let count_steps = |is_selected: fn(&StepOutcome) -> bool| -> usize {
+        let histories = clusters.iter().map(|observed| &observed.metrics.history);
+        histories.map(|history| count_committed_steps(history, is_selected)).sum()
+    };
+    let skipping_reads =
+        count_steps(|outcome| matches!(outcome.step, SessionStep::Read(_, Some(WaitPolicy::Skip))));
+    // A duplicate-key error shows that a row exists but not in which version, and dependencies are
+    // between versions.
+    let failed_inserts =
+        count_steps(|outcome| outcome.result == StepResult::Failed(StepError::DuplicateKey));
+    let mut parts = Vec::new();
+    if open_count > 0 {
+        parts.push(pluralize(open_count, "open transaction"));
+    }
+    if failed_inserts > 0 {
+        parts.push(pluralize(failed_inserts, "duplicate-key error"));
+    }
+    if skipping_reads > 0 {
+        parts.push(String::from("any rows that `skip locked` passed over"));
+    }
+    (!parts.is_empty()).then(|| format!("not checked: {}", parts.join(", ")))
+}
+
+/// Counts the selected statements of committed transactions.
+fn count_committed_steps(history: &History, is_selected: fn(&StepOutcome) -> bool) -> usize {
+    let is_committed =
+        |txn: u32| history.transactions[txn as usize].status == TransactionStatus::Committed;
+    let committed = history.steps.iter().filter(|step| step.transaction.is_some_and(is_committed));
+    committed.filter(|step| is_selected(&step.outcome)).count()
 }
 
 impl Invariant<Process> for DatabaseInvariant {

@@ -15,7 +15,7 @@
 //! `row_catalog` supplies, so phantoms are found too.
 
 use super::message::{AccessLog, DatabaseEvent, StepResult};
-use super::row_catalog::{Absence, RowCatalog};
+use super::row_catalog::{BEFORE_INSERT, RowCatalog};
 use super::serial_order::{SerialOrder, Suspect, Suspicion};
 use super::verdict::{AnomalyFinding, IsolationVerdict};
 use super::window::{WorkloadTxn, check_window};
@@ -143,15 +143,13 @@ impl OnlineChecker {
             if let AccessKind::Write(key, version, value) = access.kind {
                 self.catalog.record_write(key, version, value);
             }
-            let new_txn =
-                WorkloadTxn { began_after: self.finished_count, ..WorkloadTxn::default() };
-            self.open_txns.entry(access.txn).or_insert(new_txn).accesses.push(access.kind.clone());
+            self.open_txns.entry(access.txn).or_default().accesses.push(access.kind.clone());
         }
         let mut found_new = false;
         for (id, is_committed) in &access_log.ended {
             self.finished_count += 1;
             let mut txn = self.open_txns.remove(id).unwrap_or_default();
-            (txn.number, txn.is_committed) = (self.finished_count, *is_committed);
+            txn.is_committed = *is_committed;
             let suspect = self.place(&txn);
             self.window.push_back(Rc::new(txn));
             if self.window.len() > WINDOW_SIZE {
@@ -198,16 +196,13 @@ impl OnlineChecker {
             let writer = number.saturating_sub(age + 1);
             dirty_writer = Some(dirty_writer.map_or(writer, |other| other.min(writer)));
         }
-        for missing in txn.reads().flat_map(|read| self.catalog.missing_rows(txn, read)) {
-            match missing.absence {
-                Absence::Version(version) => reads.push((missing.key, version)),
-                // Like a dirty read, this is an anomaly without a cycle.
-                Absence::Vanished => dirty_writer = dirty_writer.or(Some(number)),
-                Absence::Ambiguous => {}
+        for key in txn.reads().flat_map(|read| self.catalog.missing_rows(read)) {
+            if self.catalog.initial_row(key).is_some() {
+                // The row has vanished. Like a dirty read, this is an anomaly without a cycle.
+                dirty_writer = dirty_writer.or(Some(number));
+            } else {
+                reads.push((key, BEFORE_INSERT));
             }
-        }
-        for (key, version) in &writes {
-            self.catalog.record_commit(*key, *version, number);
         }
         let misplaced = self.order.place(number, &reads, &writes, dirty_reader);
         self.has_dependency |= self.order.has_dependency;

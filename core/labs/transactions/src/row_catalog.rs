@@ -2,13 +2,14 @@
 //!
 //! The engine logs the versions that a read found, but not finding a row is an observation too. If
 //! T1 scans the table and T2 then inserts a row, T1 must precede T2. The catalog expresses this as
-//! an ordinary read: T1 read the row's imaginary version `BEFORE_INSERT`, which T2 overwrote. In
-//! the same way, a read that misses a deleted row has read its tombstone, even if garbage
-//! collection has removed that from the engine.
+//! an ordinary read: T1 read the row's imaginary version `BEFORE_INSERT`, which T2 overwrote.
+//!
+//! The engine's log lists the tombstones of deleted rows, so a row that it omits was either not
+//! inserted yet, or is one of the initial rows and has wrongly vanished.
 
 use super::message::WrittenVersion;
-use super::window::{LoggedRead, WorkloadTxn};
-use alloc::collections::{BTreeMap, BTreeSet};
+use super::window::LoggedRead;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -19,33 +20,6 @@ use shardlab_storage::{CowTree, OrderedStore};
 /// The version of a row that has never been inserted. The engine's IDs start at 1.
 pub(super) const BEFORE_INSERT: VersionId = 0;
 
-/// A row that a read covered but did not find.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct MissingRow {
-    pub(super) key: Key,
-    pub(super) absence: Absence,
-}
-
-/// The explanation of a missing row.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Absence {
-    /// The read saw this tombstone, or `BEFORE_INSERT`.
-    Version(VersionId),
-    /// The row was deleted while the reader ran. The read may have seen the state before the insert
-    /// or after the deletion, so neither dependency is certain.
-    Ambiguous,
-    /// The row existed from the start and was never deleted, so the read is wrong.
-    Vanished,
-}
-
-/// A committed deletion.
-#[derive(Clone, Copy, Debug)]
-struct Tombstone {
-    version: VersionId,
-    /// The number of the deleting transaction.
-    writer: u64,
-}
-
 /// The rows of a database since it last opened.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowCatalog {
@@ -54,8 +28,6 @@ pub(super) struct RowCatalog {
     /// Every row that has had a version, committed or not.
     keys: BTreeSet<Key>,
     values: CowTree<(Key, VersionId), Option<Value>>,
-    /// Each row's deletions, in commit order.
-    tombstones: BTreeMap<Key, Vec<Tombstone>>,
 }
 
 impl RowCatalog {
@@ -73,13 +45,6 @@ impl RowCatalog {
         self.values.put(((key, version), value));
     }
 
-    /// Notes that the transaction with the number `writer` committed this version.
-    pub(super) fn record_commit(&mut self, key: Key, version: VersionId, writer: u64) {
-        if self.value(key, version).is_none() {
-            self.tombstones.entry(key).or_default().push(Tombstone { version, writer });
-        }
-    }
-
     /// `None` if the row does not exist in this version.
     pub(super) fn value(&self, key: Key, version: VersionId) -> Option<Value> {
         self.values.get(&(key, version)).and_then(|(_, value)| *value)
@@ -95,28 +60,14 @@ impl RowCatalog {
             .map_or_else(|| format!("row {}", key + 1), |row| String::from(&*row.row))
     }
 
-    pub(super) fn missing_rows(
-        &self,
-        reader: &WorkloadTxn,
-        read: LoggedRead<'_>,
-    ) -> Vec<MissingRow> {
+    /// The rows that the read covered, but of which it saw no version, not even a tombstone.
+    pub(super) fn missing_rows(&self, read: LoggedRead<'_>) -> Vec<Key> {
         let mut found: Vec<Key> = read.visible.iter().map(|(key, _)| *key).collect();
         found.sort();
         let (first, last) = read.filter.bounds();
         let in_bounds = self.keys.range(first..).copied().take_while(|key| *key <= last);
         in_bounds
             .filter(|key| read.filter.covers_key(*key) && found.binary_search(key).is_err())
-            .map(|key| MissingRow { key, absence: self.absence(key, reader) })
             .collect()
-    }
-
-    fn absence(&self, key: Key, reader: &WorkloadTxn) -> Absence {
-        let tombstones = self.tombstones.get(&key).map(Vec::as_slice).unwrap_or_default();
-        match tombstones.iter().rfind(|tombstone| tombstone.writer < reader.number) {
-            Some(tombstone) if tombstone.writer > reader.began_after => Absence::Ambiguous,
-            Some(tombstone) => Absence::Version(tombstone.version),
-            None if self.initial_row(key).is_some() => Absence::Vanished,
-            None => Absence::Version(BEFORE_INSERT),
-        }
     }
 }

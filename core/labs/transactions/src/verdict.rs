@@ -22,7 +22,7 @@ use shardlab_check::isolation::{
     self, Anomaly, DependencyEdge, DependencyKind, StatementRead, TxnHistory, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
-use shardlab_isolation::WaitPolicy;
+use shardlab_isolation::SKIPPED_VERSION;
 
 /// Isolation anomalies, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -170,11 +170,12 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         let tombstones: Vec<(&Arc<str>, u64)> = tombstones
             .filter(|(row, _)| in_scope(row) && !seen.iter().any(|(other, _)| other == *row))
             .collect();
-        let mut seen: Vec<_> = seen.iter().filter_map(resolve_version).collect();
-        seen.extend(tombstones.into_iter().map(|(row, index)| (symbols.intern(row), index)));
-        let skipped: Vec<Symbol> =
-            skipped_rows(history, step).into_iter().map(|row| symbols.intern(row)).collect();
-        let visible = seen.into_iter().filter(|(row, _)| !skipped.contains(row)).collect();
+        let mut visible: Vec<_> = seen.iter().filter_map(resolve_version).collect();
+        // The session learned nothing about the rows that `skip locked` passed over.
+        let skipped = seen.iter().filter(|(_, version_id)| *version_id == SKIPPED_VERSION);
+        let skipped: Vec<Symbol> = skipped.map(|(row, _)| symbols.intern(row)).collect();
+        visible.extend(tombstones.into_iter().map(|(row, index)| (symbols.intern(row), index)));
+        visible.retain(|(row, _)| !skipped.contains(row));
         let keys = match &predicate {
             RowPredicate::Named(names) => {
                 let rows = names.iter().map(|name| symbols.intern(name));
@@ -207,26 +208,6 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         realtime_cycle_description,
         hit_work_limit: report.hit_work_limit,
     }
-}
-
-/// The rows that a `skip locked` read passed over: they match, but were not returned. The session
-/// learned nothing about their values, so it does not depend on them.
-fn skipped_rows<'h>(history: &'h History, step: &StepRecord) -> Vec<&'h str> {
-    let (SessionStep::Read(predicate, Some(WaitPolicy::Skip)), StepResult::Rows(returned)) =
-        (&step.outcome.step, &step.outcome.result)
-    else {
-        return Vec::new();
-    };
-    let (Some(reader), Some(examined)) = (step.transaction, &step.outcome.examined) else {
-        return Vec::new();
-    };
-    let indexes = examined.iter().filter_map(|(_, id)| history.version_index(reader, *id));
-    indexes
-        .map(|index| &history.versions[index])
-        .filter(|version| version.value.is_some_and(|value| accepts_value(predicate, value)))
-        .filter(|version| returned.iter().all(|row| row.name != version.row))
-        .map(|version| &*version.row)
-        .collect()
 }
 
 /// Whether the step tried to change a row. One that found no row to change has only read.

@@ -5,7 +5,7 @@
 //! older transactions, and `online_checker` chooses a window for which they do not matter.
 
 use super::classify::classify_anomalies;
-use super::row_catalog::{Absence, RowCatalog};
+use super::row_catalog::{BEFORE_INSERT, RowCatalog};
 use super::verdict::IsolationVerdict;
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
@@ -14,29 +14,11 @@ use shardlab_check::isolation::{
     StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
-use shardlab_isolation::{Access, AccessKind, Filter, Key, Value, VersionId};
-
-/// Stands for the version of a row that a `skip locked` read did not return.
-const SKIPPED: VersionId = VersionId::MAX;
-
-/// Edits the accesses of a `skip locked` read. A row that it did not return may have been locked,
-/// so the session learned nothing about that row and does not depend on its version.
-pub(super) fn mark_skipped_rows(accesses: &mut [Access], is_returned: impl Fn(Key) -> bool) {
-    for access in accesses {
-        let AccessKind::Read(_, visible) = &mut access.kind else { continue };
-        for (_, version) in visible.iter_mut().filter(|(key, _)| !is_returned(*key)) {
-            *version = SKIPPED;
-        }
-    }
-}
+use shardlab_isolation::{AccessKind, Filter, Key, SKIPPED_VERSION, Value, VersionId};
 
 /// A transaction of a client or a scripted session, as the engine's access log describes it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WorkloadTxn {
-    /// Transactions are numbered from 1 as they finish. Zero while this one is open.
-    pub(super) number: u64,
-    /// The number of the last transaction that is known to have finished before this one began.
-    pub(super) began_after: u64,
     pub(super) is_committed: bool,
     pub(super) accesses: Vec<AccessKind>,
 }
@@ -86,7 +68,9 @@ impl WorkloadTxn {
     /// The versions of other transactions that this one examined.
     pub(super) fn versions_read(&self) -> Vec<(Key, VersionId)> {
         let examined = self.reads().flat_map(|read| read.visible.iter().copied());
-        examined.filter(|(_, version)| *version != SKIPPED && !self.has_written(*version)).collect()
+        examined
+            .filter(|(_, version)| *version != SKIPPED_VERSION && !self.has_written(*version))
+            .collect()
     }
 }
 
@@ -153,19 +137,15 @@ impl HistoryBuilder<'_> {
         // Reading one's own write adds no dependency. A scan must list the version nonetheless,
         // because the checker takes a row that a scan omits to be absent.
         examined.retain(|(_, number)| tests_values || !txn.has_written(*number));
-        for missing in catalog.missing_rows(txn, read) {
-            match (missing.absence, catalog.initial_row(missing.key)) {
-                (Absence::Version(number), _) => examined.push((missing.key, number)),
-                (Absence::Vanished, Some(initial)) => {
-                    keys.push(self.version(missing.key, initial.version).key);
-                }
-                (Absence::Vanished | Absence::Ambiguous, _) => {
-                    ignored.push(self.symbols.intern(&catalog.row_name(missing.key)));
-                }
+        for key in catalog.missing_rows(read) {
+            match catalog.initial_row(key) {
+                // The checker reports an initial row that a read covers without seeing a version.
+                Some(initial) => keys.push(self.version(key, initial.version).key),
+                None => examined.push((key, BEFORE_INSERT)),
             }
         }
         for (key, number) in examined {
-            if number == SKIPPED {
+            if number == SKIPPED_VERSION {
                 ignored.push(self.symbols.intern(&catalog.row_name(key)));
                 continue;
             }
