@@ -47,6 +47,7 @@ different types, such as 1 and \"1\", are different.
 
 The functions are read (get), write (put), append, delete (del, remove), cas, txn and batch. A batch \
 applies several keyed operations atomically; its ok event lists the values read, in the same order. \
+A cas in a batch compares the state before the batch, as in etcd. \
 For example, in the jepsen format:
 
 ",

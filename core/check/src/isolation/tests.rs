@@ -69,7 +69,9 @@ fn a_fractured_read_does_not_pass_as_atomic() {
 
 #[test]
 fn a_list_keeps_the_order_of_one_transactions_appends() {
-    for (read, is_valid) in [("- ok r1:[1,2,3]", true), ("- ok r1:[2,1,3]", false)] {
+    for (read, is_valid) in
+        [("- ok r1:[1,2,3]", true), ("- ok r1:[2,1,3]", false), ("- ok r1:[2,3]", false)]
+    {
         let report = check_history(&["- ok a1:1 a1:2", "- ok a1:3", read], LISTS);
         assert_eq!(report.verdict("read-committed"), Some(is_valid), "{read}");
     }

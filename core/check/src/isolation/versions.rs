@@ -365,6 +365,27 @@ impl<'h> Analyzer<'h> {
         }
     }
 
+    /// Reports a list that holds an append of a transaction, but not one that it made earlier.
+    fn check_append_gaps(&mut self, key: Symbol, observed: &BTreeSet<Symbol>) {
+        let follows_gap = |write: &Write| {
+            let accesses = &self.history.transactions[write.txn as usize].accesses;
+            let earlier = accesses[..write.statement_index].iter().rev();
+            let previous =
+                earlier.filter(|access| access.key() == key).find_map(MicroOp::written_value);
+            previous.is_some_and(|value| !observed.contains(&value))
+        };
+        let after_gap =
+            observed.iter().filter_map(|value| self.writer(key, *value)).find(follows_gap);
+        if let Some(write) = after_gap {
+            self.report_once("incompatible-order", |this| {
+                let (list, writer) = (this.symbol(key), this.txn_name(write.txn));
+                format!(
+                    "list {list} holds an append of {writer}, but lacks one that it made earlier"
+                )
+            });
+        }
+    }
+
     /// Returns the lists that end in appends of an unknown order.
     fn infer_list_edges(&mut self) -> Vec<Register> {
         let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
@@ -405,6 +426,7 @@ impl<'h> Analyzer<'h> {
                 continue;
             }
             self.check_append_order(key, order);
+            self.check_append_gaps(key, &observed);
             let writers: Vec<Option<u32>> =
                 order.iter().map(|value| self.writer(key, *value).map(|it| it.txn)).collect();
             for (pair, value) in writers.windows(2).zip(order.get(1..).unwrap_or_default()) {

@@ -105,6 +105,15 @@ impl OperationReader {
     }
 
     fn call(&mut self, event: &Event<'_>, function: Function) -> Result<(), String> {
+        // One operation without a key would turn the whole history into that of a single register.
+        let lacks_key = function != Function::Transaction
+            && event.key.is_none()
+            && key_value_pair(function, event.value).is_none();
+        if lacks_key && self.survey.has_keyed_reads {
+            return Err(
+                "expected `[key value]`, because the reads of this history name keys".into()
+            );
+        }
         let access = self.access_of(event, function);
         let key = self.key_of(&access);
         let input = self.input(key, &access)?;

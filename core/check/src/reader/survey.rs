@@ -19,6 +19,9 @@ pub(super) struct Survey {
     /// Whether any operation without a `key` field is invoked with something other than a
     /// `[key value]` pair. Such operations then all act on a single register.
     pub(super) has_bare_values: bool,
+    /// Whether any read without a `key` field is invoked with `[key nil]`, which makes no sense for
+    /// a single register.
+    pub(super) has_keyed_reads: bool,
     /// The canonical texts of the keys that are appended to, if keys are named by a field or pair.
     pub(super) appended_keys: BTreeSet<String>,
     /// Whether any operation appends without a `key` field and outside a batch.
@@ -58,8 +61,11 @@ impl Survey {
         match function {
             Function::Transaction | Function::Batch => self.observe_accesses(function, event.value),
             _ => {
-                let key_in_pair = key_value_pair(function, event.value).map(|pair| pair.key);
-                let key = event.key.or(key_in_pair);
+                let pair = key_value_pair(function, event.value);
+                self.has_keyed_reads |= function == Function::Get
+                    && event.key.is_none()
+                    && pair.as_ref().is_some_and(|pair| *pair.value == Form::Nil);
+                let key = event.key.or(pair.map(|pair| pair.key));
                 self.has_bare_values |= key.is_none();
                 if function == Function::Append {
                     self.has_keyless_appends |= event.key.is_none();

@@ -201,6 +201,14 @@ fn keys_of_different_types_are_different_registers() {
 }
 
 #[test]
+fn an_operation_without_a_key_is_refused_among_keyed_ones() {
+    let (write, read) = (["write", "[1 7]", "ok", "[1 7]"], ["read", "[1 nil]", "ok", "[1 nil]"]);
+    let with_delete = |key| sequential_edn(&[write, ["delete", key, "ok", key], read]);
+    assert_eq!(is_linearizable(&with_delete("[1 nil]")), Ok(true));
+    assert_eq!(is_linearizable(&with_delete("1")).map_err(|error| error.line), Err(3));
+}
+
+#[test]
 fn a_failed_write_has_no_effect_whatever_its_value() {
     for value in ["1", "true", ":a"] {
         let text = sequential_edn(&[["write", value, "fail", value], ["read", "nil", "ok", value]]);
