@@ -5,7 +5,7 @@
 
 use super::Check;
 use super::compare::format_row;
-use super::schema_change::{Rows, SchemaChange};
+use super::schema_change::{ColumnRename, Rows, SchemaChange};
 use super::versions::TableVersions;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -72,6 +72,7 @@ pub(super) struct History {
     pub(super) pending: Rc<SchemaChange>,
     /// By table name, the latest schema change after which its rows were not the same values.
     pub(super) rewritten_at: BTreeMap<String, Timestamp>,
+    pub(super) column_renames: Vec<ColumnRename>,
     /// The values that schema changes stored and that could not be predicted.
     pub(super) unchecked_values: usize,
     /// The rows that a NOT VALID foreign key exempts, by `Table::created_at` and row ID.
@@ -136,6 +137,7 @@ impl History {
             self.current.tables.insert(name.clone(), old.clone());
             return Ok(());
         }
+        self.column_renames.extend(change.renames(before, table));
         let derived = change.derive(before, table);
         let mut new = TableVersions::new(table, shard_count);
         derived.rows.iter().for_each(|(row_id, row)| new.load(*row_id, row));

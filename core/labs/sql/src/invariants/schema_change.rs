@@ -54,6 +54,17 @@ pub(super) struct Derived {
     pub(super) check: Check,
 }
 
+/// A RENAME COLUMN that has committed.
+#[derive(Clone, Debug)]
+pub(crate) struct ColumnRename {
+    /// The table's `created_at`.
+    pub(super) table: Timestamp,
+    /// The first version of the catalog with the new name.
+    pub(super) version: Timestamp,
+    pub(crate) old: String,
+    pub(crate) new: String,
+}
+
 /// The origin of a column's values.
 #[derive(Clone, Debug)]
 enum Source {
@@ -93,6 +104,20 @@ impl SchemaChange {
     /// Whether the rows of `table` may change even if its definition does not, as with USING.
     pub(super) fn may_rewrite(&self, before: &Epoch, table: &Table) -> bool {
         self.staged.contains_key(&table.name) || !self.actions(before, table).is_empty()
+    }
+
+    /// The columns of `table` that the statement renames.
+    pub(super) fn renames(&self, before: &Epoch, table: &Table) -> Vec<ColumnRename> {
+        let renames = self.actions(before, table).into_iter().filter_map(|action| match action {
+            Action::RenameColumn(old, new) => Some(ColumnRename {
+                table: table.created_at,
+                version: self.version,
+                old: old.text.clone(),
+                new: new.text.clone(),
+            }),
+            _ => None,
+        });
+        renames.collect()
     }
 
     /// Whether the statement adds a NOT VALID constraint to `table`.

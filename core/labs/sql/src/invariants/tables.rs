@@ -1,6 +1,7 @@
 //! Read access to the checker's copy of the database.
 
 use super::commits::CommitChecker;
+use super::schema_change::ColumnRename;
 use super::versions::TableVersions;
 use alloc::vec::Vec;
 use shardlab_base::Time;
@@ -56,6 +57,12 @@ impl<'a> Tables<'a> {
     #[must_use]
     pub fn is_rewritten_since(self, table: &str, version: Timestamp) -> bool {
         self.commits.history.rewritten_at.get(table).is_some_and(|rewrite| *rewrite > version)
+    }
+
+    /// The renames of the table's columns after the catalog `version`, oldest first.
+    pub(crate) fn column_renames(self, table: &Table, version: Timestamp) -> Vec<&'a ColumnRename> {
+        let all = self.commits.history.column_renames.iter();
+        all.filter(|rename| rename.table == table.created_at && rename.version > version).collect()
     }
 
     /// All shards have applied their shares of the commits below this timestamp.

@@ -21,6 +21,7 @@ pub mod limits;
 mod migration;
 mod observer;
 mod prepared;
+mod renames;
 mod residency;
 mod saga;
 pub mod shape;

@@ -21,7 +21,8 @@ pub(super) struct WriteHistory {
     /// Each write with its time, and the position of the previous write to its key.
     writes: CowLog<(Time, KeyedChange, Option<usize>)>,
     latest: Rc<BTreeMap<Key, usize>>,
-    /// The times of the schema changes that rewrote the table, which logs no writes.
+    /// The times of the schema changes that rewrote the table, which logs no writes, or that
+    /// renamed a column, after which the same name may denote other values.
     rewrites: Vec<Time>,
     catalog_version: Timestamp,
 }
@@ -45,7 +46,11 @@ impl WriteHistory {
     }
 
     pub(super) fn on_schema_change(&mut self, table: &str, tables: Tables<'_>) {
-        if tables.is_rewritten_since(table, self.catalog_version) {
+        let definition = tables.catalog().tables.get(table);
+        let has_renames = definition.is_some_and(|definition| {
+            !tables.column_renames(definition, self.catalog_version).is_empty()
+        });
+        if has_renames || tables.is_rewritten_since(table, self.catalog_version) {
             self.rewrites.push(tables.now());
         }
         self.catalog_version = tables.catalog().version;

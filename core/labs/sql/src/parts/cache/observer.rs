@@ -33,7 +33,7 @@ struct Totals {
     served: u64,
     coalesced: u64,
     hits: u64,
-    /// The hits on a key that had been written. No other hit can be stale.
+    /// The checked hits on a key that had been written. No other hit can be stale.
     hits_after_write: u64,
     /// The hits on a value from before a rewrite of the table.
     unchecked_hits: u64,
@@ -129,12 +129,13 @@ impl CacheObserver {
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
-        self.totals.hits_after_write += u64::from(self.history.has_writes(&fetch.key));
-        let Some(since) = self.history.stale_since(&fetch.key, fill, fetch.fetched_at) else {
-            self.totals.unchecked_hits +=
-                u64::from(self.history.is_rewritten_since(fetch.fetched_at));
+        let since = self.history.stale_since(&fetch.key, fill, fetch.fetched_at);
+        if since.is_none() && self.history.is_rewritten_since(fetch.fetched_at) {
+            self.totals.unchecked_hits += 1;
             return;
-        };
+        }
+        self.totals.hits_after_write += u64::from(self.history.has_writes(&fetch.key));
+        let Some(since) = since else { return };
         let staleness = meta.at.since(since);
         self.totals.stale_hits += 1;
         self.totals.staleness = self.totals.staleness.max(staleness);
@@ -185,6 +186,9 @@ impl Observer for CacheObserver {
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
+            None if hits_after_write == 0 && unchecked_hits > 0 => {
+                Verdict::Untested("a schema change made the hits that could be stale incomparable")
+            }
             None if hits_after_write == 0 => {
                 Verdict::Untested("no hit followed a change to its row, so none could be stale")
             }

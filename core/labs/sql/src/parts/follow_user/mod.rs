@@ -17,6 +17,7 @@ use alloc::string::String;
 use observer::{HomeObserver, NotFound, Routed};
 use shardlab_base::Time;
 use shardlab_base::text::{ParseResult, Reader};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, Value};
 
 const MAX_USERS: usize = 10_000;
@@ -107,8 +108,9 @@ impl PartSpec for FollowSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
-        let (users, pending, last_token) = Default::default();
-        cx.is_client().then(|| Box::new(Directory { spec: self, users, pending, last_token }) as _)
+        let (catalog, users, pending, last_token) = Default::default();
+        let directory = Directory { spec: self, catalog, users, pending, last_token };
+        cx.is_client().then(|| Box::new(directory) as _)
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
@@ -119,6 +121,8 @@ impl PartSpec for FollowSpec {
 #[derive(Clone, Debug)]
 struct Directory {
     spec: Rc<FollowSpec>,
+    /// The newest catalog that a gateway has sent.
+    catalog: Rc<Catalog>,
     users: BTreeMap<Value, User>,
     /// By token, each with its user.
     pending: BTreeMap<u64, (Value, Pending)>,
@@ -185,9 +189,22 @@ impl Directory {
 }
 
 impl Part for Directory {
+    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        if catalog.version > self.catalog.version {
+            self.catalog = Rc::clone(catalog);
+        }
+    }
+
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         let Some(region) = call.region else { return Some(call) };
         let Some((id, offset)) = self.spec.recognize(&call.sql) else { return Some(call) };
+        let FollowSpec { table, home_column, .. } = &*self.spec;
+        let definition = self.catalog.tables.get(&**table);
+        if definition.is_some_and(|definition| definition.column_position(home_column).is_none()) {
+            // The statement is right as it is. It only has to search all regions.
+            cx.report_error(format!("`follow-user {table}` cannot work: no column {home_column}"));
+            return Some(call);
+        }
         let user = self.record_visit(&id, Value::text(&cx.config.geography.names[region]));
         let is_abroad = user.home != user.location;
         if is_abroad && self.spec.rehome_after.is_some_and(|it| user.streak >= it) {

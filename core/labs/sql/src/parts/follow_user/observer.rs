@@ -1,6 +1,6 @@
 //! Checks each "no such user" against the committed rows.
 //!
-//! The observer knows since when each user has had a row. A move keeps the row's ID and does not
+//! The observer knows since when each row has belonged to its user. A move keeps the row's ID and does not
 //! interrupt that time. A statement that finds nothing violates the invariant if the row existed from
 //! its start to its end. The statements that did find their row are the evidence for a pass.
 
@@ -67,7 +67,8 @@ pub(super) struct HomeObserver {
     spec: Rc<FollowSpec>,
     user_position: Option<usize>,
     user_type: Option<Type>,
-    exists_since: Rc<BTreeMap<Value, Time>>,
+    /// By user and row ID. Two rows have the same user while a commit that swaps them is reported.
+    exists_since: Rc<BTreeMap<(Value, i64), Time>>,
     /// The user of each row, by row ID.
     users: Rc<BTreeMap<i64, Value>>,
     requests: u64,
@@ -113,11 +114,11 @@ impl HomeObserver {
         let exists_since = Rc::make_mut(&mut self.exists_since);
         let users = Rc::make_mut(&mut self.users);
         if let Some(old) = users.remove(&change.row_id) {
-            exists_since.remove(&old);
+            exists_since.remove(&(old, change.row_id));
         }
         if let Some(new) = new {
             users.insert(change.row_id, new.clone());
-            exists_since.entry(new.clone()).or_insert(at);
+            exists_since.insert((new.clone(), change.row_id), at);
         }
     }
 
@@ -127,7 +128,8 @@ impl HomeObserver {
             Value::Text(_) => cast(user, self.user_type?, Dialect::Postgres).ok()?,
             _ => user.clone(),
         };
-        self.exists_since.get(&typed).copied()
+        let rows = self.exists_since.range((typed.clone(), i64::MIN)..=(typed, i64::MAX));
+        rows.map(|(_, since)| *since).min()
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &dyn Payload) {
@@ -179,8 +181,9 @@ impl Observer for HomeObserver {
         let (mut users, mut exists_since) = (BTreeMap::new(), BTreeMap::new());
         for (_, row) in tables.rows(&self.spec.table) {
             if let (Some(user), Some(Value::Integer(row_id))) = (self.user_of(row), row.last()) {
-                let since = self.exists_since.get(user).copied().unwrap_or(tables.now());
-                exists_since.insert(user.clone(), since);
+                let key = (user.clone(), *row_id);
+                let since = self.exists_since.get(&key).copied().unwrap_or(tables.now());
+                exists_since.insert(key, since);
                 users.insert(*row_id, user.clone());
             }
         }

@@ -7,9 +7,10 @@
 //! ALTER TABLE changes rows without a commit, so all copies are compared again after each schema
 //! change, and once more at the end.
 
-use super::renames::{CheckedTables, FollowedTable};
+use super::observer::CheckedTables;
 use crate::invariants::Tables;
 use crate::parts::Verdict;
+use crate::parts::renames::FollowedTable;
 use crate::parts::shape::literal;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -40,10 +41,19 @@ pub(super) struct CopyChecker {
 }
 
 /// Compares the columns that the tables share under their present or former names.
+///
+/// Reads are served from the copies by name, as long as the copies have all names. Otherwise, a copy
+/// belongs to the column from which it was made, even if another column has taken over the name.
 fn are_equal(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
-    checked.side.column_names().all(|name| {
-        let values = checked.base.field(original, name).zip(checked.side.field(copy, name));
-        values.is_none_or(|(original, copy)| original == copy)
+    let CheckedTables { base, side, .. } = checked;
+    let is_served = base.table.as_ref().zip(side.table.as_ref()).is_some_and(|(base, side)| {
+        base.columns.iter().all(|column| side.column_position(&column.name).is_some())
+    });
+    let position =
+        if is_served { FollowedTable::position } else { FollowedTable::original_position };
+    side.column_names().all(|name| {
+        let positions = position(base, name).zip(position(side, name));
+        positions.is_none_or(|(in_base, in_side)| original.get(in_base) == copy.get(in_side))
     })
 }
 

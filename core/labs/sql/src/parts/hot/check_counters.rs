@@ -6,16 +6,20 @@
 //! For example, if a read returns 7 while the committed change grows from 2 to 3, the counter began
 //! at 4 or 5. If it ends at 20 after a change of 10, it began at 10, and the read was too low.
 //!
-//! The committed change must also cover all acknowledged increments, and `check_repeats` ensures
-//! that it contains none of them twice.
+//! The transactions behind the requests must also have committed all acknowledged increments, and
+//! `check_repeats` ensures that they committed none of them twice.
+//!
+//! A schema change may destroy the rows, so the requests are also judged before each one. Its effect
+//! on a counter then counts as one more committed change.
 
 use super::check_repeats::{Increment, RepeatChecker};
-use super::event::CounterRequest;
-use super::renames::{CheckedTables, FollowedTable};
+use super::event::{CounterRequest, whole_number};
+use super::observer::CheckedTables;
 use crate::invariants::Tables;
 use crate::parts::Verdict;
+use crate::parts::renames::FollowedTable;
 use crate::parts::shape::literal;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -46,6 +50,8 @@ impl Totals {
 #[derive(Clone, Debug, Default)]
 struct Counter {
     committed: Totals,
+    /// The part of `committed` that the requests may have caused.
+    requested: Totals,
     acknowledged: Totals,
     /// Bounds on the initial value, each with the read that implies it.
     at_least: Option<(i128, u32)>,
@@ -59,15 +65,18 @@ struct Counter {
 }
 
 impl Counter {
-    fn violation(&self, key: &Value, last: i128) -> Option<Verdict> {
-        let (Totals { added, subtracted }, key) = (self.committed, literal(key));
+    fn lost_increments(&self, key: &Value) -> Option<Verdict> {
+        let Totals { added, subtracted } = self.requested;
         let lost = (self.acknowledged.added - added).max(self.acknowledged.subtracted - subtracted);
-        if lost > 0 {
-            return Some(Verdict::Violated(
-                format!("key {key} lost acknowledged increments worth {lost}"),
-                None,
-            ));
-        }
+        (lost > 0).then(|| {
+            let text = format!("key {} lost acknowledged increments worth {lost}", literal(key));
+            Verdict::Violated(text, None)
+        })
+    }
+
+    /// Finds a read that does not fit `last`, the count after all committed changes.
+    fn wrong_read(&self, key: &Value, last: i128) -> Option<Verdict> {
+        let (Totals { added, subtracted }, key) = (self.committed, literal(key));
         let initial = last - added + subtracted;
         let (bound, seq) = self
             .at_most
@@ -77,6 +86,16 @@ impl Counter {
             format!("a read of key {key} was off by {}", bound.abs_diff(initial)),
             Some(seq),
         ))
+    }
+}
+
+/// The count of each key over its row and its sub-keys, or `None` if one of them is NULL.
+struct Counts(BTreeMap<Value, Option<i128>>);
+
+impl Counts {
+    /// The counter of a deleted row has fallen to zero.
+    fn get(&self, key: &Value) -> Option<i128> {
+        self.0.get(key).copied().unwrap_or(Some(0))
     }
 }
 
@@ -92,8 +111,8 @@ struct Pending {
 #[derive(Clone, Debug, Default)]
 pub(super) struct CounterChecker {
     pub repeats: RepeatChecker,
-    /// Whether a schema change has rewritten the rows since the first request.
-    is_rewritten: bool,
+    /// A violation that was found before a schema change.
+    violation: Option<Verdict>,
     column: String,
     counters: Rc<BTreeMap<Value, Counter>>,
     pending: BTreeMap<(NodeId, u64), Pending>,
@@ -107,6 +126,7 @@ impl CounterChecker {
         meta: EventMeta,
         id: u64,
         request: &CounterRequest,
+        base: &FollowedTable,
         is_hot: bool,
     ) {
         let id = (meta.node, id);
@@ -117,7 +137,7 @@ impl CounterChecker {
             || self.counters.len() < MAX_COLD_KEYS
             || self.counters.contains_key(&request.key);
         self.pending.remove(&id);
-        if has_room && self.column == request.column {
+        if has_room && base.position(&self.column) == base.position(&request.column) {
             let counter = Rc::make_mut(&mut self.counters).entry(request.key.clone()).or_default();
             if let Some((session, amount)) = request.session.clone().zip(request.increment) {
                 let increment = Increment { seq: meta.seq, key: request.key.clone(), amount };
@@ -159,8 +179,28 @@ impl CounterChecker {
         counter.at_most = Some(counter.at_most.map_or(high, |it| it.min(high)));
     }
 
-    pub(super) fn on_rewrite(&mut self) {
-        self.is_rewritten |= !self.counters.is_empty();
+    pub(super) fn on_schema_change(
+        &mut self,
+        before: &CheckedTables,
+        after: &CheckedTables,
+        tables: Tables<'_>,
+    ) {
+        if self.counters.is_empty() || self.violation.is_some() {
+            return;
+        }
+        let (old, new) = (self.counts(before, tables), self.counts(after, tables));
+        self.violation = self.find_violation(&old, tables.is_settled());
+        for (key, counter) in Rc::make_mut(&mut self.counters) {
+            match old.get(key).zip(new.get(key)) {
+                Some((old, new)) => counter.committed.record(new - old),
+                None => counter.was_null = true,
+            }
+        }
+    }
+
+    /// A violation that does not depend on the final rows.
+    pub(super) fn earlier_violation(&self) -> Option<&Verdict> {
+        self.repeats.violation.as_ref().or(self.violation.as_ref())
     }
 
     /// Whether the counter column, once it is known, still exists in both tables.
@@ -169,10 +209,9 @@ impl CounterChecker {
         self.column.is_empty() || has_column(&checked.base) && has_column(&checked.side)
     }
 
-    /// The count in an original row or a sub-key, unless it is NULL.
+    /// The count in an original row or a sub-key, unless it is NULL or no whole number.
     fn count(&self, table: &FollowedTable, row: &Row) -> Option<i128> {
-        let Value::Integer(count) = table.field(row, &self.column)? else { return None };
-        Some(i128::from(*count))
+        whole_number(table.field(row, &self.column)?).map(i128::from)
     }
 
     /// Records a change that `txn` has committed to `table`, in the trace event `seq`.
@@ -198,8 +237,35 @@ impl CounterChecker {
             self.repeats.on_change(txn, key, delta, seq);
             if let Some(counter) = Rc::make_mut(&mut self.counters).get_mut(key) {
                 counter.committed.record(delta);
+                if !self.repeats.is_unrelated(txn) {
+                    counter.requested.record(delta);
+                }
             }
         }
+    }
+
+    fn counts(&self, checked: &CheckedTables, tables: Tables<'_>) -> Counts {
+        let mut counts = BTreeMap::new();
+        for table in [&checked.base, &checked.side] {
+            for row in table.rows(tables) {
+                let key = table.field(row, &checked.key_column);
+                let Some(key) = key.filter(|key| self.counters.contains_key(*key)) else {
+                    continue;
+                };
+                let total = counts.entry(key.clone()).or_insert(Some(0_i128));
+                *total = total.zip(self.count(table, row)).map(|(total, count)| total + count);
+            }
+        }
+        Counts(counts)
+    }
+
+    /// Until all commits are settled, an increment that seems lost may only be on its way.
+    fn find_violation(&self, counts: &Counts, is_settled: bool) -> Option<Verdict> {
+        self.counters.iter().find_map(|(key, counter)| {
+            let last = counts.get(key).filter(|_| !counter.was_null)?;
+            let lost = counter.lost_increments(key).filter(|_| is_settled);
+            lost.or_else(|| counter.wrong_read(key, last))
+        })
     }
 
     pub(super) fn verdict(
@@ -208,39 +274,22 @@ impl CounterChecker {
         tables: Tables<'_>,
         salted_writes: u64,
     ) -> Verdict {
-        let (mut sums, mut null_keys) = (BTreeMap::<&Value, i128>::new(), BTreeSet::new());
-        for table in [&checked.base, &checked.side] {
-            for (_, row) in tables.rows(table.name()) {
-                let Some(key) = table.field(row, &checked.key_column) else { continue };
-                match self.count(table, row) {
-                    Some(count) => *sums.entry(key).or_default() += count,
-                    None => _ = null_keys.insert(key),
-                }
-            }
-        }
+        let counts = self.counts(checked, tables);
         let (mut increments, mut reads, mut salted_requests) = (0, 0, 0);
-        let (mut violation, mut unchecked) = (None, self.unchecked);
+        let (mut seems_lost, mut unchecked) = (false, self.unchecked);
         for (key, counter) in self.counters.iter() {
-            if counter.was_null || null_keys.contains(key) {
+            if counter.was_null || counts.get(key).is_none() {
                 unchecked += counter.increments + counter.reads;
                 continue;
             }
             increments += counter.increments;
             reads += counter.reads;
             salted_requests += counter.salted_requests;
-            // The counter of a deleted row has fallen to zero.
-            let last = sums.get(key).copied().unwrap_or(0);
-            violation = violation.or_else(|| counter.violation(key, last));
+            seems_lost |= counter.lost_increments(key).is_some();
         }
-        match violation {
-            Some(_) if !tables.is_settled() => {
-                Verdict::Untested("a commit was still being applied at the end")
-            }
-            Some(_) if checked.base.table.is_none() => Verdict::Untested("the table was dropped"),
-            Some(_) if self.is_rewritten => {
-                Verdict::Untested("a schema change rewrote the counters")
-            }
+        match self.find_violation(&counts, tables.is_settled()) {
             Some(violation) => violation,
+            None if seems_lost => Verdict::Untested("a commit was still being applied at the end"),
             None if salted_writes == 0 => Verdict::Untested("no increment was salted"),
             None if salted_requests == 0 => Verdict::Untested(
                 "no salted key with a count had a point read or increment outside a transaction block",

@@ -8,8 +8,9 @@
 //! to one request. If both commit, the request has added 2, although it asked for 1.
 
 use crate::Message;
-use crate::parts::Verdict;
+use crate::clients::ClientId;
 use crate::parts::shape::literal;
+use crate::parts::{PartId, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -39,6 +40,8 @@ pub(super) struct RepeatChecker {
     gateways: BTreeMap<Rc<str>, NodeId>,
     /// The request behind each transaction, by the hash of its ID.
     causes: LayeredMap<Increment>,
+    /// The transactions that wrote while their session had no increment running, by the same hash.
+    unrelated: LayeredMap<()>,
     /// The change that each request has committed so far, by `Increment::seq`.
     effects: LayeredMap<i128>,
     pub violation: Option<Verdict>,
@@ -52,15 +55,29 @@ impl RepeatChecker {
             }
             Message::Shard(_, call) => {
                 let txn = &call.context.txn;
-                if matches!(call.request, ShardRequest::Write { .. } | ShardRequest::Modify(_))
-                    && self.gateways.get(&txn.client) == Some(&transmission.sent.node)
-                    && let Some(increment) = self.running.get(&*txn.client)
-                {
-                    self.causes.insert(StableHasher::of(&txn.id), increment.clone());
+                if !matches!(call.request, ShardRequest::Write { .. } | ShardRequest::Modify(_)) {
+                    return;
+                }
+                // The increments on the sessions of parts are not in `running`.
+                let is_part =
+                    ClientId::is_shared(&txn.client) || PartId::of_session(&txn.client).is_some();
+                let is_current = self.gateways.get(&txn.client) == Some(&transmission.sent.node);
+                match self.running.get(&*txn.client) {
+                    Some(increment) if is_current => {
+                        self.causes.insert(StableHasher::of(&txn.id), increment.clone());
+                    }
+                    None if !is_part => self.unrelated.insert(StableHasher::of(&txn.id), ()),
+                    _ => {}
                 }
             }
             _ => {}
         }
+    }
+
+    /// Whether `txn` is known not to carry out a requested increment, as a script's is not.
+    pub(super) fn is_unrelated(&self, txn: TxnId) -> bool {
+        let hash = StableHasher::of(&txn);
+        self.unrelated.get(&hash).is_some() && self.causes.get(&hash).is_none()
     }
 
     /// Records that `txn` has changed the counter of `key` by `delta`, in the trace event `seq`.

@@ -30,6 +30,11 @@ fn shared_columns(tables: &TablePair) -> Vec<String> {
     shared.map(|it| identifier(&it.name)).collect()
 }
 
+/// Whether the side table has all columns. If not, copies are neither read, made nor updated.
+pub(super) fn is_complete(tables: &TablePair) -> bool {
+    tables.base.columns.iter().all(|column| tables.side.column_position(&column.name).is_some())
+}
+
 /// Locks by writing, so that a REPEATABLE READ writer that cannot see the copy fails.
 pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
     let ([base, side, id], filter, columns) =
@@ -47,7 +52,7 @@ pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
 pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) -> Route {
     let ([base, side, id], filter, columns) =
         (tables.names(), tables.filter(access.key.as_ref()), shared_columns(tables));
-    let is_complete = columns.len() == tables.base.columns.len();
+    let is_complete = is_complete(tables);
     match access.point_operation() {
         Some(Operation::Select(selected)) if is_copied && is_complete => {
             let selected = Vec::from_iter(selected.iter().map(|it| identifier(it)));
@@ -56,7 +61,7 @@ pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) ->
         }
         _ if !access.is_write() || access.only_inserts() => Route::Direct,
         Some(Operation::Update(_) | Operation::Increment(_))
-            if columns.len() > 1 && !access.assigns_key(&tables.base) =>
+            if is_complete && columns.len() > 1 && !access.assigns_key(&tables.base) =>
         {
             let assignments =
                 columns.iter().filter(|it| **it != id).map(|it| format!("{it} = {base}.{it}"));

@@ -2,13 +2,14 @@
 
 use super::detector::HotKey;
 use super::statement::{Access, row_count};
+use crate::parts::keyed::normalize;
 use crate::parts::shape::literal;
 use crate::parts::{Call, Payload};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_sql::{Reply, Value};
+use shardlab_sql::{Dialect, Reply, Value};
 
 /// A request about one counter, as the application sent it.
 #[derive(Clone, Debug)]
@@ -36,10 +37,18 @@ impl CounterRequest {
             return Some(row_count(reply));
         }
         let position = reply.columns.iter().position(|name| *name == self.column)?;
-        match reply.rows.first()?.get(position)? {
-            Value::Integer(value) => Some(*value),
-            _ => None,
+        whole_number(reply.rows.first()?.get(position)?)
+    }
+}
+
+/// The value of a counter, whose column may have been changed to another numeric type.
+pub(super) fn whole_number(value: &Value) -> Option<i64> {
+    match value {
+        Value::Integer(number) => Some(*number),
+        Value::Numeric(_) | Value::Real(_) => {
+            normalize(value.clone()).to_text(Dialect::Postgres).parse().ok()
         }
+        _ => None,
     }
 }
 

@@ -12,7 +12,6 @@ mod event;
 mod job;
 mod keywords;
 mod observer;
-mod renames;
 mod router;
 mod salt;
 mod statement;

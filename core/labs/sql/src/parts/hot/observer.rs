@@ -5,11 +5,11 @@ use super::check_counters::CounterChecker;
 use super::check_detection::DetectionChecker;
 use super::detector::HotKey;
 use super::event::HotEvent;
-use super::renames::{CheckedTables, FollowedTable, SchemaEffect};
 use super::statement::key_column;
 use super::{HotSpec, Mode};
 use crate::Message;
 use crate::invariants::Tables;
+use crate::parts::renames::FollowedTable;
 use crate::parts::shape::literal;
 use crate::parts::{Observation, Observer, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -27,6 +27,16 @@ use shardlab_sql::txn::TxnId;
 use shardlab_sql::{Dialect, Value};
 
 const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was dropped");
+
+/// The two tables that a checker compares.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CheckedTables {
+    pub base: FollowedTable,
+    /// Holds the sub-keys or the copies.
+    pub side: FollowedTable,
+    /// The name that the shard key had when the side table was created.
+    pub key_column: String,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct HotObserver {
@@ -93,7 +103,8 @@ impl HotObserver {
                 stats.longest_switch = stats.longest_switch.max(start.map(|it| meta.at.since(it)));
             }
             HotEvent::Requested(id, request) => {
-                self.counters.on_request(meta, *id, request, stats.keys.contains_key(&request.key));
+                let is_hot = stats.keys.contains_key(&request.key);
+                self.counters.on_request(meta, *id, request, &self.checked.base, is_hot);
             }
             HotEvent::Answered(id, answer) => {
                 self.counters.on_answer(meta, *id, *answer, stats.redirected > 0);
@@ -104,23 +115,27 @@ impl HotObserver {
     }
 
     fn follow_schema(&mut self, tables: Tables<'_>) {
+        let before = self.checked.clone();
         let CheckedTables { base, side, key_column: key } = &mut self.checked;
         let had_both_tables = base.table.is_some() && side.table.is_some();
         let had_side_table = side.table.is_some();
-        let effect = base.follow_columns(tables).max(side.follow_columns(tables));
+        let has_same_base = base.follow_columns(tables);
+        let has_same_side = side.follow_columns(tables);
+        if !had_side_table && self.spec.mode == Mode::Copy {
+            base.forget_renames();
+        }
         if !had_side_table
             && let Some(table) =
                 base.table.as_ref().filter(|table| !table.sharding.columns.is_empty())
         {
             key.clone_from(&key_column(table).name);
         }
-        if effect != SchemaEffect::Kept {
-            self.counters.on_rewrite();
-        }
         let has_key = base.position(key).is_some() && side.position(key).is_some();
         let has_columns = has_key && self.counters.has_column(&self.checked);
-        self.has_lost_tables |=
-            had_both_tables && (effect == SchemaEffect::Dropped || !has_columns);
+        if !self.has_lost_tables {
+            self.counters.on_schema_change(&before, &self.checked, tables);
+        }
+        self.has_lost_tables |= had_both_tables && !(has_same_base && has_same_side && has_columns);
     }
 
     fn can_compare_copies(&self) -> bool {
@@ -203,7 +218,7 @@ impl Observer for HotObserver {
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
-        let earlier = self.counters.repeats.violation.as_ref().or(self.copies.violation.as_ref());
+        let earlier = self.counters.earlier_violation().or(self.copies.violation.as_ref());
         Some(match (keyword, self.spec.mode) {
             ("accurate-detection", _) if self.spec.keys.is_empty() => self.detection.verdict(),
             ("exact-counters", Mode::Salt) | ("identical-copies", Mode::Copy) => match earlier {

@@ -5,11 +5,11 @@
 use super::detector::{Detector, HotKey};
 use super::event::{CounterRequest, Handshake, HotEvent};
 use super::job::Job;
-use super::renames::FollowedTable;
 use super::statement::{Access, Route, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
 use crate::bugs::Bug;
+use crate::parts::renames::FollowedTable;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload, Sql};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -131,6 +131,14 @@ impl Router {
     }
 
     fn route(&self, access: &Access<'_>, cx: &mut PartContext<'_, '_>) -> Route {
+        // Without the side table, a read would miss sub-keys, and a write would leave copies stale.
+        let needs_side_table = self.spec.mode == Mode::Salt || access.is_write();
+        if let Some(problem) = self.key_mismatch()
+            && needs_side_table
+            && !access.only_inserts()
+        {
+            return Route::Refuse(problem);
+        }
         let phase = access.key.as_ref().and_then(|key| self.keys.get(key));
         let may_be_hot =
             !cx.is_client() || phase.is_some() || access.key.is_none() && !self.keys.is_empty();
@@ -319,6 +327,9 @@ impl Part for Router {
             self.base.follow_table(catalog);
             self.side.follow_table(catalog);
             (self.tables, self.catalog) = (self.find_tables(), Some(Rc::clone(catalog)));
+            if let Some(tables) = self.tables.as_ref().filter(|_| self.spec.mode == Mode::Salt) {
+                self.counter = Some(salt::counter(tables).into());
+            }
         }
     }
 

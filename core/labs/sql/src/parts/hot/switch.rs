@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::Time;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Column, Table};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -23,13 +23,30 @@ pub(super) enum Phase {
 }
 
 impl Router {
-    pub(super) fn find_tables(&self) -> Option<TablePair> {
+    /// The column of the side table that holds the hot keys.
+    fn side_key(&self) -> Option<&Column> {
         let side = self.side.table.as_ref()?;
+        side.columns.get(*side.indexes.iter().find(|index| index.primary)?.columns.first()?)
+    }
+
+    /// The reason why the side rows can no longer be matched with their originals.
+    pub(super) fn key_mismatch(&self) -> Option<String> {
+        let (base, key) = (self.base.table.as_ref()?, self.side_key()?);
+        let is_alike = |position: usize| {
+            base.columns[position].data_type.is_string() == key.data_type.is_string()
+        };
+        (!base.column_position(&key.name).is_some_and(is_alike)).then(|| {
+            let (side, key, base) = (self.side.name(), &key.name, &base.name);
+            format!("{side}.{key} matches no column of {base}; alter both tables alike")
+        })
+    }
+
+    pub(super) fn find_tables(&self) -> Option<TablePair> {
+        let side = self.side.table.as_ref().filter(|_| self.key_mismatch().is_none())?;
         // A new shard key must not change how the existing side rows are matched.
         let mut base = self.base.table.clone()?;
-        let key = side.indexes.iter().find(|it| it.primary)?.columns.first()?;
-        Rc::make_mut(&mut base).sharding.columns =
-            vec![base.column_position(&side.columns[*key].name)?];
+        let key = base.column_position(&self.side_key()?.name)?;
+        Rc::make_mut(&mut base).sharding.columns = vec![key];
         Some(TablePair { base, side: Rc::clone(side) })
     }
 
@@ -67,7 +84,8 @@ impl Router {
     /// Takes the next step towards switching the hot keys.
     pub(super) fn advance(&mut self, cx: &mut PartContext<'_, '_>) {
         let Some(base) = self.base.table.clone().filter(|_| cx.is_client()) else { return };
-        if let Some(obstacle) = self.spec.mode.obstacle(&base, self.counter.as_deref()) {
+        let obstacle = self.spec.mode.obstacle(&base, self.counter.as_deref());
+        if let Some(obstacle) = obstacle.or_else(|| self.key_mismatch()) {
             return self.report(&obstacle, cx);
         }
         let Some(side) = self.spec.mode.side_table(&self.spec.table) else { return };
@@ -125,6 +143,9 @@ impl Router {
 
     fn prepare_next_key(&mut self, tables: &TablePair, cx: &mut PartContext<'_, '_>) {
         let is_salt = self.spec.mode == Mode::Salt;
+        if !is_salt && !copy::is_complete(tables) {
+            return;
+        }
         let waiting = self.keys.iter().filter_map(|(key, phase)| match phase {
             Phase::Transition { not_before } if *not_before <= cx.now() => Some((*not_before, key)),
             _ => None,

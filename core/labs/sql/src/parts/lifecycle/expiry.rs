@@ -122,6 +122,7 @@ impl Part for Expiry {
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+        self.cutoff.has_found_table |= result.is_ok();
         match (token, result) {
             (SELECT, Ok(reply)) if !reply.rows.is_empty() => return self.delete(&reply.rows, cx),
             (DELETE_FULL_BATCH, Ok(_)) => return self.select(cx),

@@ -61,6 +61,8 @@ fn age_of(value: &Value, now: Time) -> Duration {
 #[derive(Clone, Copy, Debug, Default)]
 struct Cutoff {
     is_integer: bool,
+    /// A missing table is expected at first, but later means that it was renamed or dropped.
+    has_found_table: bool,
 }
 
 impl Cutoff {
@@ -75,7 +77,7 @@ impl Cutoff {
     fn on_error(&mut self, part: &str, error: &SqlError, cx: &mut PartContext<'_, '_>) {
         match error.state {
             SqlState::InvalidTextRepresentation if !self.is_integer => self.is_integer = true,
-            SqlState::UndefinedTable => {}
+            SqlState::UndefinedTable if !self.has_found_table => {}
             _ => cx.report_if_permanent(part, error),
         }
     }

@@ -122,6 +122,7 @@ impl Part for Retention {
     }
 
     fn on_result(&mut self, index: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+        self.cutoff.has_found_table |= result.is_ok();
         if let Err(error) = result {
             self.cutoff.on_error(&format!("retention {}", self.spec.table), &error, cx);
         }

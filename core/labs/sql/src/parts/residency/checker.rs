@@ -3,6 +3,9 @@
 //! A value often travels before any row has it, as a literal of an UPDATE or as a column default.
 //! `sightings` therefore remembers where each text has been, and judges it once its home is known.
 //!
+//! A row does not say which columns it has, and logs and transfers hold rows from before and after a
+//! schema change. Values are therefore learned only from the writes and commits of the current schema.
+//!
 //! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
 //! count or a key. A rule that names a column of another type is therefore untested, and never holds.
 
@@ -12,6 +15,7 @@ use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
 use crate::invariants::Tables;
+use crate::parts::renames::FollowedTable;
 use crate::parts::{Observation, Observer, Verdict};
 use crate::{Message, Process};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -25,8 +29,10 @@ use shardlab_raft::EntryId;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::{ClusterView, EventMeta};
-use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::value::Type;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::shard::ShardRequest;
+use shardlab_sql::txn::Timestamp;
+use shardlab_sql::value::{Row, Type};
 use shardlab_sql::{Dialect, Value};
 
 /// The table with the personal data, and the positions of the rule's columns in it.
@@ -38,28 +44,22 @@ struct Source {
 }
 
 impl Source {
-    fn find(table: &Rc<Table>, home: &str, personal: &[String]) -> Option<Self> {
-        let personal = personal.iter().map(|name| table.column_position(name));
+    fn find(followed: &FollowedTable, rule: &Rule) -> Option<Self> {
+        let personal = rule.personal_columns.iter().map(|name| followed.original_position(name));
         Some(Self {
-            table: Rc::clone(table),
-            home: table.column_position(home)?,
+            table: followed.table.clone()?,
+            home: followed.original_position(&rule.home_column)?,
             personal: personal.collect::<Option<_>>()?,
         })
     }
+}
 
-    /// The same columns in a later definition of the table. A column that has been renamed keeps
-    /// its position, and one that has moved keeps its name.
-    fn follow(&self, table: &Rc<Table>) -> Option<Self> {
-        let follow = |position: &usize| {
-            let is_renamed = table.columns.len() == self.table.columns.len();
-            let by_name = table.column_position(&self.table.columns[*position].name);
-            by_name.or(is_renamed.then_some(*position))
-        };
-        Some(Self {
-            table: Rc::clone(table),
-            home: follow(&self.home)?,
-            personal: self.personal.iter().map(follow).collect::<Option<_>>()?,
-        })
+/// The text of a value, without the padding of CHAR(n).
+fn unpadded_text(value: &Value) -> Option<Rc<str>> {
+    match value {
+        Value::Text(text) => Some(Rc::clone(text)),
+        Value::Padded(text) => Some(text.trim_end_matches(' ').into()),
+        _ => None,
     }
 }
 
@@ -68,6 +68,11 @@ pub(super) struct Checker {
     rule: Rc<Rule>,
     geography: Rc<Geography>,
     nodes: NodeTable,
+    followed: FollowedTable,
+    /// The version of the catalog since which the table has had its present columns.
+    columns_version: Timestamp,
+    /// The rows after the latest deployment or schema change, until `inspect` knows the regions.
+    reloaded_rows: Vec<Row>,
     /// `None` until the table exists with all the columns of the rule.
     source: Option<Source>,
     /// Whether the table has lost one of those columns, so that new values may go unnoticed.
@@ -85,20 +90,19 @@ pub(super) struct Checker {
 
 impl Checker {
     pub(super) fn new(rule: Rc<Rule>) -> Self {
-        Self { rule, ..Self::default() }
+        Self { followed: FollowedTable::new(&rule.table), rule, ..Self::default() }
     }
 
-    fn on_catalog(&mut self, catalog: &Catalog) {
-        let followed = self.source.take().and_then(|source| {
-            let mut tables = catalog.tables.values();
-            let table = tables.find(|table| table.created_at == source.table.created_at)?;
-            let followed = source.follow(table);
-            self.has_lost_column |= followed.is_none();
-            followed
-        });
-        let Rule { table, home_column, personal_columns, .. } = &*self.rule;
-        self.source = followed
-            .or_else(|| Source::find(catalog.tables.get(&**table)?, home_column, personal_columns));
+    fn follow_schema(&mut self, tables: Tables<'_>) {
+        let old = self.followed.table.clone();
+        let is_same_table = self.followed.follow_columns(tables);
+        if old.zip(self.followed.table.clone()).is_some_and(|(old, new)| old.columns != new.columns)
+        {
+            self.columns_version = tables.catalog().version;
+        }
+        let source = Source::find(&self.followed, &self.rule);
+        self.has_lost_column |= is_same_table && self.source.is_some() && source.is_none();
+        self.source = source;
         if let Some(Source { table, personal, .. }) = &self.source {
             let mut types = personal.iter().map(|position| table.columns[*position].data_type);
             self.has_other_type |= types.any(|other| !other.is_string() && other != Type::Uuid);
@@ -110,22 +114,31 @@ impl Checker {
         let is_source = |source: &&Source| table == Some(&*source.table.name);
         let Some(source) = self.source.as_ref().filter(is_source) else { return };
         let home_name = row.get(source.home).map(|home| home.to_text(Dialect::Postgres));
-        let home = home_name.and_then(|name| self.geography.find(&name));
+        let home = home_name.and_then(|name| self.geography.find(name.trim_end_matches(' ')));
         let row_id = row.get(source.table.columns.len());
         for value in source.personal.iter().filter_map(|position| row.get(*position)) {
-            match (value, home) {
-                (Value::Text(text), _) if text.is_empty() => {}
-                (Value::Text(text), Some(home)) => self.sightings.add_home(text, home, row_id),
-                (Value::Text(text), None) if !self.homeless.contains(text) => {
-                    Rc::make_mut(&mut self.homeless).insert(Rc::clone(text));
-                }
-                _ => {}
+            let Some(text) = unpadded_text(value).filter(|text| !text.is_empty()) else { continue };
+            if let Some(home) = home {
+                self.sightings.add_home(&text, home, row_id);
+            } else if !self.homeless.contains(&text) {
+                Rc::make_mut(&mut self.homeless).insert(text);
             }
         }
     }
 
+    /// Whether the message carries new rows that have the table's present columns.
+    fn has_current_rows(&self, message: &Message) -> bool {
+        match message {
+            Message::Shard(_, call) => {
+                matches!(call.request, ShardRequest::Write { .. })
+                    && call.context.schema_version >= self.columns_version
+            }
+            Message::Metadata(_) => true,
+            _ => false,
+        }
+    }
+
     fn check(&mut self, node: NodeId, medium: Medium, table: Option<&str>, values: &[Value]) {
-        self.learn(table, values);
         let region = self.geography.region_of(node);
         // Without a region, `clients` stands for users everywhere.
         if region.is_none() && self.nodes.get(node).is_none_or(|info| info.role == Role::Client) {
@@ -166,16 +179,12 @@ impl Checker {
 impl Observer for Checker {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         self.last_seq = meta.seq;
-        match observation {
-            Observation::Catalog(catalog) => self.on_catalog(catalog),
-            Observation::Committed { changes, .. } => {
-                for change in changes {
-                    change.visit_values(&mut |table, row| {
-                        self.check(meta.node, Medium::Disk, table, row);
-                    });
-                }
-            }
-            _ => {}
+        let Observation::Committed { changes, .. } = observation else { return };
+        for change in changes {
+            change.visit_values(&mut |table, row| {
+                self.learn(table, row);
+                self.check(meta.node, Medium::Disk, table, row);
+            });
         }
     }
 
@@ -183,7 +192,11 @@ impl Observer for Checker {
         self.last_seq = sent.seq;
         let is_request = matches!(message, Message::Statement(_) | Message::Shard(..));
         let medium = if is_request { Medium::Request } else { Medium::OtherMessage };
+        let has_current_rows = self.has_current_rows(message);
         let is_readable = visit_message(message, &mut |table, values| {
+            if has_current_rows {
+                self.learn(table, values);
+            }
             self.check(to, medium, table, values);
             self.check(sent.node, medium, table, values);
         });
@@ -192,21 +205,16 @@ impl Observer for Checker {
 
     /// ADD COLUMN and ALTER COLUMN can give a row a personal value without a row event.
     fn reload_rows(&mut self, tables: Tables<'_>) {
-        // At deployment the regions are not known yet, and `inspect` learns from the disks instead.
-        let Some(source) = self.source.as_ref().filter(|_| !self.scanned.is_empty()) else {
-            return;
-        };
-        let table = Rc::clone(&source.table);
-        tables.rows(&table.name).for_each(|(_, row)| self.learn(Some(table.name.as_str()), row));
+        self.follow_schema(tables);
+        self.reloaded_rows = self.followed.rows(tables).cloned().collect();
     }
 
     fn inspect(&mut self, cluster: &ClusterView<'_, Process>, geography: &Rc<Geography>) {
         (self.geography, self.nodes) = (Rc::clone(geography), cluster.node_table().clone());
-        if self.scanned.is_empty() {
-            // The rule may come after the data. A value must be known before its copies are visited.
-            let disks = cluster.nodes().filter_map(|node| cluster.durable(node));
-            for (_, storage) in disks.flat_map(|durable| &durable.groups) {
-                visit_disk(&storage.disk, None, &mut |table, values| self.learn(table, values));
+        // The rule may come after the data. A value must be known before its copies are visited.
+        if let Some(table) = self.followed.table.clone() {
+            for row in core::mem::take(&mut self.reloaded_rows) {
+                self.learn(Some(table.name.as_str()), &row);
             }
         }
         for node in cluster.nodes() {
