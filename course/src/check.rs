@@ -112,7 +112,8 @@ impl Report {
         let goals = result
             .goals?
             .into_iter()
-            .map(|it| if it.is_met { it.measured } else { format!("missed ({})", it.reason) });
+            .map(|it| if it.is_met { it.measured } else { format!("missed ({})", it.reason) })
+            .chain(result.violations.iter().map(|violation| format!("violated {violation}")));
         let verb = if passed { "passes" } else { "fails" };
         let line =
             format!("{name} {verb} on seed {}: {}", result.seed, Vec::from_iter(goals).join("; "));

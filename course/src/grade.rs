@@ -1,4 +1,7 @@
 //! Grades an answer by running it.
+//!
+//! A run must meet the task's goals and keep the invariants that its lab checks implicitly. An
+//! answer that is fast because it returns wrong results therefore does not pass.
 
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::lab::Registry;
@@ -11,6 +14,8 @@ pub struct SeedResult {
     pub seed: u64,
     /// One result per goal, or the reason why the settings cannot run.
     pub goals: Result<Vec<GoalResult>, String>,
+    /// The implicit invariants that the run violated, each with the checker's finding.
+    pub violations: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -26,7 +31,8 @@ pub struct GoalResult {
 impl SeedResult {
     #[must_use]
     pub fn passed(&self) -> bool {
-        self.goals.as_ref().is_ok_and(|goals| goals.iter().all(|it| it.is_met))
+        self.violations.is_empty()
+            && self.goals.as_ref().is_ok_and(|goals| goals.iter().all(|goal| goal.is_met))
     }
 }
 
@@ -34,15 +40,18 @@ impl Task {
     /// An answer passes if it is within the budget and passes on all of [`Task::SEEDS`].
     #[must_use]
     pub fn grade(&self, labs: Registry, answer: &Answer, seed: u64) -> SeedResult {
-        let results = |session: Session| {
-            session
-                .verdicts()
-                .into_iter()
-                .take(self.goals.len())
-                .map(|it| goal_result(&session, it))
-                .collect()
+        let session = match run(labs, &self.scenario(answer, seed)) {
+            Ok(session) => session,
+            Err(error) => return SeedResult { seed, goals: Err(error), violations: Vec::new() },
         };
-        SeedResult { seed, goals: run(labs, &self.scenario(answer, seed)).map(results) }
+        let mut verdicts = session.verdicts().into_iter();
+        let of_goals = verdicts.by_ref().take(self.goals.len());
+        let goals = of_goals.map(|verdict| goal_result(&session, verdict)).collect();
+        let violations = verdicts
+            .filter(|verdict| verdict.outcome() == Outcome::Failed)
+            .map(|verdict| format!("`{}` ({})", verdict.text, verdict.measured))
+            .collect();
+        SeedResult { seed, goals: Ok(goals), violations }
     }
 }
 

@@ -85,6 +85,21 @@ impl Number {
         Self { millionths, unit: DisplayUnit::Rate }
     }
 
+    /// The value of a metric for two clusters together. Amounts add up, whereas a duration or a
+    /// ratio is that of the cluster in which it is larger.
+    #[must_use]
+    pub fn combine(self, other: Self) -> Self {
+        let millionths = match self.unit {
+            DisplayUnit::Count | DisplayUnit::Bytes | DisplayUnit::Rate => {
+                self.millionths.saturating_add(other.millionths).min(MAX_MILLIONTHS)
+            }
+            DisplayUnit::Percent | DisplayUnit::Ratio | DisplayUnit::Time => {
+                self.millionths.max(other.millionths)
+            }
+        };
+        Self { millionths, ..self }
+    }
+
     /// Formats with two to four significant digits and the unit.
     #[must_use]
     pub fn format(&self) -> String {

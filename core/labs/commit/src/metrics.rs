@@ -513,6 +513,17 @@ impl MetricsCollector for BankMetrics {
         }
     }
 
+    fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
+        let is_duration = matches!(metric, "latency" | "p50" | "p99" | "inconsistent-time");
+        let is_lock_time = matches!(metric, "lock-time" | "longest-lock" | "in-doubt-time");
+        let requests = &self.requests;
+        let ended = self.committed() + requests.failed() + requests.refused;
+        let is_idle = ended + requests.latency.unfinished() + self.audits_begun == 0
+            && !self.has_migrations();
+        (is_idle && (is_duration || is_lock_time || metric == "failed"))
+            .then_some("no transfer was requested")
+    }
+
     /// The trace position of the event that explains the metric's value.
     fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
         self.first_in_doubt_seq.filter(|_| metric == "in-doubt-time")

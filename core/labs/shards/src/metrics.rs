@@ -105,6 +105,8 @@ pub struct ShardMetrics {
     pub(super) needs_partition_check: bool,
     outages: OutageTracker,
     monitor: HealthMonitor,
+    /// Whether the run has ended, so that the monitor's current interval will never be completed.
+    has_run_ended: bool,
     /// Requests for shards that the group did not serve.
     pub wrong_group_requests: u64,
     /// Keys blocked by a migration: start of the wait, shard and epoch.
@@ -177,6 +179,14 @@ impl ShardMetrics {
             now,
         );
         monitor.samples
+    }
+
+    /// A gauge's highest value. The second in which the run ended counts although it is incomplete.
+    fn gauge_peak(&self, gauge: usize, now: Time) -> Option<i64> {
+        let final_config = self.latest_config().filter(|_| self.has_run_ended);
+        let last = final_config.map(|latest| self.monitor.final_sample(&latest.groups, now));
+        let samples = self.gauge_samples(now);
+        samples.iter().chain(&last).map(|sample| sample.values[gauge]).max()
     }
 
     /// Call before recording an event, so that it counts toward the right one-second sample.
@@ -610,6 +620,10 @@ impl MetricsCollector for ShardMetrics {
         }
     }
 
+    fn record_end(&mut self) {
+        self.has_run_ended = true;
+    }
+
     fn alerts(&self, now: Time) -> Vec<Alert> {
         monitor::alerts(&self.gauge_samples(now))
     }
@@ -621,8 +635,18 @@ impl MetricsCollector for ShardMetrics {
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
-        if matches!(name, "worst-p99" | "scatter-ratio") && !self.monitor.has_operations() {
+        let lacks_operations = match name {
+            "worst-p99" | "scatter-ratio" => !self.monitor.has_operations(),
+            "affected-directly" | "affected-indirectly" => self.outages.operations == 0,
+            _ => false,
+        };
+        if lacks_operations {
             return Some("no operation completed");
+        }
+        if name == "hot-shard" {
+            let latest = self.latest_config();
+            let can_compare = latest.is_some_and(|latest| self.monitor.has_loads(&latest.groups));
+            return (!can_compare).then_some("too few operations completed to compare the groups");
         }
         let is_unexercised = match name {
             "shard-downtime" | "key-downtime" => {
@@ -759,9 +783,7 @@ impl MetricsCollector for ShardMetrics {
                         &mut clusters.clone().map(|metrics| &metrics.locks),
                     );
                 };
-                let peak = |metrics: &Self| {
-                    metrics.gauge_samples(now).iter().map(|it| it.values[gauge_index]).max()
-                };
+                let peak = |metrics: &Self| metrics.gauge_peak(gauge_index, now);
                 (GAUGES[gauge_index].to_number)(clusters.clone().filter_map(peak).max()?)
             }
         })

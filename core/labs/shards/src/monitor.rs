@@ -184,6 +184,25 @@ impl HealthMonitor {
         }
     }
 
+    /// The sample of the incomplete interval of a run that ended at `end`. It raises no alert.
+    #[must_use]
+    pub fn final_sample(&self, groups: &[ReplicaGroup], end: Time) -> GaugeSample {
+        // Throttling affects only alerts.
+        let is_throttled = false;
+        let mut monitor = self.clone();
+        monitor.sample_until(groups, is_throttled, end);
+        monitor.take_sample(groups, is_throttled)
+    }
+
+    /// Whether the groups have had enough operations for the hottest-group gauge to have a value.
+    #[must_use]
+    pub fn has_loads(&self, groups: &[ReplicaGroup]) -> bool {
+        let serving = groups.iter().filter(|group| group.capacity > 0);
+        let loads = serving.clone().filter_map(|group| Some(self.groups.get(&group.id)?.load));
+        loads.sum::<u64>() >= MIN_OPS_PER_GROUP * serving.count() as u64
+            || self.samples.iter().any(|sample| sample.values[HOTTEST_GROUP] > 0)
+    }
+
     fn take_sample(&mut self, groups: &[ReplicaGroup], is_throttled: bool) -> GaugeSample {
         let IntervalStats { latency, scatter_ops, copied_bytes } =
             core::mem::take(&mut self.interval);

@@ -272,13 +272,29 @@ impl MetricsCollector for SqlMetrics {
         self.errors.alerts()
     }
 
-    /// The metric's maximum over the given clusters.
+    /// Adds up the totals of the clusters, and takes the maximum of any other metric.
     fn aggregate<'m>(
         keyword: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
-        clusters.clone().filter_map(|it| it.get(keyword, now)).max_by_key(|it| it.millionths)
+        /// Amounts that describe a peak or a single statement, so that their sum means nothing.
+        const NOT_TOTALS: [&str; 9] = [
+            "connections-per-shard",
+            "peak-fetch-rate",
+            "pinned-versions",
+            "restore-discrepancy",
+            "result",
+            "shards-touched",
+            "rows-moved",
+            "bytes-moved",
+            "rows-read",
+        ];
+        let values = clusters.clone().filter_map(|metrics| metrics.get(keyword, now));
+        match NOT_TOTALS.contains(&keyword) {
+            true => values.max_by_key(|value| value.millionths),
+            false => values.reduce(Number::combine),
+        }
     }
 
     /// A retry or a deliberate rollback of the workload is neither a success nor a failure.

@@ -108,6 +108,10 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     fn from_keyword(name: &str) -> Option<Self>;
     /// Whether the invariant is checked only at the end of a run.
     fn is_checked_at_end(self) -> bool;
+    /// Whether only `Monitor::finish` evaluates the invariant, so that earlier states are unknown.
+    fn is_final_audit(self) -> bool {
+        false
+    }
     /// Whether the invariant holds so far.
     fn holds(self, cluster: Observed<'_, L>) -> bool;
     /// The reason why the run has not exercised the invariant, if it has not.

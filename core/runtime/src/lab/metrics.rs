@@ -41,6 +41,9 @@ pub trait MetricsCollector: Default {
 
     fn record_completion(&mut self, _: &CompletedOp, _: Time) {}
 
+    /// Called at least once when the run has ended.
+    fn record_end(&mut self) {}
+
     /// Alerts raised up to the given time, in order.
     fn alerts(&self, _: Time) -> Vec<Alert> {
         Vec::new()
@@ -174,6 +177,13 @@ impl RunMetrics {
     ) {
         if let Some(metrics) = self.clusters.get_mut(cluster) {
             metrics.lab.record_processing(message, elapsed, at);
+        }
+    }
+
+    /// Tells the labs' collectors that the run has ended.
+    pub fn record_end(&mut self) {
+        for metrics in &mut self.clusters {
+            metrics.lab.record_end();
         }
     }
 

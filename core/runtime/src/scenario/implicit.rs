@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 impl Scenario {
     /// One expectation for each cluster and implicit invariant that the scenario does not mention.
+    /// `sometimes` is no such mention, because it tolerates any violation after the first success.
     ///
     /// A cluster that is expected to violate one of them gets none, because the same defect usually
     /// violates several.
@@ -17,7 +18,10 @@ impl Scenario {
             let explicit = |keyword| self.expectations_of(keyword, &cluster.name);
             if !keywords.clone().flat_map(explicit).any(|it| it.negated) {
                 let subject = (self.clusters.len() > 1).then_some(cluster.name.as_str());
-                let unmentioned = keywords.filter(|keyword| explicit(keyword).next().is_none());
+                let unmentioned = keywords.filter(|keyword| {
+                    explicit(keyword)
+                        .all(|mention| mention.quantifier == TemporalQuantifier::Sometimes)
+                });
                 implicit.extend(unmentioned.map(|keyword| expectation(keyword, subject)));
             }
         }

@@ -8,7 +8,8 @@
 //! `always`, `sometimes` and `eventually` speak of the whole run, so the checker evaluates their
 //! assertions as the run proceeds and hands the results to a `PropertyMonitor`. It begins once all
 //! keys are preloaded, and looks again after each event that may change a result. Metrics such as
-//! `idle` also change while nothing happens, so metrics are sampled between events too.
+//! `idle`, and invariants that limit the age of a lock, also change while nothing happens, so they
+//! are sampled between events too.
 //!
 //! An assertion is *vacuous* while nothing has exercised it, and such a state is withheld from the
 //! monitor if it would mislead. For example, if the first operation is answered at 2 s, the time
@@ -54,8 +55,8 @@ pub struct ExpectationChecker {
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
     /// Expectation index and measurement at the first violation of each `always` expectation.
     first_violations: Vec<(usize, Rc<str>)>,
-    /// Whether a temporal operator applies to any metric.
-    follows_metrics: bool,
+    /// Whether any expectation has an explicit temporal operator.
+    follows_clock: bool,
     /// Whether a temporal operator applies to one of the `MESSAGE_METRICS`.
     follows_messages: bool,
     /// Sequence number of the event that completes the initial state.
@@ -80,9 +81,7 @@ impl ExpectationChecker {
         let followed_metrics: Vec<&str> = scenario
             .expectations
             .iter()
-            .filter(|expectation| {
-                !matches!(expectation.quantifier, scenario::TemporalQuantifier::AtEnd)
-            })
+            .filter(|expectation| has_temporal_operator(expectation))
             .flat_map(|expectation| operands(&expectation.assertion))
             .map(|metric| metric.keyword.as_str())
             .collect();
@@ -91,7 +90,7 @@ impl ExpectationChecker {
             resolved_invariants,
             implicit,
             first_violations: Vec::new(),
-            follows_metrics: !followed_metrics.is_empty(),
+            follows_clock: scenario.expectations.iter().any(has_temporal_operator),
             follows_messages: followed_metrics.iter().any(|name| MESSAGE_METRICS.contains(name)),
             first_seq: 0,
             last_seq: 0,
@@ -125,8 +124,8 @@ impl ExpectationChecker {
     /// Whether `observe_gap` has anything to do.
     #[must_use]
     #[inline]
-    pub fn follows_metrics(&self) -> bool {
-        self.follows_metrics
+    pub fn follows_clock(&self) -> bool {
+        self.follows_clock
     }
 
     /// Re-evaluates the expectations after event `seq`.
@@ -139,7 +138,7 @@ impl ExpectationChecker {
         }
     }
 
-    /// Samples the metrics from `source.now` to `until`, a gap in which only the clock changes.
+    /// Samples the assertions from `source.now` to `until`, a gap in which only the clock changes.
     /// `seq` is the event before the gap.
     pub fn observe_gap(&mut self, source: MetricSource<'_>, until: Time, seq: u32) {
         let first_tick = source.now.0 / SAMPLE_INTERVAL.0 + 1;
@@ -149,8 +148,11 @@ impl ExpectationChecker {
         // Counting back from the last tick includes it, and a growing metric peaks there.
         for remaining in (0..=span / stride).rev() {
             let now = Time((last_tick - remaining * stride) * SAMPLE_INTERVAL.0);
-            for index in 0..self.temporal_monitors.len() {
-                if self.resolved_invariants[index].is_none() {
+            for (index, expectation) in source.scenario.expectations.iter().enumerate() {
+                // An invariant may be costly to evaluate, and time alone can only violate it, so its
+                // last sample suffices.
+                let is_due = remaining == 0 || self.resolved_invariants[index].is_none();
+                if is_due && has_temporal_operator(expectation) {
                     self.observe_expectation(&MetricSource { now, ..source }, index, seq);
                 }
             }
@@ -284,6 +286,10 @@ impl ExpectationChecker {
     }
 }
 
+fn has_temporal_operator(expectation: &Expectation) -> bool {
+    expectation.quantifier != scenario::TemporalQuantifier::AtEnd
+}
+
 /// Whether a state in which the assertion evaluated to `holds` counts for the temporal operator.
 fn is_evidence(
     source: &MetricSource<'_>,
@@ -328,6 +334,10 @@ fn temporal_operator(
     resolved: Option<&ResolvedInvariant>,
 ) -> TemporalOperator {
     match expectation.quantifier {
+        // An audit has no earlier results to follow. The verdict accounts for the operator.
+        _ if resolved.is_some_and(|resolved| resolved.invariant.is_final_audit()) => {
+            TemporalOperator::AtEnd
+        }
         // `AtEnd` is the parser's default, but most invariants must hold throughout the run.
         scenario::TemporalQuantifier::AtEnd
             if resolved.is_some_and(|resolved| !resolved.invariant.is_checked_at_end()) =>

@@ -21,6 +21,8 @@ use shardlab_sim::{CpuLoad, World};
 
 pub use shardlab_base::number::{DisplayUnit, Number};
 
+const NO_KEYS: &str = "no key was loaded or written";
+
 /// The run state from which metrics and invariants are evaluated.
 #[derive(Clone, Copy, Debug)]
 pub struct MetricSource<'r> {
@@ -48,6 +50,9 @@ impl MetricSource<'_> {
     pub fn vacuous_reason(&self, name: &MetricName) -> Option<&'static str> {
         let keyword = name.keyword.as_str();
         let subject = name.subject.as_deref();
+        if keyword == "share" && subject.is_some_and(|nodes| self.names_nodes_without_keys(nodes)) {
+            return Some(NO_KEYS);
+        }
         let targets = self.scenario.cluster_names().enumerate();
         let targets =
             targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
@@ -64,6 +69,15 @@ impl MetricSource<'_> {
             }
         };
         let indexes: Vec<usize> = targets.map(|(index, _)| index).filter(reports_metric).collect();
+        if subject.is_none() && indexes.len() > 1 {
+            // Labs keep their samples in different places, so each cluster is asked separately.
+            let mut reasons = indexes.iter().map(|index| {
+                let subject = Some(self.scenario.cluster(*index)?.name.clone());
+                self.vacuous_reason(&MetricName { keyword: keyword.into(), subject })
+            });
+            let first = reasons.next()??;
+            return reasons.all(|reason| reason.is_some()).then_some(first);
+        }
         let per_cluster: Vec<_> =
             indexes.iter().filter_map(|index| self.metrics.clusters().get(*index)).collect();
         if per_cluster.is_empty() {
@@ -97,7 +111,7 @@ impl MetricSource<'_> {
                     false => m.common.ledger.has_acked_writes(),
                 });
             let mut has_no_keys = || !has_keys.any(|has| has);
-            (is_key_metric && has_no_keys()).then_some("no key was loaded or written")
+            (is_key_metric && has_no_keys()).then_some(NO_KEYS)
         };
         // A lab with a built-in workload measures this client metric itself, so the shared client
         // metrics being empty proves nothing.
@@ -124,11 +138,10 @@ impl MetricSource<'_> {
             && self.evaluate(name).is_none_or(|number| number.unit != DisplayUnit::Count)
     }
 
-    /// For a latency of all clusters, a cluster that is missing from it because all its operations
+    /// For a metric of all clusters, a cluster that is missing from it because all its operations
     /// failed or are overdue.
     pub(super) fn cluster_without_answers(&self, name: &MetricName) -> Option<&str> {
-        let is_latency = matches!(name.keyword.as_str(), "latency" | "p50" | "p99" | "p999");
-        if !is_latency || name.subject.is_some() {
+        if name.subject.is_some() {
             return None;
         }
         self.scenario.cluster_names().enumerate().find_map(|(index, cluster)| {
@@ -136,11 +149,23 @@ impl MetricSource<'_> {
                 keyword: keyword.into(),
                 subject: Some(cluster.into()),
             };
+            let lacks_samples = |keyword: &str| self.vacuous_reason(&of_cluster(keyword)).is_some();
             let failed = self.evaluate(&of_cluster("failed")).map_or(0, |count| count.millionths);
             let was_asked = failed > 0 || self.overdue_op_count(index) > 0;
-            let has_no_answers = self.vacuous_reason(&of_cluster(&name.keyword)).is_some();
-            (was_asked && has_no_answers).then_some(cluster)
+            (was_asked && lacks_samples("latency") && lacks_samples(&name.keyword))
+                .then_some(cluster)
         })
+    }
+
+    /// Whether `name` stands for nodes whose clusters have never held a key.
+    fn names_nodes_without_keys(&self, name: &str) -> bool {
+        let has_keys = |node: &NodeId| {
+            let entry = self.nodes.get(*node);
+            let metrics = entry.and_then(|entry| self.metrics.clusters().get(entry.cluster));
+            metrics.is_some_and(|metrics| metrics.common.ledger.has_acked_writes())
+        };
+        let nodes = self.nodes.resolve(name);
+        !nodes.is_empty() && !nodes.iter().any(has_keys)
     }
 
     /// The metric's value; `None` if it is undefined for its subject.
@@ -159,21 +184,44 @@ impl MetricSource<'_> {
                 }
             }
         };
+        self.metric_of_clusters(keyword, clusters)
+    }
+
+    /// Extends `lab_value`, which covers the clusters of one lab, to all `clusters`. Labs share
+    /// keywords such as `failed` and `moved`, so clusters of other labs may have a value too.
+    fn combine_labs(&self, keyword: &str, clusters: Range<usize>, lab_value: Number) -> Number {
+        let lab_of = |index: usize| self.scenario.cluster(index).map(|spec| spec.lab_spec.lab());
+        let lab_keyword = |index: usize| lab_of(index).map(|lab| lab.keyword());
+        let first_lab = lab_keyword(clusters.start);
+        if clusters.clone().all(|index| lab_keyword(index) == first_lab) {
+            return lab_value;
+        }
+        let value_of = |index: usize| self.metric_of_clusters(keyword, index..index + 1);
+        let mut reporting_labs =
+            clusters.clone().filter(|index| value_of(*index).is_some()).map(lab_keyword);
+        let first_reporting_lab = reporting_labs.next();
+        if reporting_labs.all(|lab| Some(lab) == first_reporting_lab) {
+            return lab_value;
+        }
+        clusters.filter_map(value_of).reduce(Number::combine).unwrap_or(lab_value)
+    }
+
+    fn metric_of_clusters(&self, keyword: &str, clusters: Range<usize>) -> Option<Number> {
         // Hot path: called on every metric change, so avoid allocating.
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
-        // A metric of reads is undefined without reads.
-        if client::metrics::is_read_metric(keyword)
-            && per_cluster.iter().all(|m| m.client.read_latency.sample_count() == 0)
-        {
-            return None;
-        }
         let lab_specs = clusters
             .clone()
             .filter_map(|index| self.scenario.cluster(index))
             .map(|it| &it.lab_spec);
         let lab_metrics = per_cluster.iter().map(|m| &m.lab);
         if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
-            return Some(number);
+            return Some(self.combine_labs(keyword, clusters, number));
+        }
+        // A metric of reads is undefined without reads.
+        if client::metrics::is_read_metric(keyword)
+            && per_cluster.iter().all(|m| m.client.read_latency.sample_count() == 0)
+        {
+            return None;
         }
         let has_machines =
             clusters.is_empty() || lab_specs.clone().any(|lab_spec| lab_spec.lab().simulates_nodes);

@@ -457,6 +457,7 @@ impl Run {
                 monitor.finish(&self.world, &self.nodes, cluster);
             }
         }
+        self.metrics.record_end();
         self.check_expectations(script, end, self.world.next_event_seq());
     }
 
@@ -608,7 +609,7 @@ impl Run {
     /// Lets the expectations see the time that passes before the next event, which is at `until`.
     #[inline]
     fn check_expectations_until(&mut self, script: &Script, until: Time) {
-        if self.expectation_checker.follows_metrics() {
+        if self.expectation_checker.follows_clock() {
             let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
             let (world, now) = (&self.world, self.world.now());
             self.expectation_checker.observe_gap(

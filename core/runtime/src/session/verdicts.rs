@@ -102,11 +102,14 @@ impl Session {
     }
 
     /// Whether the run has ended and every expectation holds. False for a scenario with errors, or
-    /// a truncated run without expectations.
+    /// a truncated run that has no expectations or leaves its implicit invariants undecided.
     #[must_use]
     pub fn all_expectations_hold(&self) -> bool {
         let verdicts = self.verdicts();
-        let decided = self.is_complete() && (self.truncation().is_none() || !verdicts.is_empty());
+        let has_only_explicit_expectations =
+            || !verdicts.is_empty() && self.script.scenario.implicit_expectations().is_empty();
+        let decided =
+            self.is_complete() && (self.truncation().is_none() || has_only_explicit_expectations());
         decided
             && self.diagnostics.iter().all(|diagnostic| diagnostic.is_warning)
             && verdicts.iter().all(|verdict| verdict.holds == Some(true))

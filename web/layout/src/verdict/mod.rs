@@ -105,7 +105,8 @@ impl Check<'_> {
         let fact = Clause::invariant(&self.operand, self.is_true(), self.measured);
         let clause = match (self.quantifier, self.is_true(), self.deadline()) {
             (Quantifier::AtEnd | Quantifier::Always, ..) => fact,
-            (Quantifier::Sometimes, true, _) => fact.prefix("at one point"),
+            // The checker's finding describes the end of the run, which may contradict the claim.
+            (Quantifier::Sometimes, true, _) => self.claim().prefix("at one point"),
             (Quantifier::Sometimes, false, _) => self.claim().prefix("it was never true that"),
             (Quantifier::Eventually, false, Some(deadline)) => {
                 fact.prefix(&format!("past the deadline of {deadline},"))

@@ -71,6 +71,11 @@ impl Grading {
         if let Some(error) = error.or(self.worker.error().map(|it| it.to_string())) {
             return Some(("fault", format!("The check could not run: {error}")));
         }
+        let violation = results.iter().find_map(|run| Some((run.seed, run.violations.first()?)));
+        if let Some((seed, violation)) = violation.filter(|_| self.is_finished()) {
+            let text = format!("**Not yet.** Run {seed} violated the invariant {violation}.");
+            return Some(("fault", text));
+        }
         self.is_finished().then(|| match results.iter().filter(|it| !it.passed()).count() {
             0 if self.has_passed() => {
                 ("good", format!("**Passed all {total} runs.** {}", self.task.explanation))

@@ -162,6 +162,10 @@ impl Invariant<Process> for SqlInvariant {
         }
     }
 
+    fn is_final_audit(self) -> bool {
+        matches!(self, Self::CleanedUp)
+    }
+
     fn holds(self, cluster: Observed<'_, Process>) -> bool {
         let Checkers { commits, results, workload, cleanup, .. } = cluster.monitor;
         match self {

@@ -166,6 +166,10 @@ fn explicit_expectations_replace_implicit_ones() {
         texts(&format!("{buggy}expect atomic-commits")),
         ["atomic-commits", "correct-results"]
     );
+    assert_eq!(
+        texts(&format!("{buggy}expect sometimes correct-results")),
+        ["sometimes correct-results", "correct-results", "atomic-commits"]
+    );
     assert_eq!(texts(&format!("{buggy}expect not correct-results")), ["not correct-results"]);
     assert_eq!(
         texts(

@@ -144,6 +144,10 @@ impl InvariantRef {
 pub trait DynInvariant: Any + Debug {
     /// Whether the invariant is checked only at the end of a run, rather than throughout it.
     fn is_checked_at_end(&self) -> bool;
+    /// See [`Invariant::is_final_audit`].
+    fn is_final_audit(&self) -> bool {
+        false
+    }
     /// Whether the invariant is vacuous without client operations.
     fn requires_operations(&self) -> bool;
     /// Whether the invariant holds so far. Always true for a cluster of another lab.
@@ -167,6 +171,10 @@ pub trait DynInvariant: Any + Debug {
 impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
     fn is_checked_at_end(&self) -> bool {
         self.0.is_checked_at_end()
+    }
+
+    fn is_final_audit(&self) -> bool {
+        self.0.is_final_audit()
     }
 
     fn requires_operations(&self) -> bool {

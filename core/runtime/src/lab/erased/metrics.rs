@@ -45,6 +45,7 @@ pub trait DynMetrics: Any + Debug + DynClone {
         common: &mut CommonMetrics,
     );
     fn record_completion(&mut self, completed: &CompletedOp, at: Time);
+    fn record_end(&mut self);
     fn record_sent(&mut self, message: &Message, transmission: Transmission);
     /// Records the time that a node spent processing a message.
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
@@ -76,6 +77,10 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
 
     fn record_completion(&mut self, completed: &CompletedOp, at: Time) {
         self.0.record_completion(completed, at);
+    }
+
+    fn record_end(&mut self) {
+        self.0.record_end();
     }
 
     fn record_sent(&mut self, message: &Message, transmission: Transmission) {

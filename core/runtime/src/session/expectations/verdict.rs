@@ -7,7 +7,7 @@
 use super::assertion::{self, ResolvedInvariant, VacuousCluster};
 use super::undecided_reason;
 use crate::lab::Registry;
-use crate::scenario::{self, Assertion, Comparison, Expectation};
+use crate::scenario::{self, Assertion, Comparison, Expectation, TemporalQuantifier};
 use crate::session::metric_source::MetricSource;
 use crate::session::run::Truncation;
 use crate::session::view_model::{Verdict, VerdictBasis};
@@ -116,17 +116,35 @@ impl VerdictInput<'_> {
         if let Some(reason) = reading.no_samples_reason {
             return Some(format!("The metric has no samples: {reason}"));
         }
-        match (self.monitor.operator(), decision.holds) {
+        let gap = match (self.monitor.operator(), decision.holds) {
             // The monitor of `sometimes` is only shown states that exercised the assertion.
             (TemporalOperator::Sometimes, _) if self.monitor.has_samples() => None,
-            (TemporalOperator::Sometimes, _) | (_, true) => {
-                self.unexercised_invariant().or_else(|| self.unanswered_cluster())
-            }
+            (TemporalOperator::Sometimes, _) | (_, true) => self.unexercised_invariant(),
             (TemporalOperator::Eventually(Some(within)), false) => {
                 self.unobserved_deadline(within, &reading.measured)
             }
             // A violation in one cluster stands, even if another cluster was idle.
             (_, false) => None,
+        };
+        gap.or_else(|| self.unanswered_cluster(decision))
+            .or_else(|| self.unaudited_past(reading, decision))
+    }
+
+    /// An audit of the final state can refute `always` and confirm `sometimes`, but not the reverse.
+    /// Nor can it tell since when the invariant has held.
+    fn unaudited_past(&self, reading: &Reading, decision: Decision) -> Option<String> {
+        if !self.resolved?.invariant.is_final_audit() {
+            return None;
+        }
+        match (self.expectation.quantifier, decision.holds) {
+            (TemporalQuantifier::Always | TemporalQuantifier::Eventually(Some(_)), true)
+            | (TemporalQuantifier::Sometimes, false) => Some(String::from(
+                "The invariant is checked only at the end of the run, so earlier states are unknown",
+            )),
+            (TemporalQuantifier::Eventually(Some(within)), false) => {
+                self.unobserved_deadline(within, &reading.measured)
+            }
+            _ => None,
         }
     }
 
@@ -142,11 +160,13 @@ impl VerdictInput<'_> {
         Some(format!("The invariant was never exercised{in_cluster}: {reason}"))
     }
 
-    /// The latency of several clusters is that of the worst, so an upper bound on it is unproven
-    /// while one of them has left all its operations unanswered.
-    fn unanswered_cluster(&self) -> Option<String> {
+    /// A metric of several clusters is their sum or maximum, so an upper bound on it is unproven
+    /// while one of them has left all its operations unanswered. Confirming `p99 < 1s` and refuting
+    /// `p99 > 1s` both state such a bound.
+    fn unanswered_cluster(&self, decision: Decision) -> Option<String> {
         let Assertion::Metric { metric, comparison, .. } = self.assertion() else { return None };
-        if matches!(comparison, Comparison::Greater | Comparison::AtLeast) {
+        let asserts_lower_bound = matches!(comparison, Comparison::Greater | Comparison::AtLeast);
+        if asserts_lower_bound == decision.holds {
             return None;
         }
         let name = self.source.cluster_without_answers(metric)?;

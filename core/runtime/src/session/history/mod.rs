@@ -4,6 +4,10 @@
 //! `expect` line) or the UI requests it. Work is bounded; an exhausted budget gives an unknown
 //! result, which does not count as a pass.
 //!
+//! Every prefix of a linearizable history is linearizable, and no later operation can repair a
+//! violation. `always` and `eventually` therefore have the verdict of the whole history. Only
+//! `sometimes` differs: after a violation it depends on the prefixes, which are not checked.
+//!
 //! Work is counted in operations that the checker visits. `OPEN` is the return time of an operation
 //! that never returned. A *truncated* run was ended early by a resource limit.
 
@@ -16,7 +20,7 @@ use super::expectations::undecided_reason;
 use super::run::Run;
 use super::view_model::{Verdict, VerdictBasis};
 use crate::lab::Process;
-use crate::scenario::{Assertion, Expectation, Scenario};
+use crate::scenario::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -229,6 +233,15 @@ pub fn verdict(
         ..Verdict::default()
     };
     let Some(checked) = checked else { return verdict };
+    if let Some(name) = target_cluster
+        && !scenario.cluster_names().any(|cluster| cluster == name.as_str())
+    {
+        verdict.holds = Some(false);
+        verdict.basis = VerdictBasis::UnknownName;
+        verdict.measured = String::from("undefined");
+        verdict.reason = format!("No cluster of that name defines the invariant `{LINEARIZABLE}`.");
+        return verdict;
+    }
     let cluster_name =
         |index: usize| scenario.clusters.get(index).map(|cluster| cluster.name.as_str());
     let candidates: Vec<&CheckedHistory> = checked
@@ -282,6 +295,14 @@ pub fn verdict(
     if let Some(violation) = reported.checker.violation() {
         verdict.evidence = evidence(reported.history(), violation);
         verdict.at = verdict.evidence.first().and_then(|seq| trace.get(*seq)).map(|it| it.at);
+        if expectation.quantifier == TemporalQuantifier::Sometimes {
+            verdict.holds = Some(false);
+            verdict.basis = VerdictBasis::Vacuous;
+            verdict.reason = format!(
+                "Only the whole history is checked, and it may have been linearizable at first. {}",
+                verdict.reason
+            );
+        }
     }
     verdict
 }
