@@ -29,6 +29,7 @@ pub struct IdMetrics {
     pub ids_with_worker_id: u64,
     /// Largest difference between an embedded timestamp and true time.
     pub max_time_error_millis: u64,
+    has_timestamps: bool,
     pub leaves: LeafPages,
     max_id: u128,
     generated_by_node: BTreeMap<NodeId, u64>,
@@ -48,6 +49,7 @@ impl Default for IdMetrics {
             deferred: 0,
             ids_with_worker_id: 0,
             max_time_error_millis: 0,
+            has_timestamps: false,
             leaves: LeafPages::new(DEFAULT_PAGE_CAPACITY as usize),
             max_id: 0,
             generated_by_node: BTreeMap::new(),
@@ -82,6 +84,11 @@ impl MetricsCollector for IdMetrics {
         match metric {
             "collisions" | "out-of-order" => {
                 (self.generated < 2).then_some("fewer than two IDs were generated")
+            }
+            "refused" | "waits" => (self.generated + self.rejected + self.deferred == 0)
+                .then_some("no ID was requested"),
+            "time-error" if self.generated > 0 && !self.has_timestamps => {
+                Some("the IDs contain no timestamp")
             }
             "traceable" | "time-error" | "leaves-touched" | "fill" | "rightmost-inserts" => {
                 (self.generated == 0).then_some("no ID was generated")
@@ -169,6 +176,7 @@ impl IdMetrics {
             self.ids_with_worker_id +=
                 u64::from(batch.scheme.node_id(*id) == Some(batch.worker_id.into()));
             if let Some(embedded_time) = batch.scheme.timestamp(*id) {
+                self.has_timestamps = true;
                 self.max_time_error_millis =
                     self.max_time_error_millis.max(embedded_time.abs_diff(unix_millis(now)));
             }

@@ -37,6 +37,7 @@ use shardlab_runtime::lab::{
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_runtime::metric::ReplicaLedger;
+use shardlab_sim::Fault;
 use shardlab_storage::{Batch, Key, Value};
 
 #[derive(Clone, Debug)]
@@ -312,6 +313,21 @@ impl InspectionHooks for Spec {
 impl MetricHooks for Spec {
     fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
+    }
+
+    fn record_fault(
+        metrics: &mut QuorumMetrics,
+        cluster: &ClusterView<'_, Process>,
+        _: NodeId,
+        fault: Fault,
+    ) {
+        match fault {
+            Fault::Partitioned { .. } => (metrics.is_partitioned, metrics.healed_at) = (true, None),
+            Fault::Healed if metrics.is_partitioned => {
+                (metrics.is_partitioned, metrics.healed_at) = (false, Some(cluster.now()));
+            }
+            _ => {}
+        }
     }
 
     fn sync_metrics(

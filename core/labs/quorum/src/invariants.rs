@@ -321,6 +321,7 @@ impl QuorumChecker {
                 // Only a planted bug deletes a record without leaving a tombstone.
                 let state = self.key_state(key);
                 state.records_by_node.retain(|(holder, _)| *holder != node);
+                self.update_sibling_status(key);
                 self.update_divergence(key, at);
             }
             QuorumEvent::GossipStarted => self.membership.on_start(node, at),

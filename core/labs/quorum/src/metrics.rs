@@ -24,6 +24,10 @@ pub struct QuorumMetrics {
     pub divergent_keys: u64,
     pub(crate) first_missed_read: Option<u32>,
     pub(crate) gossip: Option<GossipMetrics>,
+    pub(crate) is_partitioned: bool,
+    /// When a network partition was healed, unless another has begun since. Monitors do not see
+    /// network faults.
+    pub(crate) healed_at: Option<Time>,
     /// Most siblings returned by one read.
     pub max_siblings: u64,
     pub read_repairs: u64,
@@ -74,8 +78,10 @@ impl MetricsCollector for QuorumMetrics {
     ) {
         match event {
             QuorumEvent::Stored(record, reason) => {
-                if let Some(item) = record.newest_item() {
-                    common.ledger.overwrite_replica(node, &item, at);
+                match record.newest_item() {
+                    Some(item) => common.ledger.overwrite_replica(node, &item, at),
+                    // A faulty repair can replace a value with the empty reply of another replica.
+                    None => common.ledger.drop_key(node, &record.key, at),
                 }
                 self.repaired_records += u64::from(*reason == ReplicationReason::Repair);
             }
@@ -152,6 +158,9 @@ impl MetricsCollector for QuorumMetrics {
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "missed-reads" => (self.coverage.checked_reads == 0).then_some(NO_INTERSECTING_READS),
+            "convergence-time" => {
+                (!self.gossip?.has_changes).then_some("no node crashed or restarted")
+            }
             _ => None,
         }
     }

@@ -35,8 +35,8 @@ pub struct EngineMetrics {
     pub(super) checked_reads: u64,
     /// Reads and scans that overlapped more writes of one key than the reference model retains.
     pub(super) unchecked_reads: u64,
-    /// Keys that had to survive a recovery, summed over all recoveries.
-    pub(super) recovered_keys: u64,
+    /// Whether some recovery had a value to restore, or to keep deleted.
+    has_recovered_values: bool,
     /// Writes that were acknowledged before a recovery. Preloaded keys are not among them.
     recovered_writes: u64,
     /// Writes acknowledged since the last recovery, which no crash has put to the test.
@@ -135,7 +135,7 @@ impl EngineMetrics {
     }
 
     fn check_recovery(&mut self, recovered: &[Entry], seq: u32) {
-        self.recovered_keys += self.model.live_key_count();
+        self.has_recovered_values |= self.model.has_held_values;
         self.recovered_writes += core::mem::take(&mut self.writes_since_recovery);
         let lost = self.model.check_recovery(recovered);
         self.lost_writes.record(lost, seq);
@@ -153,7 +153,7 @@ impl EngineMetrics {
         } else if self.recovered_writes == 0 {
             Some("no write was acknowledged before a crash")
         } else {
-            (self.recovered_keys == 0).then_some("the store was empty at every crash")
+            (!self.has_recovered_values).then_some("no value was stored before a crash")
         }
     }
 
@@ -165,7 +165,7 @@ impl EngineMetrics {
         if self.wrong_reads.count > 0 {
             None
         } else if self.lost_writes.count > 0 {
-            Some("acknowledged writes were lost, and reads were compared only with what survived")
+            Some("acknowledged writes were lost, and no read happened to ask for them")
         } else {
             (self.checked_reads == 0)
                 .then_some("no read could be compared with an acknowledged write")

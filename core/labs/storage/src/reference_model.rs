@@ -6,6 +6,10 @@
 //! may return the old value, the new value or nothing. It may never return a value that was
 //! replaced before it began, nor one whose write has not been acknowledged.
 //!
+//! Recovery does not release the engine from this promise. If a crash loses an acknowledged write,
+//! the model counts the loss once and keeps expecting that write, so every read that misses it is
+//! wrong until the key is written again.
+//!
 //! The model numbers the acknowledgements, and keeps the last two of each key. An entry whose
 //! `value_len` is `None` is a tombstone.
 
@@ -27,7 +31,8 @@ pub enum ReadCheck {
 
 #[derive(Clone, Copy, Debug)]
 struct AckedWrite {
-    /// One-based position among all acknowledgements.
+    /// One-based position among the acknowledgements since the last recovery; zero for a write that
+    /// the recovery lost.
     number: u64,
     entry: Entry,
 }
@@ -37,10 +42,13 @@ impl AckedWrite {
     fn visible(self) -> Option<Entry> {
         self.entry.value_len.map(|_| self.entry)
     }
+}
 
-    fn live_bytes(self) -> u64 {
-        self.visible().map_or(0, |entry| entry.bytes())
-    }
+/// The result of a recovery that lost a key's last write.
+#[derive(Clone, Copy, Debug)]
+struct Loss {
+    /// The older entry that the engine recovered instead, if any.
+    survivor: Option<Entry>,
 }
 
 /// The last two acknowledged writes of a key.
@@ -48,9 +56,30 @@ impl AckedWrite {
 struct KeyHistory {
     last: AckedWrite,
     previous: Option<AckedWrite>,
+    loss: Option<Loss>,
 }
 
 impl KeyHistory {
+    /// The size of the value that the engine stores for this key.
+    fn live_bytes(&self) -> u64 {
+        let stored = self.loss.map_or(Some(self.last.entry), |loss| loss.survivor);
+        stored.filter(|entry| entry.value_len.is_some()).map_or(0, |entry| entry.bytes())
+    }
+
+    /// Whether the `recovered` entry is the last write, or a later one that was not acknowledged.
+    fn survives_in(&self, recovered: Option<Entry>) -> bool {
+        let expected = self.last.entry;
+        let Some(recovered) = recovered else { return expected.value_len.is_none() };
+        // An engine reuses the sequence numbers of the writes that it lost, so after a loss they no
+        // longer show which write is the later one.
+        let is_current = match self.loss {
+            Some(loss) => loss.survivor != Some(recovered),
+            None => recovered.seq >= expected.seq,
+        };
+        // A WAL that is not yet truncated may hold an older tombstone of a deleted key.
+        is_current || (recovered.value_len, expected.value_len) == (None, None)
+    }
+
     /// Checks a read that began after `acks_at_start` acknowledgements and returned `found`.
     fn check(&self, acks_at_start: u64, found: Option<Entry>) -> ReadCheck {
         for write in [Some(self.last), self.previous] {
@@ -77,6 +106,8 @@ pub struct ReferenceModel {
     /// A copy of `keys` from when the open MVCC snapshot was taken.
     snapshot: CowTree<Key, KeyHistory>,
     ack_count: u64,
+    /// Whether any key has had a value since the last recovery, even if it was deleted later.
+    pub(super) has_held_values: bool,
     pub live_bytes: u64,
 }
 
@@ -85,15 +116,15 @@ impl ReferenceModel {
         self.ack_count += 1;
         let last = AckedWrite { number: self.ack_count, entry };
         let previous = self.keys.get(&entry.key).map(|(_, history)| history.last);
-        self.live_bytes += last.live_bytes();
-        self.live_bytes -= previous.map_or(0, AckedWrite::live_bytes);
-        self.keys.put((entry.key, KeyHistory { last, previous }));
+        self.replace_history(KeyHistory { last, previous, loss: None });
     }
 
-    /// The number of keys that have a value.
-    pub(super) fn live_key_count(&self) -> u64 {
-        let all = self.keys.scan((Bound::Unbounded, Bound::Unbounded));
-        all.filter(|(_, history)| history.last.visible().is_some()).count() as u64
+    fn replace_history(&mut self, history: KeyHistory) {
+        let key = history.last.entry.key;
+        self.has_held_values |= history.last.visible().is_some();
+        self.live_bytes += history.live_bytes();
+        self.live_bytes -= self.keys.get(&key).map_or(0, |(_, old)| old.live_bytes());
+        self.keys.put((key, history));
     }
 
     pub(super) fn set_snapshot_open(&mut self, is_open: bool) {
@@ -125,28 +156,22 @@ impl ReferenceModel {
         }
     }
 
-    /// Returns the number of acknowledged writes missing from `recovered`, which is in key order,
-    /// and resets the model to those contents.
+    /// Returns the number of acknowledged writes that are newly missing from `recovered`, and adopts
+    /// the recovered entries of all keys that have lost nothing.
     pub(super) fn check_recovery(&mut self, recovered: &[Entry]) -> u64 {
-        let mut found = recovered.iter().peekable();
-        let mut lost = 0;
-        for (key, history) in self.keys.scan((Bound::Unbounded, Bound::Unbounded)) {
-            while found.next_if(|entry| entry.key < *key).is_some() {}
-            let (expected, present) =
-                (history.last.entry, found.next_if(|entry| entry.key == *key));
-            let survived = match present {
-                // A WAL that is not yet truncated may hold an older tombstone of a deleted key.
-                Some(present) => {
-                    present.seq >= expected.seq
-                        || (present.value_len, expected.value_len) == (None, None)
-                }
-                None => expected.value_len.is_none(),
-            };
-            lost += u64::from(!survived);
-        }
-        *self = Self::default();
+        let before = core::mem::take(self);
         recovered.iter().for_each(|entry| self.record_write(*entry));
-        lost
+        let mut newly_lost = 0;
+        for (key, history) in before.keys.scan((Bound::Unbounded, Bound::Unbounded)) {
+            let survivor = self.keys.get(key).map(|(_, found)| found.last.entry);
+            if !history.survives_in(survivor) {
+                newly_lost += u64::from(history.loss.is_none());
+                let last = AckedWrite { number: 0, entry: history.last.entry };
+                let loss = Some(Loss { survivor });
+                self.replace_history(KeyHistory { last, previous: None, loss });
+            }
+        }
+        newly_lost
     }
 }
 

@@ -311,6 +311,23 @@ impl ReplicaLedger {
         self.drop_key(node, key, now);
     }
 
+    /// Makes a deleted key live again if the acknowledged `item` is stored and the key's tombstone
+    /// has been purged. A slow clock can give `item` a lower version than that tombstone had.
+    pub fn revive_purged_key(&mut self, item: &Item, now: Time) {
+        let is_revived = self.entries.get(&item.key).is_some_and(|entry| {
+            let is_purged = entry.is_tombstone
+                && entry.required_tombstone < entry.highest_acked_version
+                && entry.replicas.iter().all(|copy| copy.version < entry.highest_acked_version);
+            let is_item = |copy: &KeyReplica| copy.version == item.version && !copy.is_tombstone;
+            is_purged && entry.replicas.iter().any(is_item)
+        });
+        if is_revived {
+            self.update_entry(&item.key, now, |entry, _| {
+                (entry.highest_acked_version, entry.is_tombstone) = (item.version, false);
+            });
+        }
+    }
+
     /// Records the acknowledgement of a write invoked at `started_at`.
     pub fn record_acked_write(&mut self, item: &Item, started_at: Time, now: Time) {
         self.has_acked_values |= item.value != Value::Tombstone;

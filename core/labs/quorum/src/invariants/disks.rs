@@ -17,7 +17,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
-use shardlab_storage::{Key, Version};
+use shardlab_storage::{CowMap, Key, Version};
 
 impl QuorumChecker {
     pub(super) fn on_stored(&mut self, node: NodeId, record: &Record, at: Time, seq: u32) {
@@ -26,6 +26,7 @@ impl QuorumChecker {
             Some((_, cells)) => *cells = record.cells.clone(),
             None => state.records_by_node.push((node, record.cells.clone())),
         }
+        state.corrupt_on.retain(|holder| *holder != node);
         // If `node` had lost any of these writes, that copy no longer counts as lost.
         state.mark_restored(node, &record.cells);
         // Only a stored record repairs a divergence. Replicas that agree because a fault erased
@@ -48,8 +49,35 @@ impl QuorumChecker {
         let superseded_dots = &state.superseded_dots;
         state.acked_writes.retain(|acked| !has_acked_write(&record.cells, acked, superseded_dots));
         state.lost_write.take_if(|lost| has_acked_write(&record.cells, lost, superseded_dots));
+        state.lost_delete.take_if(|lost| has_acked_write(&record.cells, lost, superseded_dots));
+        if state.records_by_node.is_empty() {
+            // Nothing is left that could outrank the next write.
+            state.max_acked_version = Version(0);
+        }
         self.update_sibling_status(&record.key);
         self.update_divergence(&record.key, at);
+    }
+
+    /// Notes which records of the running `node` are no longer among those `on_disk`.
+    pub(super) fn on_corrupted(&mut self, node: NodeId, on_disk: &CowMap<Record>) {
+        let is_corrupt = |state: &&KeyState| {
+            state.cells_on(node).is_some()
+                && on_disk.get(&state.key).is_none()
+                && !state.corrupt_on.contains(&node)
+        };
+        let keys: Vec<Key> =
+            self.keys.iter().filter(is_corrupt).map(|state| state.key.clone()).collect();
+        for key in keys {
+            self.key_state(&key).corrupt_on.push(node);
+            self.update_sibling_status(&key);
+        }
+    }
+
+    /// Whether an acknowledged write survives only in the memory of nodes with corrupt disks.
+    pub(super) fn has_write_only_in_memory(&self) -> bool {
+        self.keys
+            .iter()
+            .any(|state| state.acked_writes.iter().any(|acked| state.is_only_in_memory(acked)))
     }
 
     /// Applies a destructive `change` to every key, and records which copies of acknowledged and
@@ -157,6 +185,7 @@ impl QuorumChecker {
             .collect();
         self.apply_loss(seq, loss_detected, |state| {
             state.records_by_node.retain(|(holder, _)| *holder != node);
+            state.corrupt_on.retain(|holder| *holder != node);
             if let Some(cells) = recovered.get(&(state.key.position(), state.key.text())) {
                 state.records_by_node.push((node, (*cells).clone()));
             }
@@ -183,6 +212,9 @@ impl QuorumChecker {
         if let Some(value) = lost.iter().find(|acked| !acked.is_delete) {
             state.lost_write = Some(value.clone());
         }
+        if let Some(delete) = lost.iter().find(|acked| acked.is_delete) {
+            state.lost_delete = Some(delete.clone());
+        }
         state.acked_writes.retain(|acked| !lost.iter().any(|lost| lost.dot == acked.dot));
         let (unexcused, excused): (Vec<_>, Vec<_>) =
             lost.iter().partition(|acked| (acked.lost_on.len() as u32) < acked.copies);
@@ -200,7 +232,7 @@ impl QuorumChecker {
         self.update_sibling_status(key);
     }
 
-    fn update_sibling_status(&mut self, key: &Key) {
+    pub(super) fn update_sibling_status(&mut self, key: &Key) {
         let state = self.key_state(key);
         let status = state.sibling_status();
         if core::mem::replace(&mut state.reported_sibling_status, status) != status {

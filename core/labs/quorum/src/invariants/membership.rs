@@ -2,7 +2,8 @@
 //!
 //! A running node's view is right if it has marked exactly the nodes that send no heartbeats: those
 //! that have crashed or are paused. Gossip needs several rounds to notice a change, so a wrong view
-//! proves nothing while the change of the viewer or of its peer is recent.
+//! proves nothing while the change of the viewer or of its peer is recent. Likewise, a running
+//! peer may still be marked down shortly after the partition that silenced it has healed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -14,6 +15,8 @@ use shardlab_base::{Duration, NodeId, Time};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GossipMetrics {
     pub(crate) false_suspicions: u64,
+    /// Whether there has been a crash or restart for gossip to spread.
+    pub(crate) has_changes: bool,
     longest_spread: Duration,
     /// The time of the oldest crash or restart that is still spreading.
     spreading_since: Option<Time>,
@@ -106,6 +109,7 @@ impl MembershipChecker {
         let is_enabled = !self.views.is_empty() || !self.down.is_empty();
         is_enabled.then(|| GossipMetrics {
             false_suspicions: self.false_suspicions,
+            has_changes: self.longest_spread > Duration::ZERO || !self.spreading.is_empty(),
             longest_spread: self.longest_spread,
             spreading_since: self.spreading.values().min().copied(),
         })
@@ -124,24 +128,32 @@ impl MembershipChecker {
     }
 
     pub(super) fn wrong_views(&self) -> usize {
-        self.wrong_views_among(|_| true)
+        self.wrong_views_among(|_, _| true)
     }
 
     /// Whether some view is wrong although gossip has had `detection_time` to correct it.
-    pub(super) fn has_overdue_view(&self, now: Time, detection_time: Duration) -> bool {
-        let is_settled = |node: &NodeId| {
-            self.changed_at.get(node).is_none_or(|at| now.since(*at) >= detection_time)
+    pub(super) fn has_overdue_view(
+        &self,
+        now: Time,
+        detection_time: Duration,
+        healed_at: Option<Time>,
+    ) -> bool {
+        let is_recent = |at: Option<Time>| at.is_some_and(|at| now.since(at) < detection_time);
+        let is_settled = |node: NodeId| !is_recent(self.changed_at.get(&node).copied());
+        let is_overdue = |viewer: NodeId, peer: NodeId| {
+            let is_silent = self.down.contains(&peer) || self.paused.contains(&peer);
+            is_settled(viewer) && is_settled(peer) && (is_silent || !is_recent(healed_at))
         };
-        self.wrong_views_among(is_settled) > 0
+        self.wrong_views_among(is_overdue) > 0
     }
 
-    /// Counts the wrong views, considering only the viewers and peers that `is_included` accepts.
-    fn wrong_views_among(&self, is_included: impl Fn(&NodeId) -> bool) -> usize {
+    /// Counts the wrong views, considering only the pairs of a viewer and a peer that `is_included`
+    /// accepts.
+    fn wrong_views_among(&self, is_included: impl Fn(NodeId, NodeId) -> bool) -> usize {
         let silent: BTreeSet<NodeId> = self.down.union(&self.paused).copied().collect();
         let is_wrong = |(viewer, view): &(&NodeId, &BTreeSet<NodeId>)| {
             !self.paused.contains(*viewer)
-                && is_included(*viewer)
-                && view.symmetric_difference(&silent).any(&is_included)
+                && view.symmetric_difference(&silent).any(|peer| is_included(**viewer, *peer))
         };
         self.views.iter().filter(is_wrong).count()
     }

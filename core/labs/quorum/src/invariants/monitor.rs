@@ -13,7 +13,7 @@ use crate::record::Record;
 use crate::{Config, Process};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{ClientEvent, OpKind, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
@@ -26,13 +26,10 @@ pub struct QuorumMonitor {
     pub(super) checker: QuorumChecker,
     /// Scans have no trace events of their own, so they are followed by their clients' events.
     scans: BTreeMap<OpId, PendingScan>,
-    /// Corruption has destroyed the last stored copy of a write, and no disk has it again. The
-    /// `QuorumChecker` does not see this while the node still runs and holds the write in memory.
-    pub(super) has_corrupted_last_copy: bool,
     /// The run ended with divergent replicas, but only because writes were still on their way.
     ended_while_replicating: bool,
-    /// The run ended with wrong views, but only of changes too recent for gossip to detect.
-    ended_while_detecting: bool,
+    /// The time that gossip needs to detect a change. Set once a run with gossip has ended.
+    detection_time: Option<Duration>,
 }
 
 impl Monitor<Process> for QuorumMonitor {
@@ -43,10 +40,12 @@ impl Monitor<Process> for QuorumMonitor {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
-        self.has_corrupted_last_copy &= common.ledger.lost() > 0;
         self.checker.last_seq = meta.seq;
         match observation {
             Observation::Lab(event) => self.checker.observe(meta.node, meta.at, meta.seq, event),
+            Observation::Client(ClientEvent::Completed {
+                outcome: Outcome::Written(item), ..
+            }) => common.ledger.revive_purged_key(item, meta.at),
             Observation::Client(event) => self.observe_scan(meta, event, cluster),
             Observation::Fault(fault) => self.observe_fault(meta, fault, cluster, common),
             Observation::WriteCompleted => return MonitorResult::default(),
@@ -65,20 +64,30 @@ impl Monitor<Process> for QuorumMonitor {
         let mut divergent = checker.keys.iter().filter(|state| state.divergent_since.is_some());
         self.ended_while_replicating =
             checker.divergent_count > 0 && divergent.all(|state| state.is_replicating(now));
-        self.ended_while_detecting = checker.membership.wrong_views() > 0
-            && detection_time(cluster)
-                .is_some_and(|time| !checker.membership.has_overdue_view(now, time));
+        self.detection_time = detection_time(cluster);
     }
 }
 
 impl QuorumMonitor {
     /// If the end of the run came too early to decide `invariant`, explains why.
-    pub(super) fn interruption(&self, invariant: QuorumInvariant) -> Option<&'static str> {
+    pub(super) fn interruption(
+        &self,
+        invariant: QuorumInvariant,
+        metrics: &QuorumMetrics,
+        now: Time,
+    ) -> Option<&'static str> {
+        let membership = &self.checker.membership;
+        let is_still_detecting = |time: Duration| {
+            membership.wrong_views() > 0
+                && !membership.has_overdue_view(now, time, metrics.healed_at)
+        };
         match invariant {
             QuorumInvariant::Converged if self.ended_while_replicating => {
                 Some("the run ended while a write of the last 100 ms was still being replicated")
             }
-            QuorumInvariant::MembershipConverged if self.ended_while_detecting => {
+            QuorumInvariant::MembershipConverged
+                if self.detection_time.is_some_and(is_still_detecting) =>
+            {
                 Some("the run ended before gossip had time to detect the last change")
             }
             _ => None,
@@ -132,7 +141,6 @@ impl QuorumMonitor {
             _ => {}
         }
         let Some(disk) = damaged_disk(cluster, node, fault) else { return };
-        let lost_before = common.ledger.lost();
         let items: Vec<Item> = disk.records.iter().filter_map(Record::newest_item).collect();
         common.ledger.reset_from_disk(node, items.iter(), at);
         for hint in disk.hints.values() {
@@ -140,11 +148,11 @@ impl QuorumMonitor {
                 common.ledger.record_hint(node, hint.id, &item, at);
             }
         }
-        self.has_corrupted_last_copy |=
-            matches!(fault, Fault::Corrupted) && common.ledger.lost() > lost_before;
-        // A running node still holds its records in memory, so for the checker the damage takes
-        // effect when the node stops.
-        if cluster.machine(node).is_none() {
+        // A running node still serves its records from memory, so they are not lost to reads until
+        // the node stops.
+        if cluster.machine(node).is_some() {
+            self.checker.on_corrupted(node, &disk.records);
+        } else {
             let records: Vec<Record> = disk.records.iter().cloned().collect();
             let hints: Vec<(u64, Record)> =
                 disk.hints.values().map(|hint| (hint.id, hint.payload.clone())).collect();

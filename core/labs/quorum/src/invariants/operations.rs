@@ -5,8 +5,8 @@
 //! write wins (`lww`). `seq` is the trace event at which a violation is reported.
 //!
 //! A *hint* is a write that another node holds for an unreachable replica. A key's `last_write` is
-//! its latest acknowledged write, provided that no other write overlapped or followed it. A read
-//! whose quorum intersects that write's quorum must return it.
+//! its latest acknowledged write, provided that no other write overlapped it or has been applied
+//! since. A read whose quorum intersects that write's quorum must return it.
 //!
 //! An acknowledgement claims a number of copies, which must meet the quorum that the client asked
 //! for and must exist in `records_by_node` or in hints. The write then joins `acked_writes`, which
@@ -20,7 +20,7 @@ use super::state::{
 };
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::message::CoordinatedWrite;
-use crate::record::{Cells, newest};
+use crate::record::{Cells, is_tombstone, newest};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -43,7 +43,6 @@ impl QuorumChecker {
         if write_version.is_some() {
             state.pending_writes += 1;
             state.writes_started = state.writes_started.wrapping_add(1);
-            state.last_write = None;
         }
         let (uncontended, writes_at_start) = (state.pending_writes <= 1, state.writes_started);
         let max_acked_at_start = state.max_acked_version;
@@ -81,7 +80,8 @@ impl QuorumChecker {
         // A *late* write takes effect after its client has stopped waiting. Reads may return it
         // instead of `last_write`, so it is treated as a newly started write, unless the checks
         // below show that it has been applied before.
-        let mut is_late_write = pending.is_none();
+        let is_awaited = pending.is_some();
+        let mut is_late_write = !is_awaited;
         if let Some(pending) = pending {
             pending.attempts.push(WriteAttempt {
                 dot: *dot,
@@ -125,6 +125,8 @@ impl QuorumChecker {
         is_late_write &= !state.acked_dots.covers(*dot);
         if is_late_write {
             state.writes_started = state.writes_started.wrapping_add(1);
+        }
+        if is_awaited || is_late_write {
             state.last_write = None;
         }
         if context_grew {
@@ -224,12 +226,14 @@ impl QuorumChecker {
             };
             self.report_violation(QuorumInvariant::Durability, seq, message);
         }
-        self.check_write_order(&pending.key, version, pending.max_acked_at_start);
         let state = self.key_state(&pending.key);
         state.max_acked_version = state.max_acked_version.max(version);
-        state.lost_write = None;
+        (state.last_write, state.lost_write, state.lost_delete) = (None, None, None);
+        let is_delete = pending.attempts.iter().any(|attempt| attempt.is_delete);
+        self.check_write_order(&pending.key, version, is_delete, pending.max_acked_at_start);
+        let state = self.key_state(&pending.key);
         let Some(first) = pending.attempts.first() else { return };
-        let (lww, is_delete) = (first.replaces.is_none(), first.is_delete);
+        let lww = first.replaces.is_none();
         // A value may disappear if any attempt superseded it.
         let supersedes = |attempt: &WriteAttempt, acked: &AckedWrite| {
             let earlier = acked.dot.actor == dot.actor && acked.dot.counter < dot.counter;
@@ -251,6 +255,7 @@ impl QuorumChecker {
                 version,
                 dot,
                 replaces: first.replaces.clone(),
+                max_acked_at_start: pending.max_acked_at_start,
                 earlier_values: state.applied_values.clone(),
                 quorum: write_quorum,
                 acked_seq: seq,
@@ -270,11 +275,20 @@ impl QuorumChecker {
 
     /// Reports a write that last write wins discards in favor of one that was acknowledged before
     /// it began. That earlier write has the higher version, `earlier`, because of clock skew.
-    fn check_write_order(&mut self, key: &Key, version: Version, earlier: Version) {
+    /// A delete that yields to an earlier delete loses nothing, since the key is absent either way.
+    fn check_write_order(
+        &mut self,
+        key: &Key,
+        version: Version,
+        is_delete: bool,
+        earlier: Version,
+    ) {
         let state = self.key_state(key);
-        let holds_earlier =
-            |cells: &Cells| newest(cells).is_some_and(|cell| cell.version == earlier);
-        if state.lww && version < earlier && !state.nodes_holding(holds_earlier).is_empty() {
+        let overrides_write = |cells: &Cells| {
+            newest(cells).is_some_and(|cell| cell.version == earlier)
+                && !(is_delete && is_tombstone(cells))
+        };
+        if state.lww && version < earlier && !state.nodes_holding(overrides_write).is_empty() {
             let message = format!(
                 "an acknowledged write of {} was discarded in favor of an earlier write with a \
                  higher timestamp",

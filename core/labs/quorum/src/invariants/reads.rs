@@ -2,8 +2,8 @@
 //!
 //! A read of R replicas meets a write that W of the N replicas acknowledged if R + W > N. Such a
 //! read must return the key's last write, if that was acknowledged before the read began and no
-//! other write has started since. Whatever else is being written, it must not return a value that
-//! such a delete removed.
+//! other write is pending or has been applied since. Whatever else is being written, it must not
+//! return a value that such a delete removed.
 //!
 //! For example, a client writes a and b and then deletes the key. The delete's causal context covers
 //! both values, so a replica that has missed everything but a must not bring a back either.
@@ -127,7 +127,7 @@ impl QuorumChecker {
     fn check_last_write(&mut self, read: &KeyRead<'_>) {
         let Some(state) = self.keys.get(read.key) else { return };
         let Some(last) = &state.last_write else { return };
-        if !read.meets(&last.quorum, last.acked_seq, state) {
+        if state.pending_writes > 0 || !read.meets(&last.quorum, last.acked_seq, state) {
             return;
         }
         self.coverage.checked_reads += 1;

@@ -16,7 +16,8 @@ use shardlab_quorum::{ConsistencyLevel, Dot, VersionVector};
 use shardlab_runtime::metric::ledger::SiblingStatus;
 use shardlab_storage::{Key, Keyed, Value, Version};
 
-/// A key's last acknowledged write, if no other write was concurrent with it.
+/// A key's last acknowledged write, if no other write was concurrent with it or has been applied
+/// since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LastWrite {
     pub(super) version: Version,
@@ -43,6 +44,9 @@ pub(super) struct AckedDelete {
     pub(super) dot: Dot,
     /// The delete's causal context; `None` under last write wins.
     pub(super) replaces: Option<VersionVector>,
+    /// The highest version that had been acknowledged when the delete began. Clock skew can put it
+    /// above `version`, but the client was told that this value is deleted all the same.
+    pub(super) max_acked_at_start: Version,
     /// The values that had been applied before the acknowledgement. No other can come *back*.
     pub(super) earlier_values: VersionVector,
     pub(super) quorum: WriteQuorum,
@@ -55,7 +59,7 @@ impl AckedDelete {
     pub(super) fn removes(&self, write: &KnownWrite) -> bool {
         let is_superseded = match &self.replaces {
             Some(context) => write.dot.actor == self.dot.actor || context.covers(write.dot),
-            None => write.version < self.version,
+            None => write.version < self.version || write.version == self.max_acked_at_start,
         };
         is_superseded && !write.is_delete && self.earlier_values.covers(write.dot)
     }
@@ -90,6 +94,8 @@ pub(super) struct KeyState {
     pub(super) replicas: Rc<[NodeId]>,
     /// Durable values by node.
     pub(super) records_by_node: Vec<(NodeId, Rc<Cells>)>,
+    /// Running nodes whose entry in `records_by_node` is corrupt on disk, but intact in memory.
+    pub(super) corrupt_on: Vec<NodeId>,
     /// Durable hints as (holder, hint ID, values).
     pub(super) hints: Vec<(NodeId, u64, Rc<Cells>)>,
     pub(super) acked_writes: Vec<AckedWrite>,
@@ -104,6 +110,8 @@ pub(super) struct KeyState {
     pub(super) max_acked_version: Version,
     /// An acknowledged value that was found on no disk, until the key is written again.
     pub(super) lost_write: Option<AckedWrite>,
+    /// The same for a delete, whose loss matters only while an older value remains.
+    pub(super) lost_delete: Option<AckedWrite>,
     /// The last result of `sibling_status` that was passed on to the ledger.
     pub(super) reported_sibling_status: SiblingStatus,
     /// Whether conflicts on this key are resolved by last write wins instead of kept as siblings.
@@ -183,6 +191,7 @@ impl KeyState {
             key: key.clone(),
             replicas: Rc::from([]),
             records_by_node: Vec::new(),
+            corrupt_on: Vec::new(),
             hints: Vec::new(),
             acked_writes: Vec::new(),
             pending_writes: 0,
@@ -193,6 +202,7 @@ impl KeyState {
             applied_values: VersionVector::default(),
             max_acked_version: Version(0),
             lost_write: None,
+            lost_delete: None,
             reported_sibling_status: SiblingStatus::default(),
             lww: false,
             superseded_dots: VersionVector::default(),
@@ -273,9 +283,35 @@ impl KeyState {
         self.recent_writes.iter().copied().chain(stored)
     }
 
-    /// Looks for the acknowledged values whose absence a comparison of versions would overlook.
+    pub(super) fn is_only_in_memory(&self, acked: &AckedWrite) -> bool {
+        let contains_write = |cells: &Cells| has_acked_write(cells, acked, &self.superseded_dots);
+        let mut intact =
+            self.records_by_node.iter().filter(|(node, _)| !self.corrupt_on.contains(node));
+        !self.corrupt_on.is_empty()
+            && !intact.any(|(_, cells)| contains_write(cells))
+            && !self.hints.iter().any(|(_, _, cells)| contains_write(cells))
+    }
+
+    fn has_lost_write(&self) -> bool {
+        let is_still_lost = |lost: &AckedWrite| !is_on_any_disk(self, lost);
+        let leaves_older_value = |delete: &AckedWrite| {
+            let mut stored = self.records_by_node.iter().filter_map(|(_, cells)| newest(cells));
+            stored.any(|cell| cell.value != Value::Tombstone && cell.version < delete.version)
+        };
+        self.lost_write.as_ref().is_some_and(is_still_lost)
+            || self
+                .lost_delete
+                .as_ref()
+                .is_some_and(|delete| is_still_lost(delete) && leaves_older_value(delete))
+            || self
+                .acked_writes
+                .iter()
+                .any(|acked| !acked.is_delete && self.is_only_in_memory(acked))
+    }
+
+    /// Looks for the acknowledged writes whose absence a comparison of versions would overlook.
     pub(super) fn sibling_status(&self) -> SiblingStatus {
-        if self.lost_write.as_ref().is_some_and(|lost| !is_on_any_disk(self, lost)) {
+        if self.has_lost_write() {
             return SiblingStatus::Lost;
         }
         let is_missing_behind_higher_version = |acked: &AckedWrite| {

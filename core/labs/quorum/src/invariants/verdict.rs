@@ -17,9 +17,9 @@ impl QuorumInvariant {
     ) -> bool {
         let checker = &input.monitor.checker;
         self == Self::Durability
-            && input.monitor.has_corrupted_last_copy
             && checker.holds(self)
             && checker.coverage.excused_lost_writes == 0
+            && checker.has_write_only_in_memory()
     }
 }
 
@@ -43,7 +43,8 @@ impl Invariant<Process> for QuorumInvariant {
     }
 
     fn holds(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> bool {
-        input.monitor.checker.holds(self) || input.monitor.interruption(self).is_some()
+        input.monitor.checker.holds(self)
+            || input.monitor.interruption(self, input.metrics, input.now).is_some()
     }
 
     fn vacuous_reason(
@@ -53,7 +54,8 @@ impl Invariant<Process> for QuorumInvariant {
         if self.is_undermined_by_corruption(input) {
             return Some("disk faults destroyed every acknowledged copy of a write");
         }
-        input.monitor.interruption(self).or_else(|| input.monitor.checker.untested_reason(self))
+        let interruption = input.monitor.interruption(self, input.metrics, input.now);
+        interruption.or_else(|| input.monitor.checker.untested_reason(self))
     }
 
     fn describe(
