@@ -226,11 +226,15 @@ impl Setup for Spec {
     ) {
         let existing = builder.nodes_with_role(Role::Storage).len();
         let request = admission::placement_request(config);
+        let command_id = u64::from(builder.world().next_request_id().0);
         config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), request);
-        if let Some(node) =
-            lost_command_reporter(config, |node| builder.world().power(node) != PowerState::Down)
-        {
-            builder.request(node, Request::Refuse(NO_CONTROLLER.into()));
+        let was_sent = u64::from(builder.world().next_request_id().0) > command_id;
+        let reporter =
+            command_reporter(config, |node| builder.world().power(node) == PowerState::Up);
+        if let Some(node) = reporter.filter(|_| was_sent) {
+            let is_down = |other: NodeId| builder.world().power(other) == PowerState::Down;
+            let report = command_report(config, command_id, is_down);
+            builder.request(node, report);
         }
         for node in builder.nodes_with_role(Role::Storage).into_iter().skip(existing) {
             self.set_default_costs(node, builder);
@@ -238,16 +242,29 @@ impl Setup for Spec {
     }
 }
 
-/// If all controllers are down, a running node that can report an operator's command as lost.
-fn lost_command_reporter(
+/// If no controller is running, a running node that can report an operator's command in their place.
+fn command_reporter(
     config: &ClusterConfig,
-    mut is_up: impl FnMut(NodeId) -> bool,
+    mut is_running: impl FnMut(NodeId) -> bool,
 ) -> Option<NodeId> {
-    if config.layout.controllers.iter().any(|node| is_up(*node)) {
+    if config.layout.controllers.iter().any(|node| is_running(*node)) {
         return None;
     }
     let servers = config.gateways.iter().chain(config.layout.storage_nodes.iter());
-    config.application_nodes().chain(servers.copied()).find(|node| is_up(*node))
+    config.application_nodes().chain(servers.copied()).find(|node| is_running(*node))
+}
+
+/// A command is lost if all controllers are down, whereas a paused one receives it when it resumes.
+fn command_report(
+    config: &ClusterConfig,
+    command_id: u64,
+    is_down: impl FnMut(NodeId) -> bool,
+) -> Request {
+    if config.layout.controllers.iter().copied().all(is_down) {
+        Request::Refuse(NO_CONTROLLER.into())
+    } else {
+        Request::ReportDeferred(command_id)
+    }
 }
 
 impl ClusterSyntax for Spec {
@@ -317,9 +334,19 @@ impl CommandHooks for Spec {
     ) -> Option<Request> {
         match command {
             Command::Admin(command) => {
-                let is_up = |other| cluster.machine(other).is_some();
-                if lost_command_reporter(config, is_up) == Some(node) {
-                    return Some(Request::Refuse(NO_CONTROLLER.into()));
+                let is_running = |other: NodeId| cluster.running_machine(other).is_some();
+                if command_reporter(config, is_running) == Some(node) {
+                    // A command has the ID of its request to the first controller, and the nodes
+                    // receive their requests in the order of their IDs.
+                    let controllers = &config.layout.controllers;
+                    let next_id = u64::from(cluster.next_request_id().0);
+                    let id = if node < controllers[0] {
+                        next_id + 1
+                    } else {
+                        next_id.saturating_sub(controllers.len() as u64)
+                    };
+                    let is_down = |other: NodeId| cluster.machine(other).is_none();
+                    return Some(command_report(config, id, is_down));
                 }
                 let request = match command {
                     ShardAdminCommand::Drain { drained: true, .. } => {

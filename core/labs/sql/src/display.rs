@@ -202,6 +202,7 @@ pub fn request(request: &Request) -> String {
         Request::Controller(_, command) => sharding::controller_command(command),
         Request::Deploy(part) => abbreviate(&part.text),
         Request::Refuse(reason) => abbreviate(reason),
+        Request::ReportDeferred(_) => "report a waiting command".into(),
         Request::Recover(_, next) => self::request(next),
         Request::Run(command) => format!("{}: {}", command.client, abbreviate(&command.text)),
     }
@@ -321,6 +322,9 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
             "command",
             format!("receives the command to {}", sharding::controller_command(command)),
         ),
+        SqlEvent::CommandDeferred(_) => {
+            routine("command", "reports that a command waits for a paused controller".into())
+        }
         SqlEvent::Deadlock(client) => {
             operation("deadlock", format!("aborts the transaction of {client} to break a deadlock"))
         }
@@ -352,6 +356,7 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
         | SqlEvent::Resolving(..)
         | SqlEvent::Deployed(_)
         | SqlEvent::CommandReceived { .. }
+        | SqlEvent::CommandDeferred(_)
         | SqlEvent::PartError(_) => None,
         SqlEvent::Part(_, payload) => is_trigger(payload.kind()).then(|| (payload.kind(), node)),
         SqlEvent::Completed(outcome) => match outcome.result {
@@ -394,6 +399,7 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
         | SqlEvent::RolledBack(_)
         | SqlEvent::Deadlock(_)
         | SqlEvent::CommandReceived { .. }
+        | SqlEvent::CommandDeferred(_)
         | SqlEvent::Resolving(..) => false,
     };
     if is_notable { TimelineMarker::LabelledWithNode } else { TimelineMarker::Hidden }

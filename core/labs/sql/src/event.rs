@@ -63,6 +63,8 @@ pub enum SqlEvent {
         id: u64,
         command: Rc<ControllerCommand>,
     },
+    /// No controller was running, so the command with this ID waits for a paused one to resume.
+    CommandDeferred(u64),
 }
 
 tagged!(SqlEvent {
@@ -73,6 +75,7 @@ tagged!(SqlEvent {
     11 Part(part, payload),
     12 PartError(payload),
     13 CommandReceived { id, command },
+    14 CommandDeferred(payload),
 });
 
 #[derive(Clone, Debug)]

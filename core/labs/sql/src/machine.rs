@@ -51,6 +51,9 @@ impl Machine for Process {
         if let Input::Request { request: Request::Refuse(reason), .. } = input {
             return ctx.trace(SqlEvent::PartError(reason));
         }
+        if let Input::Request { request: Request::ReportDeferred(id), .. } = input {
+            return ctx.trace(SqlEvent::CommandDeferred(id));
+        }
         match self {
             Self::Server(node) => server::step(node, input, ctx),
             Self::Gateway(gateway) => gateway.step(input, ctx),

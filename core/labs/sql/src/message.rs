@@ -306,11 +306,13 @@ pub enum Request {
     Refuse(Rc<str>),
     /// Restarts the parts that `clients` has forgotten in a crash, and then runs the request.
     Recover(Rc<[Rc<Deployment>]>, Rc<Self>),
+    /// The recipient reports that the command with this ID waits for a paused controller.
+    ReportDeferred(u64),
 }
 
 tagged!(Request {
     0 Run(payload), 1 Workload(payload), 2 Controller(id, command), 3 Deploy(payload),
-    4 Refuse(payload), 5 Recover(parts, request),
+    4 Refuse(payload), 5 Recover(parts, request), 6 ReportDeferred(payload),
 });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -120,7 +120,7 @@ impl Clients {
                 self.parts.catch_up(parts, ctx);
                 self.on_request(next, ctx);
             }
-            Request::Controller(..) | Request::Refuse(_) => {}
+            Request::Controller(..) | Request::Refuse(_) | Request::ReportDeferred(_) => {}
         }
     }
 

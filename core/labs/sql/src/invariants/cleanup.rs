@@ -13,11 +13,15 @@
 //! because its lease has not expired yet. Five seconds later they are leftovers.
 //!
 //! A migration that never began leaves nothing behind either, so the invariant is also untested if
-//! the controllers did not execute an operator's command.
+//! the controllers did not execute an operator's command. The same goes for a replica that has not
+//! moved yet, because the logs do not show how its copy advances.
 
 use super::Violations;
 use super::final_state::FinalState;
 use super::prepared::PreparedChecker;
+use super::unfinished::{
+    Unfinished, Work, metadata_work, unfinished_replica_moves, unfinished_work,
+};
 use crate::config::ClusterConfig;
 use crate::event::{NO_CONTROLLER, StatementResult};
 use crate::service::{LogOutput, SqlService};
@@ -31,26 +35,14 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::ApplyResult;
-use shardlab_sharding::configuration::{Configuration, ShardId};
+use shardlab_sharding::configuration::{ConfigChange, Configuration, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
-use shardlab_sharding::display::{controller_command, group_name};
+use shardlab_sharding::display::controller_command;
 use shardlab_sharding::message::ShardingEvent;
-use shardlab_sql::metadata::Metadata;
 use shardlab_sql::txn::{TxnId, TxnRef};
 
 /// Work counts as advancing for this many ticks after its latest progress.
 const ACTIVE_TICKS: u64 = 3;
-
-/// A piece of work that holds a resource until it ends.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Work {
-    /// A transaction's locks and intents on one shard.
-    Txn(TxnId, usize),
-    /// The registration of a prepared transaction under its global identifier.
-    Prepared(String),
-    SchemaChange,
-    Migration(ShardId),
-}
 
 /// What the final state shows about `cleaned-up`.
 #[derive(Clone, Debug, Default)]
@@ -83,10 +75,14 @@ pub(super) struct CleanupChecker {
     /// When a shard last ended a transaction.
     last_release: Option<Time>,
     has_migrated: bool,
-    /// When a migration last copied a chunk.
-    last_copy: Option<Time>,
+    /// When a migration last copied a chunk, plus the pause that `throttle-moves` imposes after it.
+    next_copy: Option<Time>,
+    /// The limit of `throttle-moves` in bytes per second.
+    rate_limit: Option<u64>,
     configuration: Option<Rc<Configuration>>,
     commands: BTreeMap<u64, Rc<ControllerCommand>>,
+    /// The commands that were sent while every controller was paused or down.
+    deferred_commands: BTreeSet<u64>,
     has_undelivered_command: bool,
 }
 
@@ -127,6 +123,9 @@ impl CleanupChecker {
             }
             SqlEvent::CommandReceived { id, command } => {
                 self.commands.insert(*id, Rc::clone(command));
+            }
+            SqlEvent::CommandDeferred(id) => {
+                self.deferred_commands.insert(*id);
             }
             SqlEvent::PartError(message) if **message == *NO_CONTROLLER => {
                 self.has_undelivered_command = true;
@@ -176,6 +175,9 @@ impl CleanupChecker {
     fn on_migration_step(&mut self, result: &ApplyResult<SqlService>, now: Time) {
         let shards: Vec<ShardId> = match result {
             ApplyResult::Configured(new) => {
+                if let ConfigChange::Throttle(limit) = new.reason {
+                    self.rate_limit = limit;
+                }
                 let old = self.configuration.replace(Rc::clone(new));
                 let old_owner = |shard| old.as_ref().and_then(|old| old.owner(shard));
                 new.shards().filter(|shard| new.owner(*shard) != old_owner(*shard)).collect()
@@ -185,11 +187,11 @@ impl CleanupChecker {
                 moving.map(|(shard, _)| *shard).collect()
             }
             ApplyResult::Copied(chunk) => {
-                self.last_copy = Some(now);
+                self.on_copy(chunk.bytes(), now);
                 vec![chunk.shard]
             }
             ApplyResult::Installed(installed) => {
-                self.last_copy = Some(now);
+                self.on_copy(installed.chunk.bytes(), now);
                 vec![installed.chunk.shard]
             }
             ApplyResult::Released { outgoing, .. } => {
@@ -206,6 +208,12 @@ impl CleanupChecker {
         self.progress.extend(shards.into_iter().map(|shard| (Work::Migration(shard), now)));
     }
 
+    /// A chunk holds at least one row, so the pause after it can be long.
+    fn on_copy(&mut self, bytes: u64, now: Time) {
+        let pause = self.rate_limit.map_or(0, |rate| bytes.saturating_mul(1_000_000) / rate.max(1));
+        self.next_copy = self.next_copy.max(Some(now + Duration(pause)));
+    }
+
     pub(super) fn finish(
         &self,
         state: &FinalState,
@@ -219,14 +227,18 @@ impl CleanupChecker {
         };
         let (now, active_time) = (cluster.now(), config.ticks(ACTIVE_TICKS));
         let is_recent = |at: Time| now.since(at) <= active_time;
+        let is_active_txn =
+            |(work, at): (&Work, &Time)| matches!(work, Work::Txn(..)) && is_recent(*at);
+        let are_txns_advancing =
+            self.last_release.is_some_and(is_recent) || self.progress.iter().any(is_active_txn);
         for Unfinished { work, owner, description } in unfinished_work(state) {
             let progress = self.progress.get(&work).copied().unwrap_or_default();
             let is_undisturbed = self.disturbed_at <= progress;
             let is_overdue = now.since(progress.max(self.disturbed_at)) > cleanup_time(config);
             // Work can wait for long in a queue that is moving, of locks or of migrations.
             let is_queued = match owner {
-                Some(txn) => self.last_release.is_some_and(is_recent) && is_running(cluster, txn),
-                None => matches!(work, Work::Migration(_)) && self.last_copy.is_some_and(is_recent),
+                Some(txn) => are_txns_advancing && is_running(cluster, txn),
+                None => matches!(work, Work::Migration(_)) && self.next_copy.is_some_and(is_recent),
             };
             if self.is_left_open(&work, is_undisturbed, prepared) || is_overdue && !is_queued {
                 cleanup.leftovers.record(None, Err(description));
@@ -235,6 +247,9 @@ impl CleanupChecker {
             } else {
                 cleanup.doubtful.push(description);
             }
+        }
+        if let Some(configuration) = state.configuration() {
+            cleanup.doubtful.extend(unfinished_replica_moves(configuration, cluster));
         }
         for (shard, store) in state.running_shards() {
             if store.lock_count() > 0 && store.active_txns().next().is_none() {
@@ -263,7 +278,10 @@ impl CleanupChecker {
     fn lost_commands(&self, state: &FinalState) -> Vec<String> {
         let lost = self.commands.iter().filter(|(id, _)| !state.has_processed(**id));
         let names = lost.map(|(_, command)| format!("\"{}\"", controller_command(command)));
-        let undelivered = self.has_undelivered_command.then(|| String::from("a command"));
+        let is_unreceived = |id: &u64| !self.commands.contains_key(id);
+        let is_any_undelivered =
+            self.has_undelivered_command || self.deferred_commands.iter().any(is_unreceived);
+        let undelivered = is_any_undelivered.then(|| String::from("a command"));
         names.chain(undelivered).map(|name| format!("{name} was never executed")).collect()
     }
 }
@@ -281,67 +299,4 @@ fn is_running(cluster: &ClusterView<'_, Process>, txn: &TxnRef) -> bool {
         Some(Process::Gateway(gateway)) => gateway.running_statements(&txn.client).next().is_some(),
         _ => false,
     })
-}
-
-/// Work that the final state shows to be unfinished.
-struct Unfinished<'s> {
-    work: Work,
-    owner: Option<&'s TxnRef>,
-    description: String,
-}
-
-/// Either kind of work would hold up every later schema change.
-fn metadata_work(metadata: &Metadata) -> impl Iterator<Item = Work> {
-    let prepared = metadata.prepared_names().map(|gid| Work::Prepared(gid.into()));
-    prepared.chain(metadata.is_changing_schema().then_some(Work::SchemaChange))
-}
-
-fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
-    let mut unfinished = Vec::new();
-    for (shard, store) in state.running_shards() {
-        unfinished.extend(store.active_txns().map(|txn| Unfinished {
-            work: Work::Txn(txn.id, shard),
-            owner: Some(txn),
-            description: format!(
-                "transaction {} of {} is still open on s{shard}",
-                txn.id, txn.client
-            ),
-        }));
-    }
-    for (shard, description) in unfinished_migrations(state) {
-        unfinished.push(Unfinished { work: Work::Migration(shard), owner: None, description });
-    }
-    for work in state.metadata().into_iter().flat_map(metadata_work) {
-        let description = match &work {
-            Work::Prepared(gid) => format!("the prepared transaction '{gid}' is still registered"),
-            _ => String::from("the schema lock is still held"),
-        };
-        unfinished.push(Unfinished { work, owner: None, description });
-    }
-    unfinished
-}
-
-/// A migration begins with the controller's decision, even if no group has learned of it yet.
-fn unfinished_migrations(state: &FinalState) -> BTreeMap<ShardId, String> {
-    let mut migrations = BTreeMap::new();
-    for group in state.running_groups() {
-        let served: BTreeSet<ShardId> = group.served().collect();
-        let unserved = group.shards.keys().copied().filter(|shard| !served.contains(shard));
-        let awaited = unserved.filter(|_| !group.is_settled());
-        let incoming = group.incoming.keys().map(|(shard, _)| *shard);
-        let outgoing = group.outgoing_shards().map(|outgoing| outgoing.shard);
-        for shard in awaited.chain(incoming).chain(outgoing) {
-            let name = group_name(group.id());
-            let description = format!("{name} has an unfinished migration of s{}", shard.0);
-            migrations.entry(shard).or_insert(description);
-        }
-        for shard in &served {
-            let owner = state.configuration().and_then(|config| config.owner(*shard));
-            if let Some(owner) = owner.filter(|owner| *owner != group.id()) {
-                let description = format!("s{} has not moved to {}", shard.0, group_name(owner));
-                migrations.insert(*shard, description);
-            }
-        }
-    }
-    migrations
 }

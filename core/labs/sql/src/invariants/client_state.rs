@@ -35,6 +35,7 @@ impl ClientState {
         let Some(catalog) = &outcome.catalog else { return };
         match statement {
             Statement::Prepare(prepare) => {
+                self.may_keep_snapshot |= names_isolation_setting(&prepare.text);
                 let entry = (Rc::new(prepare.clone()), catalog.version);
                 self.statements.insert(prepare.name.text.clone(), entry);
             }
@@ -43,6 +44,10 @@ impl ClientState {
             }
             Statement::Session(SessionCommand::Set { name, .. }) => {
                 self.may_keep_snapshot |= name.text.ends_with("transaction_isolation");
+            }
+            // A query can change the level with `set_config`.
+            Statement::Query(_) | Statement::Execute(_) => {
+                self.may_keep_snapshot |= names_isolation_setting(&outcome.text);
             }
             _ => {}
         }
@@ -61,4 +66,8 @@ impl ClientState {
         let template = untyped.bind(&vec![Value::Null; execute.arguments.len()]).ok()?;
         Some(Rc::new(Prepared { prepare, template, catalog_version }))
     }
+}
+
+fn names_isolation_setting(sql: &str) -> bool {
+    sql.to_ascii_lowercase().contains("transaction_isolation")
 }

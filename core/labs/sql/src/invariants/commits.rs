@@ -2,6 +2,7 @@
 
 use super::final_state::ShardCopies;
 use super::history::History;
+use super::logs::ShardCommit;
 use super::{Check, Violations};
 use crate::service::AppliedCall;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,9 @@ pub(super) struct CommitChecker {
     records: Rc<BTreeMap<(u32, u32), RecordPage>>,
     /// The shards that have yet to end a prepared or acknowledged transaction.
     in_flight: BTreeSet<(TxnId, usize)>,
+    /// The commits that a shard applied and then lost with the end of its log. A shard that still has
+    /// the intents can repeat such a commit.
+    pub(super) lost: BTreeSet<ShardCommit>,
     /// Each increase of the highest commit timestamp that a client has been told.
     acknowledged: CowLog<(Time, Timestamp)>,
     /// The two latest transactions that changed rows, by commit timestamp.
@@ -70,6 +74,18 @@ impl CommitChecker {
 
     fn record(&self, txn: TxnId) -> Option<&TxnRecord> {
         self.records.get(&page_of(txn))?.get(&txn)
+    }
+
+    /// `None` until a shard or the client has reported how the transaction ended.
+    pub(super) fn outcome(&self, txn: TxnId) -> Option<Outcome> {
+        self.record(txn).map(|record| record.outcome)
+    }
+
+    pub(super) fn commit_timestamp(&self, txn: TxnId) -> Option<Timestamp> {
+        match self.outcome(txn)? {
+            Outcome::Committed(timestamp) => Some(timestamp),
+            Outcome::Aborted => None,
+        }
     }
 
     fn has_applied(&self, txn: TxnId, shard: usize) -> bool {
@@ -109,6 +125,11 @@ impl CommitChecker {
 
     fn on_effects(&mut self, txn: TxnId, shard: usize, effects: &Effects) -> Check {
         let Some(outcome) = effects.ended else { return Ok(()) };
+        if !effects.changes.is_empty() && self.lost.remove(&ShardCommit { txn, shard }) {
+            // The history has the changes already.
+            self.in_flight.remove(&(txn, shard));
+            return self.report(txn, outcome, Some(shard)).map(|_| ());
+        }
         // A shard that holds only locks may release them without learning of a commit.
         if !self.in_flight.remove(&(txn, shard)) && outcome == Outcome::Aborted {
             return Ok(());
@@ -160,12 +181,10 @@ impl CommitChecker {
             let outcome = Outcome::Committed(self.history.current.catalog.version);
             copies.values_mut().flatten().for_each(|store| _ = finish(store, txn, outcome));
         }
-        let mut in_flight: Vec<_> = core::mem::take(&mut self.in_flight).into_iter().collect();
-        let commit_timestamp = |txn: TxnId| match self.record(txn)?.outcome {
-            Outcome::Committed(timestamp) => Some(timestamp),
-            Outcome::Aborted => None,
-        };
-        in_flight.sort_by_key(|(txn, _)| commit_timestamp(*txn));
+        let mut in_flight = core::mem::take(&mut self.in_flight);
+        in_flight.extend(self.lost.iter().map(|commit| (commit.txn, commit.shard)));
+        let mut in_flight = Vec::from_iter(in_flight);
+        in_flight.sort_by_key(|(txn, _)| self.commit_timestamp(*txn));
         for (txn, shard) in in_flight {
             let check = self.settle_on_shard(txn, shard, copies);
             self.violations.record(None, check);
@@ -195,11 +214,7 @@ impl CommitChecker {
 
     /// The earliest commit that some shard has yet to apply. The history is complete below it.
     pub(super) fn first_unapplied(&self) -> Timestamp {
-        let commits =
-            self.in_flight.iter().filter_map(|(txn, _)| match self.record(*txn)?.outcome {
-                Outcome::Committed(timestamp) => Some(timestamp),
-                Outcome::Aborted => None,
-            });
+        let commits = self.in_flight.iter().filter_map(|(txn, _)| self.commit_timestamp(*txn));
         commits.min().unwrap_or(Timestamp::MAX)
     }
 

@@ -5,14 +5,15 @@
 //! left unchecked. The tests are conservative: they look at the statement's tokens, and do not ask
 //! whether the construct matters in this case. Only `write_may_vary` looks at the data.
 
-use super::results::Step;
+use super::replay::Step;
 use super::variation::Analysis;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::bind::Binder;
 use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::optimizer::is_volatile_plan;
 use shardlab_sql::parse::ast::{CteBody, Query};
-use shardlab_sql::parse::scanner::scan;
+use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::parse::schema::Deferral;
 use shardlab_sql::parse::statement::{ReferentialAction, Statement};
 use shardlab_sql::{Cluster, SqlError};
@@ -31,20 +32,11 @@ const SESSION_FUNCTIONS: [&str; 9] = [
 ];
 
 /// The effect of a write that uses one of these may depend on the order in which it reads rows.
-const ORDER_SENSITIVE_WORDS: [&str; 12] = [
-    "rowid",
-    "limit",
-    "fetch",
-    "offset",
-    "over",
-    "distinct",
-    "string_agg",
-    "array_agg",
-    "json_agg",
-    "jsonb_agg",
-    "json_object_agg",
-    "jsonb_object_agg",
-];
+const ORDER_SENSITIVE_WORDS: [&str; 4] = ["rowid", "limit", "fetch", "offset"];
+
+/// The results of these aggregates depend on the order of their input.
+const ORDER_SENSITIVE_FUNCTIONS: [&str; 6] =
+    ["string_agg", "array_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"];
 
 /// With one of these, the plan decides for which rows an expression is evaluated at all.
 const FILTERING_WORDS: [&str; 9] =
@@ -54,13 +46,34 @@ const FILTERING_WORDS: [&str; 9] =
 #[derive(Debug)]
 pub(super) struct StatementText {
     tokens: Vec<String>,
+    /// The names that a parenthesis follows. A table or column may share its name with a function.
+    calls: Vec<String>,
+    /// The statement has a window function or DISTINCT, either of which may choose among ties.
+    chooses_among_ties: bool,
 }
 
 impl StatementText {
     pub(super) fn of(step: &Step) -> Self {
         let prepared = step.prepared.iter().map(|prepared| &*prepared.prepare.text);
-        let tokens = prepared.chain([&*step.outcome.text]).flat_map(scan);
-        Self { tokens: tokens.filter_map(|token| token.name()).collect() }
+        let tokens: Vec<Token<'_>> = prepared.chain([&*step.outcome.text]).flat_map(scan).collect();
+        let calls = tokens.windows(2).filter(|pair| pair[1].is("("));
+        let chooses_among_ties = tokens.windows(2).any(|pair| {
+            pair[0].is(")") && pair[1].is("over")
+                || pair[1].is("distinct") && !pair[0].is_any(&["is", "not"])
+        });
+        Self {
+            tokens: tokens.iter().filter_map(Token::name).collect(),
+            calls: calls.filter_map(|pair| pair[0].name()).collect(),
+            chooses_among_ties,
+        }
+    }
+
+    fn calls_any(&self, functions: &[&str]) -> bool {
+        self.calls.iter().any(|name| functions.contains(&name.as_str()))
+    }
+
+    pub(super) fn calls_session_function(&self) -> bool {
+        self.calls_any(&SESSION_FUNCTIONS)
     }
 
     fn has_any(&self, words: &[&str]) -> bool {
@@ -72,7 +85,7 @@ impl StatementText {
     pub(super) fn may_avoid(&self, error: &SqlError) -> bool {
         let code = error.state.code();
         // Whether a partial sum overflows depends on the order of its terms.
-        let is_sum_overflow = code == "22003" && self.has_any(&["sum", "avg"]);
+        let is_sum_overflow = code == "22003" && self.calls_any(&["sum", "avg"]);
         is_sum_overflow || ["21", "22"].contains(&&code[..2]) && self.has_any(&FILTERING_WORDS)
     }
 
@@ -118,7 +131,7 @@ impl StatementText {
             {
                 false
             }
-            _ if self.has_any(&SESSION_FUNCTIONS) => false,
+            _ if self.calls_session_function() => false,
             // Any part of a compound statement may generate values or depend on row order.
             _ if statement.ctes().iter().any(|cte| matches!(cte.body, CteBody::Write(_))) => false,
             _ if self.tokens.windows(2).any(|pair| pair == ["skip", "locked"]) => false,
@@ -144,11 +157,21 @@ impl StatementText {
             Statement::Update(update) if !update.from.is_empty() => false,
             _ => {
                 !self.has_any(&ORDER_SENSITIVE_WORDS)
+                    && !self.calls_any(&ORDER_SENSITIVE_FUNCTIONS)
+                    && !self.chooses_among_ties
                     && !self.tokens.windows(2).any(|pair| pair == ["array", "select"])
                     && !catalog.views.keys().any(|view| self.tokens.contains(view))
             }
         }
     }
+}
+
+/// Whether a query calls a function like `nextval`, which a view may hide from its text.
+pub(super) fn is_volatile(query: &Query, cluster: &Cluster) -> bool {
+    let catalog = cluster.gateway().catalog().clone();
+    let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
+    let query = Query { locks: Vec::new(), ..query.clone() };
+    binder.bind(&query).is_ok_and(|bound| is_volatile_plan(&bound.plan))
 }
 
 /// Whether everything that a write reads has only one correct value. `None` if it cannot be bound.

@@ -70,6 +70,13 @@ impl FinalState {
         Self { replicas }
     }
 
+    /// Also includes the groups that are down, unless they have lost committed log entries.
+    pub(super) fn complete_groups(&self) -> impl Iterator<Item = &GroupStore<SqlService>> {
+        let complete =
+            self.replicas.iter().filter(|replica| replica.source > Source::IncompleteDisk);
+        complete.map(|replica| &replica.state.store)
+    }
+
     pub(super) fn running_groups(&self) -> impl Iterator<Item = &GroupStore<SqlService>> {
         let running = self.replicas.iter().filter(|replica| replica.source == Source::Memory);
         running.map(|replica| &replica.state.store)

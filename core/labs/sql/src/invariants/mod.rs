@@ -3,12 +3,13 @@
 //! The checkers see the log entries that replicas apply and the results that clients receive. They
 //! rely neither on the order in which gateways work nor on the shards' version storage.
 //!
+//! - `logs` skips the entries that a replica applies again, and notices those that a disk has lost.
 //! - `commits` matches the outcomes of each transaction, and feeds its writes to `history`, a
 //!   multi-version copy of the tables, which `schema_change` carries over each ALTER TABLE.
 //! - `prepared` matches the outcomes of prepared transactions with their clients' decisions.
 //! - `results` replays scripted statements on a `reference` database loaded from that copy.
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
-//! - `cleanup` decides whether the work that is unfinished in that state is stuck.
+//! - `cleanup` decides whether the work that is `unfinished` in that state is stuck.
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
 //!   `workload_audit` gives it the final state.
 //! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
@@ -21,13 +22,16 @@ mod compare;
 mod determinism;
 mod final_state;
 mod history;
+mod logs;
 mod ordering;
 mod prepared;
 mod reference;
+mod replay;
 mod results;
 mod rounding;
 mod schema_change;
 mod tables;
+mod unfinished;
 mod variation;
 mod verdicts;
 mod versions;
@@ -47,13 +51,12 @@ use alloc::vec::Vec;
 use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
 use final_state::FinalState;
+use logs::{Logs, ShardCommit};
 use prepared::PreparedChecker;
 use results::ResultChecker;
 use schema_change::SchemaChange;
 use shardlab_base::Time;
 use shardlab_base::number::pluralize;
-use shardlab_raft::Index;
-use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sharding::app::ApplyResult;
@@ -98,8 +101,7 @@ impl Violations {
 /// The state of all checkers of one cluster, other than the parts' observers.
 #[derive(Clone, Debug, Default)]
 pub struct Checkers {
-    /// The last entry seen of each group. A new or restarted leader may apply it again.
-    applied: BTreeMap<GroupId, Index>,
+    logs: Logs,
     commits: CommitChecker,
     prepared: PreparedChecker,
     results: ResultChecker,
@@ -151,26 +153,28 @@ impl Checkers {
         event: &SqlEvent,
         cluster: &ClusterView<'_, Process>,
     ) -> Check {
-        if let SqlEvent::Sharding(ShardingEvent::Applied { group, index, .. }) = event
-            && self.applied.get(group) >= Some(index)
-        {
-            return Ok(());
+        if let SqlEvent::Sharding(ShardingEvent::Applied { group, index, .. }) = event {
+            let Some(lost) = self.logs.on_applied(meta.node, *group, *index, cluster) else {
+                return Ok(());
+            };
+            self.commits.lost.extend(lost);
         }
         self.progress.observe(event, meta.at);
         match event {
-            SqlEvent::Sharding(ShardingEvent::Applied { group, index, result }) => {
-                self.applied.insert(*group, *index);
-                match result {
-                    ApplyResult::Service(LogOutput::Shard(call)) => {
-                        self.on_staged(call, cluster);
-                        self.on_applied(meta, call)?;
+            SqlEvent::Sharding(ShardingEvent::Applied { group, result, .. }) => match result {
+                ApplyResult::Service(LogOutput::Shard(call)) => {
+                    if !call.effects.changes.is_empty() {
+                        let (txn, shard) = (call.call.context.txn.id, call.call.shard.index());
+                        self.logs.on_commit(*group, ShardCommit { txn, shard });
                     }
-                    ApplyResult::Service(LogOutput::Metadata(metadata)) => {
-                        self.on_catalog(meta, &metadata.catalog)?;
-                    }
-                    _ => {}
+                    self.on_staged(call, cluster);
+                    self.on_applied(meta, call)?;
                 }
-            }
+                ApplyResult::Service(LogOutput::Metadata(metadata)) => {
+                    self.on_catalog(meta, &metadata.catalog)?;
+                }
+                _ => {}
+            },
             SqlEvent::Started { client, text } => {
                 let statement = parse_one(text).map(Rc::new);
                 if let Some(statement) = &statement {
@@ -290,7 +294,7 @@ impl Monitor<Process> for Checkers {
         if let Some(config) = cluster.nodes().find_map(|node| cluster.config(node)) {
             self.results.configure(config);
         }
-        let state = FinalState::collect(cluster, &self.applied);
+        let state = FinalState::collect(cluster, &self.logs.last_indexes());
         self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
         // The parts' observers never see the commits that are settled here, so they keep the original.
         let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());

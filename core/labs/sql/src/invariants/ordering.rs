@@ -28,9 +28,6 @@ pub(super) fn check_query(
     let catalog = cluster.gateway().catalog().clone();
     let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
     let plan = binder.bind(query)?.plan;
-    if shardlab_sql::optimizer::is_volatile_plan(&plan) {
-        return Ok(Finding::Unchecked);
-    }
     let mut analysis = Analysis::new(cluster, binder.columns);
     if let Err(mismatch) = check_count(actual.len(), expected_count) {
         let is_fixed = row_count_source(&plan).is_none_or(|source| analysis.has_fixed_rows(source));

@@ -2,9 +2,9 @@
 
 use super::commits::CommitChecker;
 use super::compare::check_same_rows;
-use super::determinism::StatementText;
+use super::determinism::{StatementText, is_volatile};
 use super::history::Epoch;
-use super::results::{Replay, Step};
+use super::replay::{Replay, Step};
 use super::versions::TableVersions;
 use super::{Check, ordering};
 use crate::event::StatementResult;
@@ -131,7 +131,7 @@ impl Reference {
         if !text.is_deterministic(step, statement, &self.catalog) {
             return Finding::Unchecked;
         }
-        match (&step.outcome.result, self.cluster.run_statement(statement.clone())) {
+        let finding = match (&step.outcome.result, self.cluster.run_statement(statement.clone())) {
             // Work that fits on the shards may exceed the limits of one node.
             (_, Err(error)) if error.is_interrupted() => Finding::Unchecked,
             (StatementResult::Done(actual), Ok(expected)) => {
@@ -149,6 +149,14 @@ impl Reference {
                 Finding::Incorrect(format!("succeeded, but the reference failed: {error}"))
             }
             (_, Ok(_)) => Finding::Unchecked,
+        };
+        match (finding, statement) {
+            (Finding::Incorrect(_), Statement::Query(query))
+                if is_volatile(query, &self.cluster) =>
+            {
+                Finding::Unchecked
+            }
+            (finding, _) => finding,
         }
     }
 

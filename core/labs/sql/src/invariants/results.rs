@@ -3,12 +3,17 @@
 //! A query is checked at its own snapshot. From its first write or lock on, a transaction is replayed
 //! as a whole, up to the first statement that another transaction's commit may have affected. A
 //! check waits until the shards have applied the commits that it depends on.
+//!
+//! The rows that a transaction commits are compared too. If its client does not learn the outcome, as
+//! after PREPARE TRANSACTION or a timeout of COMMIT, the replay waits until the shards reveal it.
 
 use super::Violations;
-use super::client_state::{ClientState, Prepared};
+use super::client_state::ClientState;
 use super::commits::CommitChecker;
+use super::determinism::StatementText;
 use super::history::Epoch;
 use super::reference::{Finding, Reference};
+use super::replay::{Replay, Step, may_write_rows, table_fill};
 use crate::config::ClusterConfig;
 use crate::event::{StatementOutcome, StatementResult};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -20,52 +25,14 @@ use alloc::vec::Vec;
 use core::cell::RefCell;
 use shardlab_base::number::pluralize;
 use shardlab_base::{BudgetRef, Duration, Time};
+use shardlab_sql::SqlState;
 use shardlab_sql::parse::statement::{IsolationLevel, Statement, TransactionControl};
 use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::txn::{Timestamp, TxnId};
-use shardlab_sql::{Reply, SqlState};
 
 /// SQLSTATE classes that a lone session on a single node would not see: lost connections,
 /// `SET scatter = off`, conflicts, resource limits, locks and cancellations.
 const ENVIRONMENT_ERRORS: [&str; 6] = ["08", "2F", "40", "53", "55", "57"];
-
-/// The number of recent queries that are checked again if a commit arrives below their snapshot.
-const RECHECK_WINDOW: usize = 16;
-
-#[derive(Clone, Debug)]
-pub(super) struct Step {
-    seq: u32,
-    pub(super) statement: Rc<Statement>,
-    /// Set for EXECUTE.
-    pub(super) prepared: Option<Rc<Prepared>>,
-    pub(super) outcome: Rc<StatementOutcome>,
-}
-
-impl Step {
-    fn is_plain_query(&self) -> bool {
-        let statement =
-            self.prepared.as_ref().map_or(&*self.statement, |prepared| &prepared.template);
-        matches!(statement, Statement::Query(query) if query.is_read_only())
-    }
-}
-
-/// Statements to run in one transaction on the reference.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Replay {
-    pub(super) steps: Vec<Step>,
-    /// Set if the steps include all writes of a committed transaction.
-    pub(super) commit: Option<(TxnId, Timestamp)>,
-    snapshot: Timestamp,
-    /// The snapshot was taken no earlier than this.
-    earliest: Time,
-}
-
-impl Replay {
-    /// The history must be complete up to this timestamp.
-    fn horizon(&self) -> Timestamp {
-        self.commit.map_or(self.snapshot, |(_, timestamp)| timestamp)
-    }
-}
 
 #[derive(Clone, Debug, Default)]
 struct Session {
@@ -85,7 +52,8 @@ struct Session {
 pub(super) struct ResultChecker {
     pub(super) violations: Violations,
     correct: u64,
-    /// A matching error alone does not show that the database can answer anything.
+    /// A matching error alone does not show that the database can answer anything, and neither does a
+    /// statement like `select 1`, which reaches no shard.
     pub(super) has_correct_reply: bool,
     partial: u64,
     /// Statements that a fault, a conflict or a limit left without a result.
@@ -96,8 +64,10 @@ pub(super) struct ResultChecker {
     clients: BTreeMap<Rc<str>, ClientState>,
     sessions: BTreeMap<Rc<str>, Session>,
     waiting: VecDeque<Rc<Replay>>,
-    /// The latest queries that were found correct.
-    recent: VecDeque<Rc<Replay>>,
+    /// The transactions that have left their sessions, and may or may not commit.
+    undecided: BTreeMap<TxnId, Replay>,
+    /// The queries that were found correct, by snapshot and trace event.
+    correct_queries: Rc<BTreeMap<(Timestamp, u32), Rc<Replay>>>,
     /// A cache that all checkpoints share. Each use first loads the snapshot that it needs.
     reference: Rc<RefCell<Option<Reference>>>,
 }
@@ -128,10 +98,14 @@ impl ResultChecker {
     ) {
         let Some(mut session) = self.sessions.remove(&outcome.client) else { return };
         let statement = session.running.take();
+        let is_prepare = matches!(
+            statement.as_deref(),
+            Some(Statement::Transaction(TransactionControl::Prepare(_)))
+        );
         if session.writer.zip(outcome.trace.txn).is_some_and(|(open, txn)| open != txn) {
             // The client has restarted in the middle of a transaction.
             let restarted = Session { started_at: session.started_at, ..Session::default() };
-            self.end_transaction(core::mem::replace(&mut session, restarted));
+            self.await_outcome(core::mem::replace(&mut session, restarted));
         }
         if let Some(statement) = statement {
             let client = self.clients.entry(Rc::clone(&outcome.client)).or_default();
@@ -149,6 +123,9 @@ impl ResultChecker {
             self.sessions.insert(Rc::clone(&outcome.client), session);
             return;
         }
+        if is_prepare || matches!(outcome.result, StatementResult::Unknown(_)) {
+            return self.await_outcome(session);
+        }
         if let Some(commit) = &outcome.trace.commit
             && !session.has_diverged
         {
@@ -159,6 +136,27 @@ impl ResultChecker {
 
     fn end_transaction(&mut self, session: Session) {
         self.waiting.extend(session.writer.map(|_| Rc::new(session.replay)));
+    }
+
+    fn await_outcome(&mut self, session: Session) {
+        match session.writer {
+            Some(txn) if !session.has_diverged => {
+                self.undecided.insert(txn, session.replay);
+            }
+            _ => self.end_transaction(session),
+        }
+    }
+
+    /// Queues the undecided transactions whose outcome has become known.
+    fn queue_decided(&mut self, commits: &CommitChecker) {
+        self.undecided.retain(|txn, replay| {
+            let is_decided = commits.outcome(*txn).is_some();
+            if is_decided {
+                replay.commit = commits.commit_timestamp(*txn).map(|timestamp| (*txn, timestamp));
+                self.waiting.push_back(Rc::new(core::mem::take(replay)));
+            }
+            !is_decided
+        });
     }
 
     fn add_step(&mut self, session: &mut Session, step: Step, commits: &CommitChecker) {
@@ -220,6 +218,11 @@ impl ResultChecker {
         let earliest = Time(start.0.saturating_sub(staleness.0));
         self.check_freshness(step.seq, snapshot, commits.acknowledged_by(earliest));
         session.has_diverged |= step.outcome.trace.had_writes && session.writer.is_none();
+        if step.is_plain_query() && StatementText::of(&step).calls_session_function() {
+            // The query changes no row, so the rest of its transaction can be replayed without it.
+            self.unchecked += 1;
+            return;
+        }
         if session.writer.is_none() && !session.has_diverged {
             if step.is_plain_query() {
                 let replay = Replay { steps: vec![step], commit: None, snapshot, earliest };
@@ -246,17 +249,15 @@ impl ResultChecker {
 
     /// A one-phase commit may fall below an earlier query's snapshot only if the result is the same.
     pub(super) fn on_commit(&mut self, timestamp: Timestamp) {
-        self.recent.retain(|replay| {
-            let is_visible = timestamp <= replay.snapshot;
-            if is_visible {
-                self.correct -= 1;
-                self.waiting.push_back(Rc::clone(replay));
-            }
-            !is_visible
-        });
+        if self.correct_queries.range((timestamp, 0)..).next().is_some() {
+            let affected = Rc::make_mut(&mut self.correct_queries).split_off(&(timestamp, 0));
+            self.correct -= affected.len() as u64;
+            self.waiting.extend(affected.into_values());
+        }
     }
 
     pub(super) fn check_settled(&mut self, commits: &CommitChecker) {
+        self.queue_decided(commits);
         while let Some(replay) = self.waiting.pop_front_if(|it| commits.is_settled(it.horizon())) {
             self.check(&replay, commits);
         }
@@ -265,8 +266,10 @@ impl ResultChecker {
     pub(super) fn finish(&mut self, commits: &CommitChecker) {
         for session in core::mem::take(&mut self.sessions).into_values() {
             self.interrupted += u64::from(session.running.is_some());
-            self.end_transaction(session);
+            self.await_outcome(session);
         }
+        self.queue_decided(commits);
+        self.waiting.extend(core::mem::take(&mut self.undecided).into_values().map(Rc::new));
         while let Some(replay) = self.waiting.pop_front() {
             self.check(&replay, commits);
         }
@@ -283,8 +286,8 @@ impl ResultChecker {
         }
         findings.resize(replay.steps.len(), Finding::Unchecked);
         if findings == [Finding::Correct] && replay.steps[0].is_plain_query() {
-            self.recent.truncate(RECHECK_WINDOW - 1);
-            self.recent.push_front(Rc::clone(replay));
+            let key = (replay.snapshot, replay.steps[0].seq);
+            Rc::make_mut(&mut self.correct_queries).insert(key, Rc::clone(replay));
         }
         for (step, finding) in replay.steps.iter().zip(findings) {
             match finding {
@@ -294,7 +297,8 @@ impl ResultChecker {
                 _ if matches!(*step.statement, Statement::Transaction(_)) => {}
                 Finding::Correct => {
                     self.correct += 1;
-                    self.has_correct_reply |= step.outcome.result.reply().is_some();
+                    self.has_correct_reply |= step.outcome.result.reply().is_some()
+                        && !step.outcome.cost.shards.is_empty();
                 }
                 Finding::Unchecked => self.unchecked += 1,
             }
@@ -331,38 +335,5 @@ impl ResultChecker {
             }
             text
         })
-    }
-}
-
-/// Turns a successful CREATE TABLE AS into its query, with the new table's rows as the result.
-fn table_fill(step: &Step, commits: &CommitChecker) -> Option<Replay> {
-    let Statement::CreateTable(create) = &*step.statement else { return None };
-    // Declared columns would convert the values.
-    let is_plain = create.columns.is_empty() && !create.with_no_data;
-    let query = create.query.as_deref().filter(|query| is_plain && query.is_read_only())?;
-    let (reply, trace) = (step.outcome.result.reply()?, &step.outcome.trace);
-    let snapshot = trace.snapshot?;
-    let table = commits.history.epochs_at(snapshot, Time::ZERO).0.table_created_at(trace.txn?)?;
-    let rows = table.rows_at(snapshot).into_iter().map(|row| row[..row.len() - 1].into()).collect();
-    let result = StatementResult::Done(Reply { rows, ..reply.clone() });
-    let step = Step {
-        statement: Rc::new(Statement::Query(query.clone())),
-        outcome: Rc::new(StatementOutcome { result, ..(*step.outcome).clone() }),
-        ..step.clone()
-    };
-    // The snapshot is the catalog's own version, so no earlier schema can apply.
-    Some(Replay { steps: vec![step], commit: None, snapshot, earliest: Time(u64::MAX) })
-}
-
-/// Whether a statement that is not replayed can write rows.
-fn may_write_rows(statement: &Statement) -> bool {
-    match statement {
-        Statement::Explain(options, inner) => {
-            options.analyze && !matches!(&**inner, Statement::Query(query) if query.is_read_only())
-        }
-        Statement::CreateTable(create) => create.query.is_some(),
-        Statement::OnShard(_, inner) => !matches!(**inner, Statement::Query(_)),
-        Statement::CopyIn(_) => true,
-        _ => false,
     }
 }

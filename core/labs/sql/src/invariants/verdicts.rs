@@ -83,8 +83,8 @@ impl Checkers {
             Some("the metadata is lost")
         } else if !self.cleanup.lost_commands.is_empty() {
             Some(
-                "a command was never executed, because the controllers were down, crashed before \
-                 persisting it, or still had it waiting at the end",
+                "a command was never executed, because the controllers were down or paused, crashed \
+                 before persisting it, or still had it waiting at the end",
             )
         } else if !self.cleanup.doubtful.is_empty() {
             Some("the run ended too early to tell whether unfinished work is stuck")
@@ -99,7 +99,10 @@ impl SqlInvariant {
         let Checkers { commits, results, workload, workload_gap, .. } = cluster.monitor;
         match self {
             Self::CorrectResults => (!results.has_correct_reply).then(|| {
-                EvidenceGap::with_detail("no successful statement was checked", results.describe())
+                EvidenceGap::with_detail(
+                    "no successful statement was checked against the shards",
+                    results.describe(),
+                )
             }),
             Self::AtomicCommits => (!commits.has_changed_rows())
                 .then(|| EvidenceGap::new("no transaction committed a change to a row")),

@@ -1,0 +1,81 @@
+//! The statements that `results` collects, and that `reference` runs again.
+
+use super::client_state::Prepared;
+use super::commits::CommitChecker;
+use crate::event::{StatementOutcome, StatementResult};
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_sql::Reply;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::txn::{Timestamp, TxnId};
+
+/// A scripted statement with the outcome that its client saw.
+#[derive(Clone, Debug)]
+pub(super) struct Step {
+    pub(super) seq: u32,
+    pub(super) statement: Rc<Statement>,
+    /// Set for EXECUTE.
+    pub(super) prepared: Option<Rc<Prepared>>,
+    pub(super) outcome: Rc<StatementOutcome>,
+}
+
+impl Step {
+    pub(super) fn is_plain_query(&self) -> bool {
+        let statement =
+            self.prepared.as_ref().map_or(&*self.statement, |prepared| &prepared.template);
+        matches!(statement, Statement::Query(query) if query.is_read_only())
+    }
+}
+
+/// Statements to run in one transaction on the reference.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Replay {
+    pub(super) steps: Vec<Step>,
+    /// Set if the steps include all writes of a committed transaction.
+    pub(super) commit: Option<(TxnId, Timestamp)>,
+    pub(super) snapshot: Timestamp,
+    /// The snapshot was taken no earlier than this.
+    pub(super) earliest: Time,
+}
+
+impl Replay {
+    /// The history must be complete up to this timestamp.
+    pub(super) fn horizon(&self) -> Timestamp {
+        self.commit.map_or(self.snapshot, |(_, timestamp)| timestamp)
+    }
+}
+
+/// Turns a successful CREATE TABLE AS into its query, with the new table's rows as the result.
+pub(super) fn table_fill(step: &Step, commits: &CommitChecker) -> Option<Replay> {
+    let Statement::CreateTable(create) = &*step.statement else { return None };
+    // Declared columns would convert the values.
+    let is_plain = create.columns.is_empty() && !create.with_no_data;
+    let query = create.query.as_deref().filter(|query| is_plain && query.is_read_only())?;
+    let (reply, trace) = (step.outcome.result.reply()?, &step.outcome.trace);
+    let snapshot = trace.snapshot?;
+    let table = commits.history.epochs_at(snapshot, Time::ZERO).0.table_created_at(trace.txn?)?;
+    let rows = table.rows_at(snapshot).into_iter().map(|row| row[..row.len() - 1].into()).collect();
+    let result = StatementResult::Done(Reply { rows, ..reply.clone() });
+    let step = Step {
+        statement: Rc::new(Statement::Query(query.clone())),
+        outcome: Rc::new(StatementOutcome { result, ..(*step.outcome).clone() }),
+        ..step.clone()
+    };
+    // The snapshot is the catalog's own version, so no earlier schema can apply.
+    Some(Replay { steps: vec![step], commit: None, snapshot, earliest: Time(u64::MAX) })
+}
+
+/// Whether a statement that is not replayed can write rows.
+pub(super) fn may_write_rows(statement: &Statement) -> bool {
+    match statement {
+        Statement::Explain(options, inner) => {
+            options.analyze && !matches!(&**inner, Statement::Query(query) if query.is_read_only())
+        }
+        Statement::CreateTable(create) => create.query.is_some(),
+        Statement::OnShard(_, inner) => !matches!(**inner, Statement::Query(_)),
+        Statement::CopyIn(_) => true,
+        _ => false,
+    }
+}

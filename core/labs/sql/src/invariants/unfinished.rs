@@ -1,0 +1,111 @@
+//! Lists the work that the final state shows to be unfinished. `cleanup` decides whether it is stuck.
+//!
+//! A group that is down counts with the state on its disk. For example, if the source of a migration
+//! crashes just after the handover, every shard is served again, but the source still has its copy.
+
+use super::final_state::FinalState;
+use crate::Process;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_runtime::lab::ClusterView;
+use shardlab_sharding::configuration::{Configuration, ShardId};
+use shardlab_sharding::display::group_name;
+use shardlab_sql::metadata::Metadata;
+use shardlab_sql::txn::{TxnId, TxnRef};
+
+/// A piece of work that holds a resource until it ends.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Work {
+    /// A transaction's locks and intents on one shard.
+    Txn(TxnId, usize),
+    /// The registration of a prepared transaction under its global identifier.
+    Prepared(String),
+    SchemaChange,
+    Migration(ShardId),
+}
+
+/// Work that the final state shows to be unfinished.
+pub(super) struct Unfinished<'s> {
+    pub(super) work: Work,
+    pub(super) owner: Option<&'s TxnRef>,
+    pub(super) description: String,
+}
+
+/// Either kind of work would hold up every later schema change.
+pub(super) fn metadata_work(metadata: &Metadata) -> impl Iterator<Item = Work> {
+    let prepared = metadata.prepared_names().map(|gid| Work::Prepared(gid.into()));
+    prepared.chain(metadata.is_changing_schema().then_some(Work::SchemaChange))
+}
+
+pub(super) fn unfinished_work(state: &FinalState) -> Vec<Unfinished<'_>> {
+    let mut unfinished = Vec::new();
+    for (shard, store) in state.running_shards() {
+        unfinished.extend(store.active_txns().map(|txn| Unfinished {
+            work: Work::Txn(txn.id, shard),
+            owner: Some(txn),
+            description: format!(
+                "transaction {} of {} is still open on s{shard}",
+                txn.id, txn.client
+            ),
+        }));
+    }
+    for (shard, description) in unfinished_migrations(state) {
+        unfinished.push(Unfinished { work: Work::Migration(shard), owner: None, description });
+    }
+    for work in state.metadata().into_iter().flat_map(metadata_work) {
+        let description = match &work {
+            Work::Prepared(gid) => format!("the prepared transaction '{gid}' is still registered"),
+            _ => String::from("the schema lock is still held"),
+        };
+        unfinished.push(Unfinished { work, owner: None, description });
+    }
+    unfinished
+}
+
+/// A migration begins with the controller's decision, even if no group has learned of it yet.
+fn unfinished_migrations(state: &FinalState) -> BTreeMap<ShardId, String> {
+    let mut migrations = BTreeMap::new();
+    for group in state.complete_groups() {
+        let served: BTreeSet<ShardId> = group.served().collect();
+        let unserved = group.shards.keys().copied().filter(|shard| !served.contains(shard));
+        let awaited = unserved.filter(|_| !group.is_settled());
+        let incoming = group.incoming.keys().map(|(shard, _)| *shard);
+        let outgoing = group.outgoing_shards().map(|outgoing| outgoing.shard);
+        for shard in awaited.chain(incoming).chain(outgoing) {
+            let name = group_name(group.id());
+            let description = format!("{name} has an unfinished migration of s{}", shard.0);
+            migrations.entry(shard).or_insert(description);
+        }
+        for shard in &served {
+            let owner = state.configuration().and_then(|config| config.owner(*shard));
+            if let Some(owner) = owner.filter(|owner| *owner != group.id()) {
+                let description = format!("s{} has not moved to {}", shard.0, group_name(owner));
+                migrations.insert(*shard, description);
+            }
+        }
+    }
+    migrations
+}
+
+/// Describes each group that still depends on a machine from which the controllers have moved it.
+pub(super) fn unfinished_replica_moves(
+    configuration: &Configuration,
+    cluster: &ClusterView<'_, Process>,
+) -> Vec<String> {
+    let mut descriptions = Vec::new();
+    for group in configuration.groups.iter() {
+        let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+            Process::Server(server) => server.replica(group.id),
+            _ => None,
+        });
+        let Some(newest) = replicas.max_by_key(|replica| replica.node().applied_index()) else {
+            continue;
+        };
+        if newest.node().members().voters.iter().any(|voter| !group.machines.contains(voter)) {
+            descriptions.push(format!("a replica of {} has not moved", group_name(group.id)));
+        }
+    }
+    descriptions
+}
