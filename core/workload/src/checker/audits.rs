@@ -11,6 +11,9 @@
 //! A `final-audit` need only hold once the traffic has stopped, and the end of the run stops it too.
 //! The exception is a request of several transactions, which the end may have cut in half. While
 //! such a request is open, a `final-audit` that fails on the final state proves nothing.
+//!
+//! After a standby's promotion, the workload writes to the copy while the audits still read the
+//! source. Such an audit can neither pass nor fail.
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;
@@ -21,6 +24,7 @@ use crate::{Outcome, TrafficEvent, Workload};
 use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
 use shardlab_sql::SqlResult;
+use shardlab_sql::parse::find_identifier;
 
 /// The evidence about one built-in dataset, or about one workload of templates.
 #[derive(Clone, Debug)]
@@ -34,6 +38,8 @@ struct Subject {
     /// These templates passed their final audit and the next set-up has begun, so later changes do
     /// not concern them.
     is_closed: bool,
+    /// The workload has committed since a standby replaced a table that its audit reads.
+    is_redirected: bool,
     /// The failure of the latest audit.
     failure: Option<EvidenceGap>,
     /// A discrepancy that need not be the database's fault.
@@ -41,7 +47,20 @@ struct Subject {
 }
 
 impl Subject {
+    fn audits_table(&self, name: &str) -> bool {
+        self.workload.audit(None).iter().any(|query| !find_identifier(query.sql(), name).is_empty())
+    }
+
+    fn on_commit(&mut self, replaced_tables: &BTreeSet<String>) {
+        self.commits += 1;
+        self.is_redirected =
+            self.is_redirected || replaced_tables.iter().any(|name| self.audits_table(name));
+    }
+
     fn gap(&self) -> Option<EvidenceGap> {
+        if self.is_redirected {
+            return Some(EvidenceGap::new("the audit reads a table that a standby has replaced"));
+        }
         let is_stale = self.commits > 0 && !self.is_audited;
         let stale =
             is_stale.then(|| EvidenceGap::new("no complete audit followed the last commit"));
@@ -55,6 +74,7 @@ pub(super) struct Audits {
     /// The current subject comes last.
     subjects: Vec<Subject>,
     setup_error: Option<Rc<str>>,
+    pub(super) replaced_tables: BTreeSet<String>,
     /// The clients with an open request that consists of several transactions.
     clients_mid_request: BTreeSet<u32>,
     audit_start_seq: u32,
@@ -93,9 +113,11 @@ impl Audits {
                     self.clients_mid_request.remove(client);
                 }
                 self.ledger.on_ended(*txn, outcome);
-                self.update_current(|subject| {
-                    subject.commits += u64::from(*outcome == Outcome::Committed);
-                });
+                if *outcome == Outcome::Committed
+                    && let Some(subject) = self.subjects.last_mut()
+                {
+                    subject.on_commit(&self.replaced_tables);
+                }
             }
             TrafficEvent::AuditStarted { is_final } => {
                 self.ledger.on_audit_started();
@@ -139,6 +161,7 @@ impl Audits {
             commits: earlier.as_ref().map_or(0, |subject| subject.commits),
             is_audited: false,
             is_closed: false,
+            is_redirected: earlier.as_ref().is_some_and(|subject| subject.is_redirected),
             failure: earlier.as_ref().and_then(|subject| subject.failure.clone()),
             doubt: earlier.and_then(|subject| subject.doubt),
         });
@@ -179,6 +202,9 @@ impl Audits {
     }
 
     fn report(&mut self, position: usize, violation: Violation, foreign: &ForeignWrites) {
+        if self.subjects.get(position).is_some_and(|subject| subject.is_redirected) {
+            return;
+        }
         if let Some(subject) = self.subjects.get_mut(position)
             && let Some(write) = foreign.first(subject.workload.dataset())
         {

@@ -98,6 +98,12 @@ impl TrafficChecker {
         self.audits.invalidate();
     }
 
+    /// Reports that the workload's statements no longer reach the table or view `name`, because a
+    /// standby has taken over. The audits still read it.
+    pub fn on_table_replaced(&mut self, name: &str) {
+        self.audits.replaced_tables.insert(name.into());
+    }
+
     /// Whether the driver's own audits have left the final state of some tables unchecked.
     #[must_use]
     pub fn needs_final_state(&self) -> bool {

@@ -41,6 +41,7 @@ pub use tables::Tables;
 pub use verdicts::SqlInvariant;
 
 use crate::clients::ClientId;
+use crate::parts::Redirected;
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -199,6 +200,15 @@ impl Checkers {
             SqlEvent::Acknowledged(trace) => self.commits.on_acknowledged(trace, meta.at)?,
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
             SqlEvent::Workload(event) => self.workload.observe(meta.seq, meta.at, event),
+            SqlEvent::Part(_, event) => {
+                if let Some(redirected) = event.get::<Redirected>() {
+                    self.workload.on_table_replaced(&redirected.from);
+                    // Any view may read the table.
+                    for view in self.commits.history.current.catalog.views.keys() {
+                        self.workload.on_table_replaced(view);
+                    }
+                }
+            }
             _ => {}
         }
         Ok(())

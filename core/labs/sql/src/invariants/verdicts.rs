@@ -118,6 +118,9 @@ impl SqlInvariant {
                     Some(EvidenceGap { reason, detail })
                 }
                 Some(_) => None,
+                None if self.is_applicable(cluster) => {
+                    Some(EvidenceGap::new("the options of the deployed parts do not promise it"))
+                }
                 None => Some(EvidenceGap::new("no such part was deployed")),
             },
         }

@@ -27,6 +27,14 @@ pub(super) struct FinalTables<'a> {
     pub(super) now: Time,
 }
 
+/// Runs a query as the workload's own audit does, so that it cannot change what the next one reads.
+fn run_read_only(database: &mut Cluster, sql: &str) -> SqlResult<Vec<Row>> {
+    database.run("begin isolation level repeatable read read only")?;
+    let replies = database.run(sql);
+    database.run("rollback")?;
+    Ok(replies?.pop().unwrap_or_default().rows)
+}
+
 impl FinalTables<'_> {
     /// Completes the workload's evidence. Returns a gap in it that the workload's checker cannot see.
     pub(super) fn audit_workload(self, workload: &mut TrafficChecker) -> Option<EvidenceGap> {
@@ -34,8 +42,7 @@ impl FinalTables<'_> {
         if needs_final_state {
             let mut database = self.load();
             workload.audit_final_state(&mut |sql| {
-                let replies = database.as_mut().map_err(|error| error.clone())?.run(sql)?;
-                Ok(replies.into_iter().next_back().unwrap_or_default().rows)
+                run_read_only(database.as_mut().map_err(|error| error.clone())?, sql)
             });
         }
         if let Some(table) = self.audit.damaged_tables.first() {

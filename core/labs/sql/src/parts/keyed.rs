@@ -67,10 +67,6 @@ impl KeyedChange {
         columns.any(|it| self.table.is_unique_column(it))
     }
 
-    pub(super) fn alters_row(&self) -> bool {
-        self.images[0] != self.images[1]
-    }
-
     /// The values before and after the change. Columns that the table lacks are NULL.
     pub(super) fn project(&self, columns: &[String]) -> [Option<Row>; 2] {
         let project =

@@ -32,6 +32,7 @@ mod users;
 
 pub(crate) use context::Caller;
 pub use context::{Call, PartContext, PartId, PartResult};
+pub(crate) use feeds::Redirected;
 pub(crate) use host::{Host, Output};
 pub(crate) use kind::collect_keywords;
 pub use kind::{Deployment, PartKind};

@@ -3,7 +3,9 @@
 //! States are compared by a checksum that is a sum over rows, so a commit can be subtracted from it.
 //! The search starts from the last rows under the backup's schema, and undoes one commit after another
 //! back to the start of the backup. For example, a backup with the debit of a transfer but not its
-//! credit matches neither the state after that commit nor the one before it.
+//! credit matches neither the state after that commit nor the one before it. A state that
+//! the tables reached only after the backup does not count. If the schema changed during the backup,
+//! the states under each of its versions are searched.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
 use crate::invariants::Tables;
@@ -17,7 +19,7 @@ use core::num::Wrapping;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{Number, pluralize};
-use shardlab_base::{Duration, Time};
+use shardlab_base::{BudgetRef, Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
@@ -47,8 +49,11 @@ struct Restore {
     discrepancy_error: Option<SqlError>,
     /// The last commit before the backup began.
     earliest: Timestamp,
+    /// The last commit before the backup ended.
+    latest: Timestamp,
     seq: u32,
-    catalog_version: Timestamp,
+    /// The versions of the catalog that were current during the backup.
+    catalog_versions: Vec<Timestamp>,
     rows: u64,
 }
 
@@ -56,8 +61,8 @@ struct Restore {
 pub(super) struct BackupObserver {
     spec: Rc<Backup>,
     catalog: Rc<Catalog>,
-    /// The catalog under which the latest shard was copied.
-    dump_catalog: Rc<Catalog>,
+    /// The catalogs that have been current since the backup began, oldest first.
+    dump_catalogs: Vec<Rc<Catalog>>,
     /// The change of the checksum by each commit since the deployment.
     commits: CowLog<ChecksumChange>,
     last_commit: Timestamp,
@@ -97,40 +102,52 @@ impl BackupObserver {
         match event {
             Event::Started | Event::Abandoned => {
                 (self.started, self.copied_shards) = ((meta.at, self.last_commit), 0);
+                self.dump_catalogs = vec![Rc::clone(&self.catalog)];
             }
             Event::Copied { shard, keeps_snapshot } => {
                 (self.copied_shards, self.pinned) = (shard + 1, keeps_snapshot.then_some(pinned));
-                self.dump_catalog = Rc::clone(&self.catalog);
                 self.peak_pinned = self.peak_pinned.max(pinned);
             }
-            Event::Completed(dump, budget) => {
-                let (started_at, earliest) = self.started;
-                self.longest = self.longest.max(meta.at.since(started_at));
-                let mut database = Cluster::unsharded(&self.dump_catalog);
-                database.set_budget(*budget);
-                let checksum = self.restore(dump, &mut database);
-                let discrepancy_error = checksum
-                    .is_ok()
-                    .then(|| self.measure_discrepancy(&mut database).err())
-                    .flatten();
-                let (catalog_version, rows) = (self.dump_catalog.version, self.restored_rows);
-                self.restores.push(Restore {
-                    checksum,
-                    discrepancy_error,
-                    earliest,
-                    seq: meta.seq,
-                    catalog_version,
-                    rows,
-                });
-            }
+            Event::Completed(dump, budget) => self.on_completed(meta, dump, *budget),
         }
     }
 
-    fn restore(&mut self, dump: &Dump, database: &mut Cluster) -> SqlResult<Checksum> {
+    /// Restores the dump under the latest catalog that fits it.
+    fn on_completed(&mut self, meta: EventMeta, dump: &Dump, budget: BudgetRef) {
+        let (started_at, earliest) = self.started;
+        self.longest = self.longest.max(meta.at.since(started_at));
+        let catalogs = core::mem::take(&mut self.dump_catalogs);
+        let (mut checksum, mut discrepancy_error) = (Ok(Wrapping(0)), None);
+        for catalog in catalogs.iter().rev() {
+            let mut database = Cluster::unsharded(catalog);
+            database.set_budget(budget);
+            checksum = self.restore(dump, catalog, &mut database);
+            if checksum.is_ok() {
+                discrepancy_error = self.measure_discrepancy(&mut database).err();
+                break;
+            }
+        }
+        self.restores.push(Restore {
+            checksum,
+            discrepancy_error,
+            earliest,
+            latest: self.last_commit,
+            seq: meta.seq,
+            catalog_versions: catalogs.iter().map(|catalog| catalog.version).collect(),
+            rows: self.restored_rows,
+        });
+    }
+
+    fn restore(
+        &mut self,
+        dump: &Dump,
+        catalog: &Catalog,
+        database: &mut Cluster,
+    ) -> SqlResult<Checksum> {
         let mut sum = Wrapping(0);
         self.restored_rows = 0;
         for (table, rows) in self.spec.tables.iter().zip(dump) {
-            let Some(definition) = self.dump_catalog.tables.get(table) else {
+            let Some(definition) = catalog.tables.get(table) else {
                 return Err(SqlError::new(SqlState::FeatureNotSupported, "not a whole table"));
             };
             let width = definition.columns.len();
@@ -157,22 +174,30 @@ impl BackupObserver {
         Ok(())
     }
 
-    /// Whether the tables had the checksum `restored` at some time since the backup began.
+    /// Whether the tables had the checksum `restored` at some time during the backup.
     fn existed(&self, restored: Checksum, restore: &Restore, tables: Tables<'_>) -> bool {
-        let version = restore.catalog_version;
+        let mut versions = restore.catalog_versions.iter();
+        versions.any(|version| self.states(*version, restore, tables).contains(&restored))
+    }
+
+    /// The checksums that the tables had during the backup, under the catalog `version`.
+    fn states(&self, version: Timestamp, restore: &Restore, tables: Tables<'_>) -> Vec<Checksum> {
+        let last_rows = |table: &String| checksum(table, tables.rows_under(table, version));
+        let mut state: Checksum = self.spec.tables.iter().map(last_rows).sum();
         let mut commits = BTreeMap::<Timestamp, Checksum>::new();
-        for change in self.commits.iter_from(0) {
-            if change.timestamp > restore.earliest && change.catalog_version <= version {
+        for change in self.commits.iter_from(0).filter(|change| change.catalog_version == version) {
+            if change.timestamp > restore.latest {
+                state -= change.difference;
+            } else if change.timestamp > restore.earliest {
                 *commits.entry(change.timestamp).or_default() += change.difference;
             }
         }
-        let current = |table: &String| checksum(table, tables.rows_under(table, version));
-        let mut state: Checksum = self.spec.tables.iter().map(current).sum();
-        state == restored
-            || commits.values().rev().any(|change| {
-                state -= *change;
-                state == restored
-            })
+        let mut states = vec![state];
+        for difference in commits.values().rev() {
+            state -= *difference;
+            states.push(state);
+        }
+        states
     }
 
     fn check(&self, restore: &Restore, tables: Tables<'_>) -> Verdict {
@@ -212,7 +237,10 @@ impl Observer for BackupObserver {
             Observation::Committed { shard, changes, .. } => {
                 changes.iter().for_each(|change| self.on_change(shard, change));
             }
-            Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),
+            Observation::Catalog(catalog) => {
+                self.catalog = Rc::clone(catalog);
+                self.dump_catalogs.push(Rc::clone(catalog));
+            }
             _ => {}
         }
     }

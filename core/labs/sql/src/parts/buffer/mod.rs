@@ -4,6 +4,7 @@ mod client;
 mod ledger;
 mod observer;
 mod protocol;
+mod row_change;
 mod worker;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};

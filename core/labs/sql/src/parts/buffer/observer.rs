@@ -3,16 +3,17 @@
 //! The observer adds up each batch itself, and the `ledger` looks for a committed change of that row
 //! by that sum. A flush that reports success without such a change violates `exact-flushes`, as do
 //! more commits than flushes. A flush that leaves its row as it was, such as one that adds to NULL,
-//! is no evidence, because any sum would have looked the same.
+//! is no evidence, because any sum would have looked the same. `row_change` defines the match.
 
 use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
+use super::row_change::RowChange;
 use super::{BufferSpec, INVARIANT};
 use crate::SqlEvent;
 use crate::invariants::Tables;
-use crate::parts::keyed::{Key, KeyWatcher};
 use crate::parts::observer::STALL_TIME;
-use crate::parts::{Observation, Observer, Verdict};
+use crate::parts::shape::predicate;
+use crate::parts::{Observation, Observer, Redirected, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -24,6 +25,8 @@ use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
@@ -41,7 +44,10 @@ enum Progress {
 pub(super) struct BufferObserver {
     acks_after_flush: bool,
     interval: Duration,
-    watcher: KeyWatcher,
+    table: Rc<str>,
+    /// The promoted standby of the table.
+    standby: Option<Rc<str>>,
+    catalog: Rc<Catalog>,
     worker: Option<NodeId>,
     progress: LayeredMap<Progress>,
     waiting: BTreeMap<Rc<Counter>, Batch>,
@@ -60,7 +66,11 @@ pub(super) struct BufferObserver {
     possible_commits: usize,
     /// The transactions that committed the sum of a batch. Each needs a flush of its own.
     commits: Rc<BTreeSet<TxnId>>,
+    /// Those of `commits` that moved their row to another shard, and whose sum is therefore unknown.
+    moving_commits: Rc<BTreeSet<TxnId>>,
     has_changed_row: bool,
+    /// The database has refused increments that the buffer does not wait to acknowledge.
+    has_rejected_flush: bool,
     last_flush_ended_at: Time,
     flushed_writes: u64,
     delay: Duration,
@@ -72,7 +82,7 @@ impl BufferObserver {
         Self {
             acks_after_flush: spec.acks_after_flush,
             interval: spec.interval,
-            watcher: KeyWatcher::new(&spec.table),
+            table: Rc::clone(&spec.table),
             ..Self::default()
         }
     }
@@ -107,13 +117,7 @@ impl BufferObserver {
             self.increment_templates.insert(increment.id, Rc::clone(template));
         }
         let counter = Rc::clone(&increment.counter);
-        let key = self.watcher.watch(&Key::new(&counter.key));
-        self.enqueue(Batch {
-            counter,
-            key,
-            increments: vec![Rc::clone(increment)],
-            opened_at: meta.at,
-        });
+        self.enqueue(Batch { counter, increments: vec![Rc::clone(increment)], opened_at: meta.at });
         Ok(())
     }
 
@@ -149,7 +153,7 @@ impl BufferObserver {
         self.possible_commits -= usize::from(!matches!(outcome, Committed | Unknown));
         if let Some(change) = change.filter(|_| !matches!(outcome, Committed | Unknown)) {
             // This flush had no effect, so the change came from an earlier one with the same sum.
-            self.ledger.credit(&batch.key, change);
+            self.ledger.credit(change);
         }
         if matches!(outcome, Committed | NoSuchRow) {
             self.record_success(&batch, meta.at);
@@ -157,6 +161,7 @@ impl BufferObserver {
         if outcome == Committed {
             self.record_written_row(&batch);
         }
+        self.has_rejected_flush |= outcome == Rejected && !self.acks_after_flush;
         match outcome {
             Committed if !is_applied => self.ledger.unapplied.push((batch, meta.seq)),
             Unknown if !is_applied => self.ledger.in_doubt.push(batch),
@@ -165,6 +170,32 @@ impl BufferObserver {
             Committed | Unknown | NoSuchRow => {}
         }
         Ok(())
+    }
+
+    /// Whether a flush may write to the stored table `name`. The buffer may name one of its partitions.
+    fn is_flush_target(&self, name: &str) -> bool {
+        name.strip_suffix("_salts") == Some(&*self.table)
+            || self.standby.as_deref() == Some(name)
+            || self.catalog.table(&self.table).is_some_and(|table| table.name == name)
+    }
+
+    /// `part_query` is the transaction, if it is a part's own statement.
+    fn on_change(&mut self, shard: usize, change: &Rc<Change>, part_query: Option<TxnId>) {
+        let Some(table) = self.catalog.tables.get(&*change.table) else { return };
+        if !self.is_flush_target(&table.name) || shard > 0 && table.is_reference() {
+            return;
+        }
+        let change = RowChange { table: Rc::clone(table), change: Rc::clone(change) };
+        let is_expected = self.ledger.expects(&change);
+        self.has_changed_row |= is_expected && change.alters_row();
+        // A script may add the same sum, so only the parts' own statements count.
+        if let Some(txn) = part_query.filter(|_| is_expected) {
+            Rc::make_mut(&mut self.commits).insert(txn);
+            if change.is_move() {
+                Rc::make_mut(&mut self.moving_commits).insert(txn);
+            }
+        }
+        self.ledger.credit(change);
     }
 
     fn record_success(&mut self, batch: &Batch, now: Time) {
@@ -221,12 +252,15 @@ impl BufferObserver {
     }
 
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
-        let checked = self.committed_flushes - self.ledger.unapplied.len() as u64;
+        let applied = self.committed_flushes - self.ledger.unapplied.len() as u64;
+        let moves = self.moving_commits.len() as u64;
+        let checked = applied.saturating_sub(moves);
         match self.ledger.unapplied.first().filter(|_| tables.is_settled()) {
             Some((batch, seq)) => {
                 let increments = pluralize(batch.increments.len(), "increment");
+                let key = predicate(&batch.counter.key);
                 Verdict::Violated(
-                    format!("a flush of {} did not commit the sum of its {increments}", batch.key),
+                    format!("a flush of {key} did not commit the sum of its {increments}"),
                     Some(*seq),
                 )
             }
@@ -235,13 +269,19 @@ impl BufferObserver {
                 let text = format!("{flushes} committed {} times", self.commits.len());
                 Verdict::Violated(text, None)
             }
+            None if checked == 0 && moves > 0 => {
+                Verdict::Untested("every flush moved its row to another shard")
+            }
             None if checked == 0 || !self.has_changed_row => {
                 Verdict::Untested("no flush changed a row")
             }
             None if self.is_stalled(tables.now()) || self.has_missed_flush(tables.now()) => {
                 Verdict::Untested("buffered increments stopped being flushed")
             }
-            None => Verdict::Holds(self.describe_checked(checked)),
+            None if self.has_rejected_flush => {
+                Verdict::Untested("the database rejected a flush of acknowledged increments")
+            }
+            None => Verdict::holds_except(self.describe_checked(checked), moves, "row move"),
         }
     }
 }
@@ -260,18 +300,16 @@ impl Observer for BufferObserver {
                 }
             }
             Observation::Committed { shard, changes, part_query, .. } => {
-                for (key, change) in changes.iter().flat_map(|it| self.watcher.attribute(shard, it))
+                changes.iter().for_each(|change| self.on_change(shard, change, part_query));
+            }
+            Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),
+            Observation::Other(SqlEvent::Part(_, event)) => {
+                if let Some(event) = event.get::<Redirected>()
+                    && event.from == self.table
                 {
-                    let is_expected = self.ledger.expects(&key, &change);
-                    self.has_changed_row |= is_expected && change.alters_row();
-                    // A script may add the same sum, so only the parts' own statements count.
-                    if let Some(txn) = part_query.filter(|_| is_expected) {
-                        Rc::make_mut(&mut self.commits).insert(txn);
-                    }
-                    self.ledger.credit(&key, change);
+                    self.standby = Some(Rc::clone(&event.to));
                 }
             }
-            Observation::Catalog(catalog) => self.watcher.catalog = Rc::clone(catalog),
             Observation::Fault(Fault::Crashed | Fault::Halted | Fault::Started)
                 if self.worker == Some(meta.node) =>
             {

@@ -95,12 +95,16 @@ impl MigrationObserver {
         }
     }
 
-    /// `None` if there is nothing to compare.
+    /// `None` if no row has a value to compare.
     fn compare(&self, tables: Tables<'_>, snapshot: Timestamp, seq: u32) -> Option<Verdict> {
         let Migration { table, old, new, .. } = &*self.spec;
-        let (table, mut rows) = tables.at(table, snapshot)?;
+        let missing = Verdict::Untested("the table or a column was renamed or dropped meanwhile");
+        let Some((table, mut rows)) = tables.at(table, snapshot) else { return Some(missing) };
         rows.retain(|row| row.last().is_none_or(|id| !self.late_rows.contains(id)));
-        let (source, target) = (table.column_position(old)?, table.column_position(new)?);
+        let Some((source, target)) = table.column_position(old).zip(table.column_position(new))
+        else {
+            return Some(missing);
+        };
         let mut different = rows.iter().filter(|row| {
             // Storing a value may round it further, as in a TIMESTAMP(0) column.
             let expected = cast(&row[source], table.columns[target].data_type, Dialect::Postgres)

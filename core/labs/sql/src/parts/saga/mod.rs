@@ -1,6 +1,7 @@
 //! Sagas: named SQL steps with compensations. Each row of a table is one saga, and holds its progress.
 
 mod execution;
+mod failover;
 mod observer;
 mod worker;
 
@@ -14,7 +15,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_base::text::{ParseResult, Reader};
+use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::value::{Type, cast};
 use shardlab_sql::{Dialect, Value};
 use shardlab_workload::{read_sql, split_template, substitute};
 
@@ -109,6 +112,23 @@ impl Progress {
         Some(Self { step: u16::try_from(*step).ok()?.into(), state })
     }
 
+    /// Whether the worker has more to do.
+    fn is_open(self) -> bool {
+        matches!(self.state, State::Running | State::Undoing)
+    }
+
+    /// Whether some steps are in effect although the saga has not ended.
+    fn is_half_done(self) -> bool {
+        self.is_open() && self.step > 0
+    }
+
+    /// Whether a change to `to` skips or repeats no step, because the worker then undoes exactly the
+    /// steps that are in effect.
+    fn is_cancelled_by(self, to: Self) -> bool {
+        to.step == self.step
+            && (to.state == State::Undoing || to.state == State::Undone && to.step == 0)
+    }
+
     fn undoing(step: usize) -> Self {
         Self { step, state: if step == 0 { State::Undone } else { State::Undoing } }
     }
@@ -193,6 +213,12 @@ impl SagaSpec {
         format!("saga {} (", self.table)
     }
 
+    /// Whether one transaction of the worker may make this change. Its SQL may also cancel a saga.
+    fn is_legal(&self, from: Progress, to: Progress) -> bool {
+        let next = self.next(from).map(|(_, next)| next);
+        from.is_cancelled_by(to) || next.is_some_and(|next| next == to || next.is_cancelled_by(to))
+    }
+
     /// The step to run or undo next, and the progress after that.
     fn next(&self, from: Progress) -> Option<(&Step, Progress)> {
         match from.state {
@@ -207,6 +233,31 @@ impl SagaSpec {
             }
             State::Done | State::Undone => None,
         }
+    }
+}
+
+/// The positions of `step` and `state` in the rows of a saga's table.
+#[derive(Clone, Copy, Debug)]
+struct ProgressColumns {
+    step: usize,
+    state: usize,
+}
+
+impl ProgressColumns {
+    fn of(table: &Table) -> Option<Self> {
+        Some(Self { step: table.column_position("step")?, state: table.column_position("state")? })
+    }
+
+    /// The casts keep the progress readable after a change of the columns' types.
+    fn step(self, row: &[Value]) -> Option<Value> {
+        cast(row.get(self.step)?, Type::BigInt, Dialect::Postgres)
+            .ok()
+            .filter(|step| !step.is_null())
+    }
+
+    fn progress(self, row: &[Value]) -> Option<Progress> {
+        let state = cast(row.get(self.state)?, Type::Text, Dialect::Postgres).ok()?;
+        Progress::from_values(&self.step(row)?, &state)
     }
 }
 

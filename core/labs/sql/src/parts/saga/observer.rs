@@ -6,14 +6,16 @@
 //!
 //! These checks say nothing about a step that never commits. The invariant is therefore untested if a
 //! saga is stuck, for example on a compensation that always fails, even while other sagas finish. It
-//! is also untested if another writer edits the progress, which skips or repeats steps.
+//! is also untested if anything but the saga's own step edits the progress, which skips or repeats
+//! steps: a script, another saga's step, a schema change, or a `failover`. The same goes for a saga
+//! that is deleted or given an unknown state when it is half done.
 
-use super::{Progress, SagaSpec, State};
+use super::failover::Failover;
+use super::{Progress, ProgressColumns, SagaSpec, State};
 use crate::SqlEvent;
 use crate::invariants::Tables;
-use crate::parts::feeds::Redirected;
 use crate::parts::observer::STALL_TIME;
-use crate::parts::{Observation, Observer, Verdict};
+use crate::parts::{Observation, Observer, Redirected, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
@@ -24,6 +26,7 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
+use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
@@ -35,6 +38,17 @@ struct Commit {
     timestamp: Timestamp,
     seq: u32,
     has_progress: bool,
+    /// The number of sagas whose step it changed.
+    advances: usize,
+}
+
+/// What a change by the worker did to the progress of a saga.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Transition {
+    Unchanged,
+    /// The progress changed, but no step is known to have been run or undone.
+    Restated,
+    Advanced,
 }
 
 /// A saga that is neither done nor undone.
@@ -49,27 +63,27 @@ struct OpenSaga {
 #[derive(Clone, Debug)]
 pub(super) struct SagaObserver {
     spec: Rc<SagaSpec>,
-    /// The promoted standby of the table.
-    standby: Option<Rc<str>>,
-    /// The positions of `step` and `state`.
-    columns: Option<(usize, usize)>,
+    /// The table that stores the sagas. The scenario may have named one of its partitions.
+    table: Option<Rc<Table>>,
+    columns: Option<ProgressColumns>,
+    failover: Option<Failover>,
+    last_commit: Timestamp,
     /// The unfinished sagas by row ID.
     open: Rc<BTreeMap<i64, OpenSaga>>,
     commits: CowLog<Commit>,
     completed: u64,
     compensated: u64,
-    /// A step has ended its saga by deleting the row.
-    has_deleted_saga: bool,
+    /// A last step has ended its saga by deleting the row or by giving it a state of its own.
+    has_retired_saga: bool,
+    has_abandoned_saga: bool,
     has_foreign_progress: bool,
+    /// The sagas that claimed to have run some steps when they were first seen.
+    begun_midway: u64,
     /// The latest error of a step or compensation that a retry cannot fix.
     failed_at: Option<Time>,
     slowest: Option<Duration>,
     advanced_at: Time,
     violation: Option<Verdict>,
-}
-
-fn is_open(progress: Option<Progress>) -> bool {
-    progress.is_some_and(|progress| matches!(progress.state, State::Running | State::Undoing))
 }
 
 impl SagaObserver {
@@ -80,10 +94,14 @@ impl SagaObserver {
             columns,
             open,
             commits,
-            standby: None,
+            table: None,
+            failover: None,
+            last_commit: Timestamp::ZERO,
             completed: 0,
             compensated: 0,
-            has_deleted_saga: false,
+            has_retired_saga: false,
+            has_abandoned_saga: false,
+            begun_midway: 0,
             has_foreign_progress: false,
             failed_at: None,
             slowest,
@@ -92,21 +110,28 @@ impl SagaObserver {
         }
     }
 
+    /// A row that moves to another shard is judged where it arrives.
     fn is_saga_row(&self, change: &Change) -> bool {
-        change.table == self.spec.table || Some(&change.table) == self.standby.as_ref()
+        let is_source = self.table.as_ref().is_some_and(|table| *table.name == *change.table);
+        let is_copy = self.failover.as_ref().is_some_and(|failover| failover.copy == change.table);
+        (is_source || is_copy) && !matches!(change.after, RowWrite::MoveTo(_))
     }
 
     fn progress(&self, row: Option<&Row>) -> Option<Progress> {
-        let (step, state) = self.columns?;
-        Progress::from_values(row?.get(step)?, row?.get(state)?)
+        self.columns?.progress(row?)
+    }
+
+    /// A row that arrives from another shard has no earlier image, but keeps its row ID.
+    fn progress_before(&self, change: &Change) -> Option<Progress> {
+        match &change.before {
+            Some(row) => self.progress(Some(row)),
+            None => self.open.get(&change.row_id).map(|saga| saga.progress),
+        }
     }
 
     fn track(&mut self, change: &Change, now: Time) {
-        if !self.is_saga_row(change) || matches!(change.after, RowWrite::MoveTo(_)) {
-            return;
-        }
         let progress = self.progress(change.after.row());
-        if let Some(progress) = progress.filter(|progress| is_open(Some(*progress))) {
+        if let Some(progress) = progress.filter(|progress| progress.is_open()) {
             self.track_open(change.row_id, progress, now);
         } else if let Some(saga) = Rc::make_mut(&mut self.open).remove(&change.row_id) {
             self.slowest = self.slowest.max(Some(now.since(saga.first_seen)));
@@ -114,6 +139,9 @@ impl SagaObserver {
     }
 
     fn track_open(&mut self, row_id: i64, progress: Progress, now: Time) {
+        let is_new = self.failover.is_none() && !self.open.contains_key(&row_id);
+        self.begun_midway +=
+            u64::from(is_new && progress.state == State::Running && progress.step > 0);
         let new = OpenSaga { first_seen: now, progress, advanced_at: now };
         let saga = Rc::make_mut(&mut self.open).entry(row_id).or_insert(new);
         if saga.progress != progress {
@@ -125,48 +153,64 @@ impl SagaObserver {
         self.open.values().map(|saga| saga.first_seen).min()
     }
 
-    /// Whether a change by another writer skips or repeats steps. A cancellation does neither,
-    /// because the worker then undoes exactly the steps that are in effect.
-    fn overrides_progress(&self, change: &Change) -> bool {
-        let (from, to) = (self.progress(change.before.as_ref()), self.progress(change.after.row()));
-        self.is_saga_row(change)
-            && from.zip(to).is_some_and(|(from, to)| {
-                let is_cancellation = matches!(to.state, State::Undoing | State::Undone)
-                    && to.step == from.step
-                    && (to.state == State::Undoing || to.step == 0);
-                from != to && !is_cancellation
-            })
-    }
-
-    fn is_legal(&self, from: Progress, to: Progress) -> bool {
-        let is_adjacent = match (from.state, to.state) {
-            (State::Running, State::Running | State::Done) => to.step == from.step + 1,
-            (State::Running, State::Undoing | State::Undone) => to.step == from.step,
-            (State::Undoing, State::Undoing | State::Undone) => to.step + 1 == from.step,
-            _ => false,
-        };
-        is_adjacent
-            && (to.state == State::Done) == (to.step == self.spec.steps.len())
-            && (to.state == State::Undone) == (to.step == 0)
-    }
-
-    /// Returns whether the change advanced a saga.
-    fn check_transition(&mut self, change: &Change, seq: u32) -> bool {
-        let from = self.progress(change.before.as_ref());
-        if self.is_saga_row(change) && change.after == RowWrite::Delete {
-            // A step that deletes its own saga cannot be repeated either.
-            self.has_deleted_saga |= is_open(from);
-            return is_open(from);
+    /// Notes whether a change by another writer skips or repeats steps.
+    fn check_foreign_change(&mut self, change: &Change) {
+        let (from, to) = (self.progress_before(change), self.progress(change.after.row()));
+        if let Some((from, to)) = from.zip(to) {
+            self.has_foreign_progress |= from != to && !from.is_cancelled_by(to);
+            return;
         }
-        let to = self.progress(change.after.row()).filter(|_| self.is_saga_row(change));
-        let Some(to) = to.filter(|to| Some(*to) != from) else { return false };
+        self.has_abandoned_saga |= from.is_some_and(Progress::is_half_done);
+        // The step still counts while the row has a state that the worker does not know.
+        let step = |row: Option<&Row>| self.columns?.step(row?);
+        let steps = step(change.before.as_ref()).zip(step(change.after.row()));
+        self.has_foreign_progress |= steps.is_some_and(|(old, new)| old != new);
+    }
+
+    fn check_transition(&mut self, change: &Change, seq: u32) -> Transition {
+        let (from, to) = (self.progress_before(change), self.progress(change.after.row()));
+        let Some(to) = to else {
+            let Some((_, next)) = from.and_then(|from| self.spec.next(from)) else {
+                return Transition::Unchanged;
+            };
+            // A step that removes its own saga cannot be repeated, but later steps never run.
+            self.has_abandoned_saga |= next.is_open();
+            self.has_retired_saga |= !next.is_open();
+            return Transition::Advanced;
+        };
+        // A new saga records no step. After a failover, though, the row may be an unseen one that moved.
+        if from == Some(to) || from.is_none() && self.failover.is_none() {
+            return Transition::Unchanged;
+        }
         self.completed += u64::from(to.state == State::Done);
         self.compensated += u64::from(to.state == State::Undone);
-        if let Some(from) = from.filter(|from| !self.is_legal(*from, to)) {
+        let Some(from) = from else { return Transition::Restated };
+        if !self.spec.is_legal(from, to) {
             let text = format!("a saga went from {} to {}", from.to_sql(", "), to.to_sql(", "));
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
-        true
+        if from.step == to.step { Transition::Restated } else { Transition::Advanced }
+    }
+
+    /// Whether a step advanced another saga besides its own.
+    fn has_advanced_two_sagas(&self) -> bool {
+        let mut advances = BTreeMap::<TxnId, usize>::new();
+        for commit in self.commits.iter_from(0) {
+            *advances.entry(commit.txn).or_default() += commit.advances;
+        }
+        advances.values().any(|count| *count > 1)
+    }
+
+    /// Whether a failover lost progress, or left a half-done saga that has not moved since.
+    fn is_broken_by_failover(&self, tables: Tables<'_>) -> bool {
+        let is_forgotten = |row: &Row| {
+            self.progress(Some(row)).is_some_and(Progress::is_half_done)
+                && matches!(row.last(), Some(Value::Integer(id)) if !self.open.contains_key(id))
+        };
+        self.failover.as_ref().is_some_and(|failover| {
+            !failover.kept_progress(&self.spec, tables)
+                || tables.rows(&failover.copy).any(|(_, row)| is_forgotten(row))
+        })
     }
 
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
@@ -183,19 +227,29 @@ impl SagaObserver {
             None if self.is_stalled(tables.now()) => {
                 Verdict::Untested("unfinished sagas stopped advancing")
             }
-            None if self.completed + self.compensated == 0 && !self.has_deleted_saga => {
+            None if self.has_abandoned_saga => {
+                Verdict::Untested("a half-done saga was deleted or given an unknown state")
+            }
+            None if self.completed + self.compensated == 0 && !self.has_retired_saga => {
                 Verdict::Untested("no saga finished")
             }
             None if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) => {
                 Verdict::Untested("a saga is stuck on a step or compensation")
             }
-            None if self.has_foreign_progress => {
+            None if self.is_broken_by_failover(tables) => Verdict::Untested(
+                "the promoted standby lacked the progress of a saga, or never resumed one",
+            ),
+            None if self.has_foreign_progress || self.has_advanced_two_sagas() => {
                 Verdict::Untested("the progress of a saga was changed from outside")
             }
             None => {
                 let mut text = format!("{} checked", pluralize(recorded.len(), "transition"));
                 if !self.open.is_empty() {
                     text += &format!(", {} unfinished", pluralize(self.open.len(), "saga"));
+                }
+                if self.begun_midway > 0 {
+                    let sagas = pluralize(self.begun_midway, "saga");
+                    text += &format!("; the earlier steps of {sagas} that began midway unchecked");
                 }
                 Verdict::Holds(text)
             }
@@ -226,15 +280,23 @@ impl Observer for SagaObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
             Observation::Catalog(catalog) => {
-                let table = catalog.tables.get(&*self.spec.table);
-                self.columns = table
-                    .and_then(|it| it.column_position("step").zip(it.column_position("state")));
+                self.table = catalog.table(&self.spec.table);
+                self.columns = self.table.as_deref().and_then(ProgressColumns::of);
             }
+            // The first shard reports the changes to a reference table for all.
+            Observation::Committed { shard: 1.., .. }
+                if self.table.as_ref().is_some_and(|table| table.is_reference()) => {}
             Observation::Committed { changes, .. } => {
                 // The worker's own commit has just been passed to `on_own_commit`.
                 let is_own = self.commits.last().is_some_and(|commit| commit.seq == meta.seq);
                 for change in changes {
-                    self.has_foreign_progress |= !is_own && self.overrides_progress(change);
+                    self.last_commit = self.last_commit.max(change.timestamp);
+                    if !self.is_saga_row(change) {
+                        continue;
+                    }
+                    if !is_own {
+                        self.check_foreign_change(change);
+                    }
                     self.track(change, meta.at);
                 }
             }
@@ -246,11 +308,14 @@ impl Observer for SagaObserver {
             Observation::Other(SqlEvent::Part(_, event)) => {
                 if let Some(event) =
                     event.get::<Redirected>().filter(|it| it.from == self.spec.table)
+                    && self.failover.is_none()
                 {
                     self.slowest =
                         self.slowest.max(self.oldest_open().map(|start| meta.at.since(start)));
                     // The copies have other row IDs, so each saga reappears with its next step.
-                    (self.standby, self.open) = (Some(Rc::clone(&event.to)), Rc::default());
+                    self.open = Rc::default();
+                    self.failover =
+                        Some(Failover { copy: Rc::clone(&event.to), snapshot: self.last_commit });
                 }
             }
             _ => {}
@@ -259,24 +324,29 @@ impl Observer for SagaObserver {
 
     fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
         let Some(timestamp) = changes.first().map(|it| it.timestamp) else { return };
-        let mut has_progress = false;
+        let mut commit = Commit { txn, timestamp, seq: meta.seq, has_progress: false, advances: 0 };
         for change in changes {
-            has_progress |= self.check_transition(change, meta.seq);
+            if self.is_saga_row(change) {
+                let transition = self.check_transition(change, meta.seq);
+                commit.has_progress |= transition != Transition::Unchanged;
+                commit.advances += usize::from(transition == Transition::Advanced);
+            }
         }
         self.advanced_at = meta.at;
-        self.commits.push(Commit { txn, timestamp, seq: meta.seq, has_progress });
+        self.commits.push(commit);
     }
 
-    /// Finds the sagas that were started before the deployment.
+    /// Finds the sagas that were started before the deployment, and the progress that a schema change
+    /// has rewritten.
     fn reload_rows(&mut self, tables: Tables<'_>) {
-        if self.standby.is_some() {
-            return;
-        }
-        for (_, row) in tables.rows(&self.spec.table) {
-            if let Some(Value::Integer(row_id)) = row.last()
-                && let Some(progress) = self.progress(Some(row))
-                && is_open(Some(progress))
-            {
+        let Some(table) = self.table.clone().filter(|_| self.failover.is_none()) else { return };
+        let has_begun = self.commits.last().is_some();
+        for (_, row) in tables.rows(&table.name) {
+            let Some(Value::Integer(row_id)) = row.last() else { continue };
+            let progress = self.progress(Some(row)).filter(|progress| progress.is_open());
+            let known = self.open.get(row_id).map(|saga| saga.progress);
+            self.has_foreign_progress |= has_begun && progress != known;
+            if let Some(progress) = progress {
                 self.track_open(*row_id, progress, tables.now());
             }
         }

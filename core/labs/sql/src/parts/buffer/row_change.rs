@@ -1,0 +1,73 @@
+//! Decides whether a committed change is the one that a flush should have made.
+//!
+//! A flush is an UPDATE, so the row must have had the flush's key *before* the change. Afterwards,
+//! each counter must hold exactly what the database computes for the old value plus the sum, in the
+//! column's own type. No other column may differ. Otherwise the commit of `a = a + 1, b = b + 1`
+//! would be credited to a concurrent flush of `a = a + 1`, and its own flush would seem lost.
+
+use super::protocol::{Counter, Increment, sum};
+use alloc::rc::Rc;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::executor::PhysicalExpr;
+use shardlab_sql::operator::BinaryOp;
+use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_sql::value::{Row, binary_op, cast};
+use shardlab_sql::{Dialect, Value};
+
+/// A committed change to a buffered table or to its sub-keys, with the definition at that time.
+#[derive(Clone, Debug)]
+pub(super) struct RowChange {
+    pub(super) table: Rc<Table>,
+    pub(super) change: Rc<Change>,
+}
+
+impl RowChange {
+    /// Whether the row left its shard. The new values are then in another shard's change.
+    pub(super) fn is_move(&self) -> bool {
+        matches!(self.change.after, RowWrite::MoveTo(_))
+    }
+
+    pub(super) fn alters_row(&self) -> bool {
+        !self.is_move() && self.change.before.as_ref() != self.change.after.row()
+    }
+
+    /// Whether this is the result of adding `increments` to `counter`. Of a move, only the key is known.
+    pub(super) fn is_flush_of(&self, counter: &Counter, increments: &[Rc<Increment>]) -> bool {
+        let Some(before) = &self.change.before else { return false };
+        if !counter.key.iter().all(|(column, value)| self.has_value(before, column, value)) {
+            return false;
+        }
+        let Some(after) = self.change.after.row() else { return self.is_move() };
+        let mut fields = self.table.columns.iter().zip(before.iter().zip(after.iter())).enumerate();
+        fields.all(|(position, (column, (old, new)))| {
+            let Some(index) = counter.columns.iter().position(|name| *name == column.name) else {
+                return old == new || column.generated.is_some();
+            };
+            let amount = Value::Integer(sum(increments, index));
+            let expected =
+                binary_op(BinaryOp::Add, old, &amount, Dialect::Postgres).and_then(|total| {
+                    self.table.column_value(position, &PhysicalExpr::Literal(total), after)
+                });
+            expected.is_ok_and(|expected| expected == *new)
+        })
+    }
+
+    /// Whether `column = literal` selects `row`. The row ID follows the declared columns.
+    fn has_value(&self, row: &Row, column: &str, literal: &Value) -> bool {
+        let Some(position) = self.table.column_position(column) else {
+            let row_id = Value::Integer(self.change.row_id);
+            return column == "rowid" && (row_id == *literal || has_same_text(&row_id, literal));
+        };
+        let typed = cast(literal, self.table.columns[position].data_type, Dialect::Postgres);
+        row.get(position).is_some_and(|stored| {
+            stored == literal
+                || typed.is_ok_and(|typed| typed == *stored)
+                || has_same_text(stored, literal)
+        })
+    }
+}
+
+/// A quoted literal takes its type from the column, which may be a user's type such as an enum.
+fn has_same_text(stored: &Value, literal: &Value) -> bool {
+    matches!(literal, Value::Text(text) if **text == *stored.to_text(Dialect::Postgres))
+}
