@@ -5,7 +5,9 @@
 //! enough, because a shard that loses its disk reports nothing. After every fault, the checker
 //! therefore asks the `GlobalLedger` whether the shards still remember what they prepared and
 //! committed. For example, if n1 and n2 commit a transfer and n2 is then wiped, no shard has
-//! aborted, but half of the transfer is gone.
+//! aborted, but half of the transfer is gone. A crash can also swallow the event of a commit or abort
+//! that is nonetheless durable, so the outcomes that are still missing at the end are read from the
+//! shards' state.
 //!
 //! Each *attempt* at a transfer is a separate transaction. A saga runs each leg as a separate *step*.
 //! A replicated shard is identified by its `group_address`, the ID of its first replica.
@@ -30,9 +32,9 @@ struct TransferRecord {
     /// Shards that committed. Saga progress is read from node state instead, because steps can be
     /// compensated.
     applied_shards: Vec<NodeId>,
-    /// Some shard aborted after preparing.
+    /// Some shard aborted after preparing or, under Calvin, refused to execute its part.
     has_aborted_shard: bool,
-    /// Shards that prepared, have not committed and still remember the transfer.
+    /// Shards that prepared, have not finished and still remember the transfer.
     prepared_shards: Vec<NodeId>,
     /// Shards that lost their prepare in a crash.
     lost_prepares: Vec<NodeId>,
@@ -60,7 +62,21 @@ impl TransferRecord {
             && self.applied_shards.iter().any(|shard| ledger.has_lost_write(*shard, txn));
     }
 
-    /// Stops tracking a shard's prepare because it committed or prepared again.
+    /// Learns the outcome on each shard that has released its locks without an event.
+    fn detect_silent_outcomes(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
+        for shard in self.prepared_shards.clone() {
+            let state = ledger.state_of(shard).filter(|state| !state.prepared.contains_key(&txn));
+            let Some(state) = state else { continue };
+            self.forget_prepare(shard);
+            if state.applied_legs.iter_from(0).rev().any(|leg| leg.txn == txn) {
+                self.applied_shards.push(shard);
+            } else {
+                self.has_aborted_shard = true;
+            }
+        }
+    }
+
+    /// Stops tracking a shard's prepare because it finished or prepared again.
     fn forget_prepare(&mut self, shard: NodeId) {
         self.prepared_shards.retain(|other| *other != shard);
         self.lost_prepares.retain(|other| *other != shard);
@@ -121,6 +137,14 @@ impl AtomicityChecker {
         self.record_mut(txn, ledger).legs.clone()
     }
 
+    /// Whether the client has been told that the transfer committed.
+    pub(super) fn is_acknowledged(&self, txn: AttemptId) -> bool {
+        let mut attempts = self.transfers.get(&txn.client).into_iter().flatten();
+        attempts.any(|(attempt, record)| {
+            *attempt == txn.attempt && record.reported_committed == Some(true)
+        })
+    }
+
     /// Whether a shard has forgotten a transfer for which it held locks.
     pub(super) fn has_lost_prepare(&self) -> bool {
         self.transfers.values().flatten().any(|(_, record)| !record.lost_prepares.is_empty())
@@ -172,7 +196,12 @@ impl AtomicityChecker {
                 record.forget_prepare(shard);
                 record.applied_shards.push(shard);
             }
-            BankEventKind::Aborted => record.has_aborted_shard = true,
+            BankEventKind::Aborted => {
+                record.forget_prepare(shard);
+                record.has_aborted_shard = true;
+            }
+            // Calvin has no votes, so a shard's refusal is its final outcome.
+            BankEventKind::Rejected(_) if is_calvin => record.has_aborted_shard = true,
             BankEventKind::HeuristicDecision { commit } => record.is_forced |= *commit,
             BankEventKind::Completed(TransferOutcome::Unknown, _) => return,
             BankEventKind::Completed(outcome, _) => {
@@ -204,6 +233,8 @@ impl AtomicityChecker {
     pub(super) fn finish(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
         self.recheck_all(seq, ledger);
         self.for_each_record(|checker, txn, record| {
+            record.detect_silent_outcomes(txn, ledger);
+            checker.check(seq, txn, record, ledger);
             if ledger.is_in_flight(txn) {
                 checker.unfinished_count += 1;
             } else if record.is_forced

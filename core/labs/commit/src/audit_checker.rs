@@ -11,6 +11,9 @@
 //! An audit is *stale* if a shard lacks a transfer that had been acknowledged when the audit began,
 //! or reports fewer writes than clients had observed by then.
 //!
+//! An audit is *misordered* if it saw a transfer without an earlier one on the same account. It may
+//! then see only whole transfers, and yet a state that no serial execution passes through.
+//!
 //! Whether the audits suffice for a verdict is decided in `audit_coverage.rs`.
 
 use super::audit_coverage::AuditCoverage;
@@ -19,7 +22,8 @@ use super::display::audit_name;
 use super::invariants::FirstViolation;
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Transfer, TransferOutcome};
-use super::snapshot::record_attempt;
+use super::snapshot::{VisibleWrites, record_attempt};
+use super::wal::AppliedLeg;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -40,9 +44,28 @@ struct Knowledge {
     unfinished_sagas: Vec<Rc<Transfer>>,
 }
 
-fn has_unapplied_step(transfer: &Transfer, ledger: &GlobalLedger<'_>) -> bool {
+fn is_unfinished_saga(transfer: &Transfer, ledger: &GlobalLedger<'_>) -> bool {
+    // A shard can still lose a step that it has applied in memory, until the saga has ended.
     let applied_legs = ledger.applied_saga_legs(transfer.txn, &transfer.legs);
-    applied_legs.is_some_and(|count| count < transfer.legs.len())
+    applied_legs
+        .is_some_and(|count| count < transfer.legs.len() || ledger.is_in_flight(transfer.txn))
+}
+
+/// Whether some shard answered the audit before it had applied its leg of the `saga`.
+fn has_missed_leg(audit: &AuditResult, saga: &Transfer, ledger: &GlobalLedger<'_>) -> bool {
+    let settings = ledger.settings;
+    saga.legs.iter().filter(|leg| leg.delta != 0).any(|leg| {
+        // Accounts do not migrate under a saga.
+        let subtotal = audit.subtotals.get(settings.initial_shard_index(leg.account));
+        let state = ledger.state_of(settings.initial_shard(leg.account));
+        let (Some(subtotal), Some(state)) = (subtotal, state) else { return false };
+        // A shard that has lost data since the read cannot tell what it held then.
+        let Some(later_count) = state.applied_legs.len().checked_sub(subtotal.leg_count) else {
+            return false;
+        };
+        let expected = AppliedLeg { txn: saga.txn, account: leg.account };
+        !state.applied_legs.iter_from(0).rev().skip(later_count).any(|seen| *seen == expected)
+    })
 }
 
 impl Knowledge {
@@ -57,18 +80,18 @@ impl Knowledge {
     }
 }
 
-/// The number of writes that a completed audit saw on each shard.
+/// The writes that a completed audit saw on each shard.
 #[derive(Clone, Debug)]
 struct AuditView {
     audit: AttemptId,
-    write_counts: Vec<u64>,
-    /// Each shard's highest count in this view and all earlier ones.
-    max_write_counts: Vec<u64>,
+    writes: Vec<VisibleWrites>,
+    /// Each shard's highest `VisibleWrites::end` in this view and all earlier ones.
+    max_ends: Vec<u64>,
 }
 
-/// Whether `counts` includes a write that `other_counts` lacks.
-fn is_ahead(counts: &[u64], other_counts: &[u64]) -> bool {
-    counts.iter().zip(other_counts).any(|(count, other_count)| count > other_count)
+/// Whether `writes` includes a write that `other_writes` lacks.
+fn is_ahead(writes: &[VisibleWrites], other_writes: &[VisibleWrites]) -> bool {
+    writes.iter().zip(other_writes).any(|(seen, other)| seen.is_ahead_of(other))
 }
 
 /// Checks each completed audit of one bank.
@@ -88,12 +111,15 @@ pub(super) struct AuditChecker {
     has_applied_write: bool,
     /// Number of audits that ended after some shard had applied a write. No other can be fractured.
     pub(super) audits_after_write: u64,
+    /// Number of audits that are still running, or that a crash of their auditor interrupted.
+    pub(super) unanswered_audits: u64,
     /// Number of audits that timed out or asked for a snapshot that was too old.
     pub(super) failed_audits: u64,
     /// Number of audits that began after some transfer committed.
     pub(super) audits_after_commit: u64,
     pub(super) fractured_audit: FirstViolation,
     pub(super) stale_audit: FirstViolation,
+    pub(super) misordered_audit: FirstViolation,
 }
 
 impl AuditChecker {
@@ -119,21 +145,12 @@ impl AuditChecker {
                     indexes.map(|index| (index, self.known.min_writes[index])).collect(),
                 );
             }
-            BankEventKind::Applied { .. } => {
-                self.has_applied_write = true;
-                // A transfer can commit without its client ever being told.
-                let is_acked = self.known.acked_attempts.iter().any(|attempts| {
-                    attempts.get(&client).is_some_and(|acked| *acked >= event.txn.attempt)
-                });
-                if !is_acked {
-                    self.coverage.record_commit(meta);
-                }
-            }
+            BankEventKind::Applied { .. } => self.has_applied_write = true,
             BankEventKind::Completed(TransferOutcome::Committed, _) => {
-                self.coverage.record_commit(meta);
+                self.coverage.record_commit(client, meta);
                 let sagas = &mut self.known.unfinished_sagas;
                 sagas.extend(self.latest_transfers.remove(&client));
-                sagas.retain(|transfer| has_unapplied_step(transfer, ledger));
+                sagas.retain(|transfer| is_unfinished_saga(transfer, ledger));
                 for &(index, writes_at_start) in
                     self.min_writes_at_transfer_start.get(&client).into_iter().flatten()
                 {
@@ -148,14 +165,17 @@ impl AuditChecker {
             }
             BankEventKind::AuditStarted => {
                 self.coverage.record_start(client, meta);
+                self.unanswered_audits += 1;
                 self.known_at_audit_start.insert(client, self.known.clone());
             }
             BankEventKind::AuditFailed => {
                 self.coverage.record_failure(client);
+                self.unanswered_audits = self.unanswered_audits.saturating_sub(1);
                 self.failed_audits += 1;
             }
             BankEventKind::AuditCompleted(audit) => {
                 self.coverage.record_completion(client);
+                self.unanswered_audits = self.unanswered_audits.saturating_sub(1);
                 self.check_audit(meta.seq, event, audit, ledger);
             }
             _ => {}
@@ -164,23 +184,23 @@ impl AuditChecker {
 
     /// Records what `audit` saw, and returns an earlier audit that saw transfers in another order.
     fn record_view(&mut self, audit: AttemptId, result: &AuditResult) -> Option<AttemptId> {
-        let write_counts: Vec<u64> =
-            result.subtotals.iter().map(|subtotal| subtotal.write_count).collect();
+        let writes: Vec<VisibleWrites> =
+            result.subtotals.iter().map(|subtotal| subtotal.visible_writes.clone()).collect();
         // The search can stop once no remaining view has a write that this audit lacks.
+        let may_be_ahead = |view: &&AuditView| {
+            view.max_ends.iter().zip(&writes).any(|(end, seen)| *end > seen.first_missing())
+        };
         let conflicting = self
             .views
             .iter_from(0)
             .rev()
-            .take_while(|view| is_ahead(&view.max_write_counts, &write_counts))
-            .find(|view| {
-                is_ahead(&view.write_counts, &write_counts)
-                    && is_ahead(&write_counts, &view.write_counts)
-            })
+            .take_while(may_be_ahead)
+            .find(|view| is_ahead(&view.writes, &writes) && is_ahead(&writes, &view.writes))
             .map(|view| view.audit);
-        let earlier_counts = self.views.last().map_or(&write_counts, |view| &view.max_write_counts);
-        let max_write_counts =
-            write_counts.iter().zip(earlier_counts).map(|(new, old)| *new.max(old)).collect();
-        self.views.push(AuditView { audit, write_counts, max_write_counts });
+        let ends: Vec<u64> = writes.iter().map(|seen| seen.end).collect();
+        let earlier_ends = self.views.last().map_or(&ends, |view| &view.max_ends);
+        let max_ends = ends.iter().zip(earlier_ends).map(|(new, old)| *new.max(old)).collect();
+        self.views.push(AuditView { audit, writes, max_ends });
         conflicting
     }
 
@@ -207,11 +227,16 @@ impl AuditChecker {
                 format!("{name} and {} saw transfers in different orders", audit_name(other));
             self.fractured_audit.get_or_insert((seq, description));
         }
+        if audit.subtotals.iter().any(|subtotal| subtotal.lacks_predecessor) {
+            let description = format!("{name} saw a transfer without one on which it depends");
+            self.misordered_audit.get_or_insert((seq, description));
+        }
         let at_start = self.known_at_audit_start.remove(&event.txn.client).unwrap_or_default();
-        // The audit cannot have seen a step that has not run even now.
-        let has_missed_step =
-            at_start.unfinished_sagas.iter().any(|transfer| has_unapplied_step(transfer, ledger));
-        if has_missed_step || at_start.is_missed_by(audit) {
+        let mut sagas = at_start.unfinished_sagas.iter();
+        if self.stale_audit.is_none()
+            && (at_start.is_missed_by(audit)
+                || sagas.any(|saga| has_missed_leg(audit, saga, ledger)))
+        {
             let description =
                 format!("{name} missed a transfer that committed before the audit began");
             self.stale_audit.get_or_insert((seq, description));

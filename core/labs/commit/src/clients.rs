@@ -49,6 +49,16 @@ pub struct ClientsConfig {
     pub workload_end: Time,
 }
 
+impl ClientsConfig {
+    /// Whether the client belongs to the background workload, and not to a scenario's command.
+    pub(super) fn is_background_client(&self, client: u32) -> bool {
+        match client.checked_sub(AttemptId::FIRST_MIGRATION_CLIENT) {
+            Some(index) => index < self.migration_clients,
+            None => client < self.clients,
+        }
+    }
+}
+
 const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a random amount.
 const AMOUNT_LIMIT: u64 = 10;

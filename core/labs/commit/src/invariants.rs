@@ -77,6 +77,7 @@ impl BankInvariant {
                     &monitor.serializability.anomaly,
                     &monitor.atomicity.partial_commit,
                     &monitor.audits.fractured_audit,
+                    &monitor.audits.misordered_audit,
                 ];
                 // No serial execution changes the total.
                 violations
@@ -200,14 +201,15 @@ impl Invariant<Process> for BankInvariant {
         };
         let unfinished = (sum(|monitor| monitor.atomicity.unfinished_count), "unfinished transfer");
         let failed_audits = (sum(|monitor| monitor.audits.failed_audits), "failed audit");
+        let unanswered = (sum(|monitor| monitor.audits.unanswered_audits), "unanswered audit");
         let gaps: &[(u64, &str)] = match self {
             Self::TotalConserved | Self::NoOverdraft => &[],
             Self::Atomic | Self::LocksReleased => &[unfinished],
             Self::TruthfulResponses => {
                 &[unfinished, (sum(|monitor| monitor.unanswered_count), "unanswered request")]
             }
-            Self::ConsistentAudits | Self::FreshAudits => &[failed_audits],
-            Self::Serializable => &[unfinished, failed_audits],
+            Self::ConsistentAudits | Self::FreshAudits => &[failed_audits, unanswered],
+            Self::Serializable => &[unfinished, failed_audits, unanswered],
         };
         let gaps = gaps.iter().filter(|(count, _)| *count > 0);
         let gaps: Vec<String> = gaps.map(|(count, noun)| pluralize(*count, noun)).collect();

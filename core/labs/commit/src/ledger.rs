@@ -142,6 +142,10 @@ impl<'w> GlobalLedger<'w> {
         self.nodes.iter().map(|node_state| &*node_state.state)
     }
 
+    pub(super) fn state_of(&self, shard: NodeId) -> Option<&DurableState> {
+        self.nodes.iter().find(|node| node.address == shard).map(|node| &*node.state)
+    }
+
     /// The sum seen by a reader that waits for locks.
     pub(super) fn observed_total(&self) -> i64 {
         let mut total: i64 = self.states().map(|state| state.total_balance).sum();

@@ -93,6 +93,14 @@ impl BankMonitor {
             return;
         }
         self.atomicity.observe(meta.seq, ledger.settings.group_address(meta.node), event, ledger);
+        // A transfer can commit without its client ever being told.
+        let is_commit = matches!(
+            event.kind,
+            BankEventKind::Applied { .. } | BankEventKind::Decided { commit: true }
+        );
+        if is_commit && !self.atomicity.is_acknowledged(event.txn) {
+            self.audits.coverage.record_commit(event.txn.client, meta);
+        }
         match event.kind {
             BankEventKind::Prepared => self.prepare_count += 1,
             BankEventKind::Applied { .. } => {
@@ -179,10 +187,11 @@ impl BankMonitor {
         let settings = ledger.settings;
         let mut shards = ledger.nodes.iter().filter(|node| settings.shards.contains(&node.address));
         let coverage = &mut self.audits.coverage;
-        coverage.has_background_auditors = matches!(
-            cluster.config(settings.client_node),
-            Some(ProcessConfig::Clients(config)) if config.auditors > 0
-        );
+        coverage.are_auditors_stopped = cluster.running_machine(settings.client_node).is_none();
+        coverage.audited_workload = match cluster.config(settings.client_node) {
+            Some(ProcessConfig::Clients(config)) if config.auditors > 0 => Some(config.clone()),
+            _ => None,
+        };
         coverage.is_final_state_correct = shards.all(|shard| shard.running_on.is_some())
             && self.imbalance == Totals::default()
             && self.atomicity.partial_commit.is_none()
@@ -231,6 +240,11 @@ impl Monitor<Process> for BankMonitor {
                 ) {
                     self.audits.coverage.record_disk_loss(meta);
                     self.has_lost_lock |= self.atomicity.has_lost_prepare();
+                }
+                if matches!(fault, Fault::Crashed | Fault::Halted)
+                    && meta.node == ledger.settings.client_node
+                {
+                    self.audits.coverage.record_auditor_crash(meta);
                 }
             }
             Observation::WriteCompleted | Observation::Client(_) => {}

@@ -45,6 +45,33 @@ pub struct Subtotal {
     pub weighted_sum: u64,
     /// Each client's highest attempt among the included writes.
     pub latest_attempts: BTreeMap<u32, u32>,
+    pub visible_writes: VisibleWrites,
+    /// The length of the shard's `applied_legs` at the time of the read.
+    pub leg_count: usize,
+    /// An included write depends on one that is left out, because their timestamps are misordered.
+    pub lacks_predecessor: bool,
+}
+
+/// The writes that a read saw, identified by their positions in the order in which the shard applied
+/// them. A count would not do, because a snapshot may leave out one write and include a later one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VisibleWrites {
+    /// The position of the shard's next write at the time of the read.
+    pub end: u64,
+    /// The ascending positions of the writes that are newer than the snapshot.
+    pub hidden: Vec<u64>,
+}
+
+impl VisibleWrites {
+    pub(super) fn first_missing(&self) -> u64 {
+        self.hidden.first().copied().unwrap_or(self.end)
+    }
+
+    /// Whether this read saw a write that the `other` did not.
+    pub(super) fn is_ahead_of(&self, other: &Self) -> bool {
+        let mut missing = other.hidden.iter().copied().chain(other.end..self.end);
+        missing.any(|position| position < self.end && self.hidden.binary_search(&position).is_err())
+    }
 }
 
 /// Omits the fields that serve only the checker, and that the writes in the trace determine.
@@ -85,12 +112,19 @@ impl DurableState {
             uncertain_ts: 0,
             weighted_sum: self.weighted_sum,
             latest_attempts: self.settled_attempts.clone(),
+            visible_writes: VisibleWrites { end: self.net_write_count, hidden: Vec::new() },
+            leg_count: self.applied_legs.len(),
+            lacks_predecessor: false,
         };
-        for &RecentCommit { txn, timestamp, delta } in &self.recent_commits {
+        for &RecentCommit { txn, timestamp, delta, position, predecessor_ts } in
+            &self.recent_commits
+        {
             if timestamp <= query.read_ts {
                 record_attempt(&mut subtotal.latest_attempts, txn);
+                subtotal.lacks_predecessor |= predecessor_ts > query.read_ts;
                 continue;
             }
+            subtotal.visible_writes.hidden.push(position);
             subtotal.sum -= delta;
             subtotal.write_count -= 1;
             subtotal.weighted_sum = subtotal.weighted_sum.wrapping_sub(weighted_change(txn, delta));

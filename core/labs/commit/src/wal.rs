@@ -18,6 +18,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use shardlab_base::cow_log::CowLog;
 use shardlab_base::{NodeId, Time};
 
 /// Modeled fixed overhead of a record or message.
@@ -63,6 +64,17 @@ pub struct RecentCommit {
     pub timestamp: u64,
     /// The change to the shard's total balance.
     pub delta: i64,
+    /// The shard's `net_write_count` before this commit.
+    pub position: u64,
+    /// The timestamp of the newest write on which this commit depends.
+    pub predecessor_ts: u64,
+}
+
+/// The change that a transfer has made to one account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AppliedLeg {
+    pub txn: AttemptId,
+    pub account: u32,
 }
 
 /// The coordinator's record of an unfinished saga.
@@ -100,6 +112,10 @@ pub struct DurableState {
     pub max_timestamp: u64,
     /// Number of times that a set of legs was applied or undone on this shard.
     pub write_count: u64,
+    /// Like `write_count`, but a compensation cancels the write that it undoes.
+    pub net_write_count: u64,
+    /// Every leg that was ever applied here, oldest first. Only the checkers use it.
+    pub applied_legs: CowLog<AppliedLeg>,
     /// The sum of [`weighted_change`] over all writes. Only the audit checker uses it.
     pub weighted_sum: u64,
     /// Each client's highest attempt among the writes that are not in `recent_commits`, and which
@@ -345,9 +361,16 @@ impl DurableState {
     /// `sign` is `APPLY` or `UNDO`.
     fn apply_legs(&mut self, txn: AttemptId, legs: &[Leg], sign: i64, timestamp: u64) {
         let before = self.total_balance;
+        let accounts = legs.iter().filter_map(|leg| self.accounts.get(&leg.account));
+        let predecessor_ts = accounts.map(|account| account.commit_ts).max().unwrap_or(0);
         for leg in legs {
             self.apply_leg(leg, sign, timestamp);
+            if sign == APPLY {
+                self.applied_legs.push(AppliedLeg { txn, account: leg.account });
+            }
         }
+        let position = self.net_write_count;
+        self.net_write_count = position.saturating_add_signed(sign);
         self.write_count += 1;
         let delta = self.total_balance - before;
         self.weighted_sum = self.weighted_sum.wrapping_add(weighted_change(txn, delta));
@@ -355,7 +378,13 @@ impl DurableState {
             return record_attempt(&mut self.settled_attempts, txn);
         }
         self.max_timestamp = self.max_timestamp.max(timestamp);
-        self.recent_commits.push_back(RecentCommit { txn, timestamp, delta });
+        self.recent_commits.push_back(RecentCommit {
+            txn,
+            timestamp,
+            delta,
+            position,
+            predecessor_ts,
+        });
         if self.recent_commits.len() > MAX_RECENT_COMMITS
             && let Some(oldest) = self.recent_commits.pop_front()
         {

@@ -1,30 +1,79 @@
-//! Finds a group that holds keys but cannot serve them, because it lacks a quorum.
+//! Finds a key that cannot be served, because a group on which it depends lacks a quorum.
+//!
+//! A key depends on the group that holds it, and during a handoff also on the group that is to
+//! receive it. For example, if g1 has frozen a shard for g2 and g2 is down, the shard's keys are
+//! unavailable although g1 has them all. Conversely, once g2 serves them, it does not matter that g1
+//! is down and cannot delete its copy.
+//!
+//! The invariant asks after every event, so keys are examined only while some group lacks a quorum.
 
-use super::Process;
 use super::metrics::ledger_id;
+use super::{Process, ReplicaState};
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
 use shardlab_raft::invariants::has_reachable_quorum;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
+use shardlab_storage::Key;
+
+fn serves(state: &ReplicaState, key: &Key) -> bool {
+    let store = &state.store;
+    let data = store.configuration().and_then(|config| store.served_shard(config.shard(key)));
+    data.is_some_and(|data| data.item(key).is_some())
+}
 
 pub(super) fn outage(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
 ) -> Option<&'static str> {
     let mut running_by_group: BTreeMap<GroupId, BTreeMap<_, _>> = BTreeMap::new();
+    let mut states: Vec<(GroupId, &ReplicaState)> = Vec::new();
     for node in cluster.nodes() {
         let Some(Process::Server(server)) = cluster.machine(node) else { continue };
         for (group, replica) in server.replicas() {
             let running = running_by_group.entry(group).or_default();
             if cluster.running_machine(node).is_some() {
                 running.insert(node, replica.node());
+                let state: &ReplicaState = replica.state();
+                states.push((group, state));
             }
         }
     }
-    let lacks_quorum = running_by_group.iter().any(|(group, running)| {
-        ledger.usage(ledger_id(*group)).keys > 0
-            && !has_reachable_quorum(running, |from, to| cluster.are_partitioned(from, to))
-    });
-    lacks_quorum.then_some("no replica of some group reaches a majority of its voters")
+    let mut healthy_groups: Vec<GroupId> = Vec::new();
+    let mut is_holder_down = false;
+    for (group, running) in &running_by_group {
+        if has_reachable_quorum(running, |from, to| cluster.are_partitioned(from, to)) {
+            healthy_groups.push(*group);
+        } else {
+            is_holder_down |= ledger.usage(ledger_id(*group)).keys > 0;
+        }
+    }
+    states.retain(|(group, _)| healthy_groups.contains(group));
+    let handoffs = || states.iter().flat_map(|(_, state)| state.store.outgoing_shards());
+    if !is_holder_down && handoffs().all(|handoff| healthy_groups.contains(&handoff.to)) {
+        return None;
+    }
+
+    // A replica that has yet to adopt its group's configuration may believe that it still serves.
+    let is_current = |group: GroupId, epoch: u32| {
+        states.iter().all(|(other, state)| *other != group || state.store.epoch() <= epoch)
+    };
+    let current_states: Vec<&ReplicaState> = states
+        .iter()
+        .filter(|(group, state)| is_current(*group, state.store.epoch()))
+        .map(|(_, state)| *state)
+        .collect();
+    let is_stranded = |key: &Key| {
+        if current_states.iter().any(|state| serves(state, key)) {
+            return false;
+        }
+        let with_key = handoffs().filter(|handoff| handoff.data.item(key).is_some());
+        match with_key.max_by_key(|handoff| handoff.epoch) {
+            Some(handoff) => !healthy_groups.contains(&handoff.to),
+            None => is_holder_down,
+        }
+    };
+    let has_stranded_key = ledger.live_versions().any(|(key, _)| is_stranded(key));
+    has_stranded_key.then_some("no replica of some group reaches a majority of its voters")
 }

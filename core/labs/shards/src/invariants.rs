@@ -8,6 +8,7 @@ mod atomicity;
 mod checkers;
 mod final_state;
 mod locks;
+mod misplaced_writes;
 mod snapshots;
 
 use self::checkers::DualOwnership;
@@ -190,7 +191,7 @@ impl Invariant<Process> for ShardInvariant {
             }
             Self::TxnAtomicity => monitor
                 .has_lost_keys
-                .then_some("keys were lost with a disk, and may have been half of a transaction"),
+                .then_some("keys were lost, and may have been half of a transaction"),
             Self::LocksReleased if metrics.locks.acquired == 0 => Some("no key was locked"),
             Self::LocksReleased if monitor.locks.has_abandoned_lock(input.now) => {
                 Some("the run ended before an abandoned lock could expire and be resolved")

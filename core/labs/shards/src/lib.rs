@@ -34,6 +34,7 @@ pub mod message;
 pub mod metrics;
 pub mod monitor;
 pub mod outage;
+mod preload;
 pub mod progress;
 mod read_attribution;
 pub mod region;

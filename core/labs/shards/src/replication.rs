@@ -4,10 +4,12 @@
 //! enough once a disk is lost. For example, if n3 is down during a write and the disks of n1 and n2
 //! are then wiped, the group still has a replica, but not the write. Copies are therefore counted
 //! on the disks. The disk of a crashed node still keeps a write from being lost, but it does not
-//! count as a running replica.
+//! count as a running replica. A member that has yet to log the preloaded keys counts with its
+//! initial copy of them (`preload.rs`).
 
 use super::configuration::CONTROLLER;
 use super::data::ShardData;
+use super::preload::initial_copy;
 use super::{Config, Process, ReplicaState, ShardsApp};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -18,31 +20,45 @@ use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_storage::{Item, Key, Value, Version};
 
-/// The number of live keys whose acknowledged version no group stores on enough running nodes.
+/// The number of keys whose acknowledged version no group stores on enough running nodes. A deleted
+/// key counts only while some replica still has an older value.
 pub(super) fn under_replicated(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
 ) -> Option<u64> {
-    let replicas = cluster.nodes().find_map(|node| match cluster.config(node)? {
-        Config::Server(config) => {
-            Some(config.sharding.layout.initial_config.groups.first()?.machines.len())
-        }
+    let initial_groups = cluster.nodes().find_map(|node| match cluster.config(node)? {
+        Config::Server(config) => Some(&config.sharding.layout.initial_config.groups),
         Config::Client(_) => None,
     })?;
-    let groups: Vec<_> =
-        disks_by_group(cluster).values().map(|disks| replay_group(disks)).collect();
-    let lacks_copies = |(key, version): &(&Key, Version)| {
-        groups
-            .iter()
-            .all(|states| states.iter().filter(|it| stores(it, key, *version)).count() < replicas)
+    let replicas = initial_groups.first()?.machines.len();
+    let mut groups: BTreeMap<GroupId, Vec<Rc<ReplicaState>>> = disks_by_group(cluster)
+        .iter()
+        .map(|(group, disks)| (*group, replay_group(disks)))
+        .collect();
+    for group in initial_groups.iter() {
+        let running =
+            group.machines.iter().filter(|node| cluster.running_machine(**node).is_some());
+        let copies = running.filter_map(|node| initial_copy(&cluster, *node, group.id));
+        groups.entry(group.id).or_default().extend(copies);
+    }
+    let has_value = |key: &Key| {
+        let shards = groups.values().flatten().flat_map(|state| shard_contents(state));
+        shards.filter_map(|data| data.item(key)).any(|item| item.value != Value::Tombstone)
     };
-    Some(ledger.live_versions().filter(lacks_copies).count() as u64)
+    let lacks_copies = |(key, version): &(&Key, Version)| {
+        let has_enough = groups.values().any(|states| {
+            states.iter().filter(|state| stores(state, key, *version)).count() >= replicas
+        });
+        let is_deleted = ledger.latest_ack(key).is_some_and(|ack| ack.is_tombstone);
+        !has_enough && (!is_deleted || has_value(key))
+    };
+    Some(ledger.acked_versions().filter(lacks_copies).count() as u64)
 }
 
 /// The persistent state of each running data replica, without its corrupt records.
 fn disks_by_group(cluster: ClusterView<'_, Process>) -> BTreeMap<GroupId, Vec<Durable<ShardsApp>>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let running = cluster.nodes().filter(|node| cluster.machine(*node).is_some());
+    let running = cluster.nodes().filter(|node| cluster.running_machine(*node).is_some());
     let replicas = running.filter_map(|node| cluster.durable(node)).flat_map(|disk| &disk.groups);
     for (group, storage) in replicas.filter(|(group, _)| **group != CONTROLLER) {
         groups.entry(*group).or_default().push(storage.disk.recover().durable);

@@ -6,12 +6,14 @@
 use super::atomicity::AtomicityChecker;
 use super::final_state::{FinalState, unexecuted_commands};
 use super::locks::LockChecker;
+use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{ConfigChange, ShardId};
 use crate::controller::ControllerCommand;
 use crate::message::ShardingEvent;
 use crate::metrics::ledger_id;
+use crate::preload::{initial_copy, record_holders};
 use crate::replication::{LostDelete, SurvivingLogs, lost_deletes, lost_keys, shard_contents};
 use crate::{Config, Process, ReplicaState, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -20,7 +22,7 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::Outcome;
+use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sharding::applied::AppliedIndexes;
@@ -48,6 +50,11 @@ pub struct ShardCheckers {
     pub(super) snapshot_checker: Option<SnapshotChecker>,
     pub(super) atomicity: AtomicityChecker,
     pub(super) locks: LockChecker,
+    misplaced_writes: MisplacedWrites,
+    /// The ledger was last told of some lost write among `misplaced_writes`.
+    has_reported_loss: bool,
+    /// The node to which the runtime attributes the preloaded keys, although it stores none of them.
+    preload_node: Option<NodeId>,
     /// The operator commands that controllers have received, by ID.
     commands: Rc<BTreeMap<u64, Rc<ControllerCommand>>>,
     /// Some disk has been wiped, has been corrupted or has lost acknowledged writes.
@@ -98,6 +105,18 @@ impl ShardCheckers {
     ) -> MonitorResult {
         if let Some(Config::Server(config)) = cluster.config(node) {
             self.locks.configure(config.lock_ttl, config.sharding.layout.round_trip);
+            if self.group_nodes.is_empty() {
+                let groups = config.sharding.layout.initial_config.groups.iter();
+                self.group_nodes = groups.map(|group| (group.id, group.machines.clone())).collect();
+            }
+            if self.preload_node.is_none() && !config.preloaded.is_empty() {
+                self.preload_node = Some(node);
+                record_holders(cluster, &config.sharding, &config.preloaded, &mut common.ledger);
+            }
+        }
+        // A fault must be judged by the real holders alone.
+        if let Some(holder) = self.preload_node.filter(|node| common.ledger.usage(*node).keys > 0) {
+            common.ledger.reset_from_disk(holder, core::iter::empty(), cluster.now());
         }
         match fault {
             Fault::Started | Fault::Paused | Fault::Resumed => {
@@ -130,7 +149,10 @@ impl ShardCheckers {
     fn drop_lost_keys(&mut self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         self.has_damaged_disk = true;
         let (logs, now) = (SurvivingLogs::read(cluster), cluster.now());
-        let states = logs.data_states();
+        let mut states = logs.data_states();
+        for group in self.group_nodes.keys() {
+            states.extend(cluster.nodes().filter_map(|node| initial_copy(cluster, node, *group)));
+        }
         for key in lost_keys(&states, &common.ledger) {
             for group in self.group_nodes.keys() {
                 common.ledger.drop_key(ledger_id(*group), &key, now);
@@ -174,6 +196,18 @@ impl ShardCheckers {
         }
     }
 
+    /// Tells the ledger which misplaced writes are lost. Returns whether its counts may have changed.
+    fn report_misplaced_writes(&mut self, common: &mut CommonMetrics) -> bool {
+        let lost_keys = self.misplaced_writes.lost_keys();
+        let has_loss = !lost_keys.is_empty();
+        let is_news = has_loss || self.has_reported_loss;
+        self.has_reported_loss = has_loss;
+        if is_news {
+            common.ledger.report_lost(lost_keys);
+        }
+        is_news
+    }
+
     /// Marks a group's keys as lost if none of its nodes still has the group's replica on disk.
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for (group, machines) in self.group_nodes.iter() {
@@ -181,6 +215,7 @@ impl ShardCheckers {
                 let unsynced = cluster.acked_unsynced_state(*node);
                 let disk = unsynced.as_ref().or(cluster.durable(*node));
                 disk.is_some_and(|disk| disk.groups.contains_key(group))
+                    || initial_copy(cluster, *node, *group).is_some()
             };
             if !machines.iter().any(has_replica) {
                 common.ledger.reset_from_disk(
@@ -195,6 +230,7 @@ impl ShardCheckers {
     fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
         let seq = meta.seq;
         self.atomicity.on_applied(result, seq);
+        self.misplaced_writes.on_applied(group, result);
         match result {
             // The controller issued a new configuration, which groups adopt later.
             ApplyResult::Configured(next) => {
@@ -311,8 +347,10 @@ impl Monitor<Process> for ShardCheckers {
                 {
                     self.check_pending_writes(&SurvivingLogs::read(cluster).data_states());
                 }
-                let metrics_changed = !self.atomicity.lost_writes.is_empty();
+                let metrics_changed =
+                    self.report_misplaced_writes(common) || !self.atomicity.lost_writes.is_empty();
                 self.record_lost_writes(meta.at, common);
+                self.has_lost_keys |= common.ledger.lost() > 0;
                 MonitorResult { violated: before != violations(self), metrics_changed }
             }
             Observation::Lab(ShardEvent::CommandReceived { id, command }) => {
@@ -334,6 +372,13 @@ impl Monitor<Process> for ShardCheckers {
                 self.new_leaders.remove(&meta.node);
                 self.drop_lost_keys(cluster, common);
                 MonitorResult { violated: false, metrics_changed: true }
+            }
+            Observation::Client(ClientEvent::Completed {
+                outcome: Outcome::Written(item), ..
+            }) => {
+                self.misplaced_writes.on_acknowledged(item);
+                let metrics_changed = self.report_misplaced_writes(common);
+                MonitorResult { violated: false, metrics_changed }
             }
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
             Observation::Lab(_) | Observation::Client(_) | Observation::WriteCompleted => {

@@ -1,0 +1,115 @@
+//! Finds acknowledged writes that are lost because they were executed in the wrong place.
+//!
+//! The ledger knows which group holds which version of a key, and assumes that a group keeps what it
+//! has written. That is not so if the group had no right to the shard. For example, under the
+//! planted bug `serve-early`, the target of a migration accepts a write and then replaces the shard
+//! with the source's copy. Versions do not reveal this, because the two groups count independently.
+//!
+//! The checker therefore remembers each write to a shard that its group does not own or still awaits.
+//! The write is *discarded* when the shard is replaced or deleted without it. A write to a region
+//! that does not cover its key is discarded at once, since no lookup will find it there. A write is
+//! lost once it is both discarded and acknowledged, in either order.
+
+use crate::app::{ApplyResult, KvOutput};
+use crate::configuration::{Configuration, ShardId};
+use crate::data::ShardData;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::client::Outcome;
+use shardlab_storage::{Item, Key};
+
+/// One group's copy of one shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct ShardCopy {
+    group: GroupId,
+    shard: ShardId,
+}
+
+#[derive(Clone, Debug)]
+struct MisplacedWrite {
+    item: Rc<Item>,
+    copy: ShardCopy,
+    is_acknowledged: bool,
+    is_discarded: bool,
+}
+
+/// Follows each key whose latest write was misplaced.
+#[derive(Clone, Debug, Default)]
+pub(super) struct MisplacedWrites {
+    /// The configuration that each group has adopted.
+    configurations: BTreeMap<GroupId, Rc<Configuration>>,
+    awaited: BTreeSet<ShardCopy>,
+    writes: Vec<MisplacedWrite>,
+}
+
+impl MisplacedWrites {
+    pub(super) fn on_applied(&mut self, group: GroupId, result: &ApplyResult) {
+        match result {
+            ApplyResult::Bootstrapped(bootstrap) => {
+                self.configurations.insert(group, bootstrap.initial_config.clone());
+            }
+            ApplyResult::Adopted(transition) => {
+                self.configurations.insert(group, transition.configuration.clone());
+                self.awaited.retain(|copy| copy.group != group);
+                for (shard, _) in &transition.awaited {
+                    self.awaited.insert(ShardCopy { group, shard: *shard });
+                }
+            }
+            ApplyResult::Service(KvOutput::Executed {
+                shard,
+                is_duplicate: false,
+                outcome: Outcome::Written(item),
+            }) => self.on_write(ShardCopy { group, shard: *shard }, item),
+            ApplyResult::Service(KvOutput::TxnStep(step)) => {
+                if let Some((item, _)) = step.written() {
+                    self.writes.retain(|write| write.item.key != item.key);
+                }
+            }
+            ApplyResult::Installed(installed) => {
+                let copy = ShardCopy { group, shard: installed.chunk.shard };
+                self.awaited.remove(&copy);
+                if !installed.starts_serving {
+                    self.discard_all_but(copy, &installed.data);
+                }
+            }
+            ApplyResult::Released { outgoing, was_serving: true } => {
+                self.discard_all_but(ShardCopy { group, shard: outgoing.shard }, &outgoing.data);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_write(&mut self, copy: ShardCopy, item: &Rc<Item>) {
+        self.writes.retain(|write| write.item.key != item.key);
+        let Some(config) = self.configurations.get(&copy.group) else { return };
+        let is_discarded = config.shard(&item.key) != copy.shard;
+        let is_owner = config.owner(copy.shard) == Some(copy.group);
+        if is_discarded || !is_owner || self.awaited.contains(&copy) {
+            let item = item.clone();
+            self.writes.push(MisplacedWrite { item, copy, is_acknowledged: false, is_discarded });
+        }
+    }
+
+    /// Records that of the writes to `copy`, only those in `survivors` remain.
+    fn discard_all_but(&mut self, copy: ShardCopy, survivors: &ShardData) {
+        self.writes.retain(|write| {
+            write.copy != copy || survivors.item(&write.item.key) != Some(&*write.item)
+        });
+        for write in &mut self.writes {
+            write.is_discarded |= write.copy == copy;
+        }
+    }
+
+    pub(super) fn on_acknowledged(&mut self, item: &Item) {
+        for write in &mut self.writes {
+            write.is_acknowledged |= *write.item == *item;
+        }
+    }
+
+    pub(super) fn lost_keys(&self) -> BTreeSet<Key> {
+        let lost = self.writes.iter().filter(|write| write.is_acknowledged && write.is_discarded);
+        lost.map(|write| write.item.key.clone()).collect()
+    }
+}
