@@ -349,6 +349,13 @@ impl Network {
         self.profile_under_first_rules(u32::MAX, from, to)
     }
 
+    /// Whether some link may lose every message. A later rule can have repaired it.
+    #[must_use]
+    pub fn may_have_dead_links(&self) -> bool {
+        let overrides = self.rules.iter().filter_map(|rule| rule.change.loss_ppm);
+        overrides.chain([self.base.loss_ppm]).any(|loss_ppm| loss_ppm >= 1_000_000)
+    }
+
     /// The link's profile under only the first `rule_count` rules.
     #[must_use]
     pub fn profile_under_first_rules(

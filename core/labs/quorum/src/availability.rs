@@ -32,7 +32,7 @@ pub(super) fn outage(
     let config = nodes.values().copied().next()?.config();
     let layout = &config.layout;
     let is_ready = |id: NodeId| nodes.get(&id).is_some_and(|node| !node.is_rebuilding());
-    if layout.nodes().all(is_ready) && !cluster.has_partitions() {
+    if layout.nodes().all(is_ready) && cluster.is_fully_connected() {
         return None;
     }
     let running = RunningNodes { cluster, config, nodes };
@@ -47,7 +47,7 @@ impl RunningNodes<'_> {
     fn can_serve(&self, preference: &PreferenceList) -> bool {
         let spec = &self.config.spec;
         let reachable = |coordinator: NodeId, id: NodeId| {
-            let is_connected = id == coordinator || !self.cluster.are_partitioned(coordinator, id);
+            let is_connected = id == coordinator || !self.cluster.are_disconnected(coordinator, id);
             self.nodes.get(&id).copied().filter(|_| is_connected)
         };
         self.nodes.keys().any(|coordinator| {

@@ -324,10 +324,10 @@ impl MetricHooks for Spec {
             Process::Replica(replica) => Some((node, replica.raft())),
             Process::Client(_) => None,
         });
-        let are_partitioned = |from, to| cluster.are_partitioned(from, to);
+        let are_disconnected = |from, to| cluster.are_disconnected(from, to);
         let has_quorum =
-            raft::invariants::has_reachable_quorum(&running.collect(), are_partitioned);
-        (!has_quorum).then_some("no replica reaches a majority of the voters")
+            raft::invariants::has_reachable_quorum(&running.collect(), are_disconnected);
+        (!has_quorum).then_some("no replica reaches a majority of the voters that could elect it")
     }
 }
 

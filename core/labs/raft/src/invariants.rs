@@ -15,6 +15,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::disk::Corruption;
 use shardlab_raft::invariants as check;
@@ -54,6 +55,9 @@ impl RaftMonitor {
             ReplicaEvent::Raft(event) => {
                 let previous_commit_index = self.checker.highest_commit_index();
                 self.checker.observe(at, seq, node, event);
+                if let raft::RaftEvent::Compacted { last_included, .. } = event {
+                    self.on_compacted(meta, last_included.index, cluster);
+                }
                 let raft::RaftEvent::Committed { upto, quorum_members } = event else {
                     return false;
                 };
@@ -75,6 +79,22 @@ impl RaftMonitor {
                 false
             }
             ReplicaEvent::StaleReadRejected { .. } | ReplicaEvent::CommandRejected(_) => false,
+        }
+    }
+
+    /// Reports the state of which a snapshot was just taken, so that the state restored from it can
+    /// be compared even if the snapshot ends in an entry that is no command.
+    fn on_compacted(
+        &mut self,
+        meta: EventMeta,
+        index: raft::Index,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        if let Some(Process::Replica(replica)) = cluster.machine(meta.node)
+            && replica.applied() == index
+        {
+            let digest = replica.store().content_checksum();
+            self.checker.on_applied(meta.at, meta.seq, meta.node, index, digest);
         }
     }
 
@@ -123,13 +143,20 @@ impl RaftMonitor {
         // `Some` only if the disk has acknowledged writes that it has not synced.
         let acknowledged = cluster.acked_unsynced_state(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
+        let written_index = self.checker.committed_prefix_end(disk);
+        // A running replica serves from memory what its disk has corrupted or not yet received.
+        let unavailable_before = common.ledger.unavailable();
+        if let Some(Process::Replica(replica)) = cluster.machine(node) {
+            let memory_index = written_index.max(replica.raft().commit_index());
+            common.ledger.record_memory_index(node, memory_index.0, cluster.now());
+        }
         // An intact disk has the default `Corruption`. On any other, count what recovery keeps.
         let durable_index = match disk.corruption == Corruption::default() {
-            true => self.checker.committed_prefix_end(disk),
+            true => written_index,
             false => self.checker.committed_prefix_end(&disk.recover().durable),
         };
         if common.ledger.durable_index(node) == Some(durable_index.0) {
-            return false;
+            return common.ledger.unavailable() != unavailable_before;
         }
         common.ledger.record_durable_index(node, durable_index.0, cluster.now());
         true
@@ -289,7 +316,16 @@ impl Invariant<Process> for RaftKvInvariant {
         let commits: u64 = coverage().map(|coverage| coverage.commits).sum();
         let election = if leaders == 1 { "election" } else { "elections" };
         let entry = if commits == 1 { "entry" } else { "entries" };
-        format!("{leaders} {election}, {commits} {entry} committed, no invariant violated")
+        let summary =
+            format!("{leaders} {election}, {commits} {entry} committed, no invariant violated");
+        let exempt: u64 = inputs.iter().map(|input| input.monitor.checker.exempt_commits()).sum();
+        let covers_durability =
+            matches!(self, Self::Agreement | Self::Single(check::RaftInvariant::Durability));
+        if exempt == 0 || !covers_durability {
+            return summary;
+        }
+        let unchecked = pluralize(exempt, "commit");
+        format!("{summary}; {unchecked} on faulty disks not checked for durability")
     }
 
     /// Trace sequence numbers of the first violation and of any event that it conflicts with.

@@ -97,9 +97,9 @@ pub const INVARIANTS: &[KeywordDoc] = &[
     ("leader-completeness", "a leader has all entries committed in earlier terms"),
     ("state-machine-safety", "no two nodes commit different entries at the same index"),
     ("committed-entries-retained", "a node never truncates an entry that it knows is committed"),
-    ("monotonic-term-and-commit", "a node's term and commit index never decrease"),
+    ("monotonic-term-and-commit", "a running node's term and commit index never decrease"),
     ("majority-durable", "committed entries are durable on a quorum"),
-    ("same-digest", "replicas that have applied the same entries hold the same state"),
+    ("same-digest", "replicas that have applied the log up to the same index hold the same state"),
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect linearizable";

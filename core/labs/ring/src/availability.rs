@@ -3,13 +3,18 @@
 //! Holding a key is not enough. For example, n1 and n2 own a key; n1 crashes, and n2 crashes later.
 //! When n1 returns, it must wait for n2, which may have acknowledged writes alone.
 //!
+//! An owner also depends on the other owners. It waits for each of them until the controller takes
+//! that one out of service. One crashed owner therefore blocks a key while the controller is down,
+//! and so does a broken link between two owners that the controller still hears from.
+//!
 //! Nodes learn of a new map at different times, so a key counts as served if it has a serving owner
 //! in the newest map, or if some node still serves it under the map that this node has.
 
 use super::Process;
 use super::map::ClusterMap;
 use super::storage::Storage;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ReplicaLedger;
@@ -20,24 +25,70 @@ pub(super) fn outage(
     ledger: &ReplicaLedger,
 ) -> Option<&'static str> {
     let newest = &newest_map(cluster)?.ownership;
-    let ready = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
-        Process::Storage(storage) if !storage.awaits_map(node) => Some((node, &**storage)),
-        _ => None,
-    });
-    let ready: BTreeMap<NodeId, &Storage> = ready.collect();
-    let serving_count = newest.serving_members().filter(|node| ready.contains_key(node)).count();
-    let impaired_count = newest.members().len() - serving_count;
+    let network = Reachability::new(cluster);
+    let members: Vec<NodeId> = newest.serving_members().collect();
+    // A key has several owners, so a few impaired members cannot make it unavailable.
+    let unimpaired = members.iter().filter(|node| network.can_coordinate(**node, &members));
+    let impaired_count = newest.members().len() - unimpaired.count();
     if impaired_count < newest.owners_per_key() && !newest.may_have_stranded_keys() {
         return None;
     }
     let is_served = |key: &Key| {
         let owners = newest.serving_owners(key);
-        let has_owner = owners.as_slice().iter().any(|node| ready.contains_key(node));
+        let owners = owners.as_slice();
+        let has_owner = owners.iter().any(|node| network.can_coordinate(*node, owners));
         has_owner && !newest.is_stranded(key)
-            || ready.iter().any(|(node, storage)| storage.serves(key, *node))
+            || network.ready.iter().any(|(node, storage)| {
+                storage.serves(key, *node) && {
+                    let owners = storage.cluster_map().ownership.serving_owners(key);
+                    network.can_coordinate(*node, owners.as_slice())
+                }
+            })
     };
     let is_outage = ledger.live_versions().any(|(key, _)| !is_served(key));
-    is_outage.then_some("some key has no owner in service")
+    is_outage.then_some("some key has no owner in service that can reach the other owners")
+}
+
+/// The storage nodes that accept requests, and the links between them.
+struct Reachability<'w> {
+    cluster: ClusterView<'w, Process>,
+    ready: BTreeMap<NodeId, &'w Storage>,
+    /// The ready nodes that exchange heartbeats with a running controller.
+    supervised: BTreeSet<NodeId>,
+    /// The controller is running and every link works, so no ready node can be held up for long.
+    is_healthy: bool,
+}
+
+impl<'w> Reachability<'w> {
+    fn new(cluster: ClusterView<'w, Process>) -> Self {
+        let ready = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
+            Process::Storage(storage) if !storage.awaits_map(node) => Some((node, &**storage)),
+            _ => None,
+        });
+        let ready: BTreeMap<NodeId, &Storage> = ready.collect();
+        let controller = cluster
+            .nodes()
+            .find(|node| matches!(cluster.running_machine(*node), Some(Process::Controller(_))));
+        let is_supervised = |node: &NodeId| {
+            controller.is_some_and(|controller| !cluster.are_disconnected(controller, *node))
+        };
+        let supervised = ready.keys().copied().filter(is_supervised).collect();
+        let is_healthy = controller.is_some() && cluster.is_fully_connected();
+        Self { cluster, ready, supervised, is_healthy }
+    }
+
+    /// Whether `node` can complete a write, for which each of the other `owners` must either answer
+    /// or be taken out of service.
+    fn can_coordinate(&self, node: NodeId, owners: &[NodeId]) -> bool {
+        let is_no_obstacle = |peer: &NodeId| {
+            let will_be_suspected =
+                self.supervised.contains(&node) && !self.supervised.contains(peer);
+            *peer == node
+                || will_be_suspected
+                || self.ready.contains_key(peer) && !self.cluster.are_disconnected(node, *peer)
+        };
+        self.ready.contains_key(&node) && (self.is_healthy || owners.iter().all(is_no_obstacle))
+    }
 }
 
 fn newest_map(cluster: ClusterView<'_, Process>) -> Option<&ClusterMap> {

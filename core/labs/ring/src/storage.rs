@@ -220,6 +220,11 @@ impl Storage {
         self.requested_tasks.has_own_changes()
     }
 
+    /// Whether the node has `item` or a newer version in memory.
+    pub(crate) fn holds(&self, item: &Item) -> bool {
+        self.items.get(&item.key).is_some_and(|stored| stored.version >= item.version)
+    }
+
     /// Whether the node's own map makes it a serving owner of `key`.
     pub(crate) fn serves(&self, key: &Key, me: NodeId) -> bool {
         let map = &self.cluster_map.ownership;

@@ -43,7 +43,7 @@ pub(super) fn outage(
     let mut healthy_groups: Vec<GroupId> = Vec::new();
     let mut is_holder_down = false;
     for (group, running) in &running_by_group {
-        if has_reachable_quorum(running, |from, to| cluster.are_partitioned(from, to)) {
+        if has_reachable_quorum(running, |from, to| cluster.are_disconnected(from, to)) {
             healthy_groups.push(*group);
         } else {
             is_holder_down |= ledger.usage(ledger_id(*group)).keys > 0;

@@ -5,26 +5,36 @@
 //! have lost their disks and with them their votes. For example, if two of three nodes restart with
 //! empty disks, all three are running, but the group never commits again.
 //!
+//! The possible leader also needs the votes of that quorum, which go only to an up-to-date log. A
+//! group is stuck if the only node that reaches a quorum has missed entries that the others hold.
+//!
 //! The check does not ask whether a leader exists now, so an election is not an outage.
 
 use crate::quorum::{VoteResult, joint_tally};
-use crate::{Node, Payload};
+use crate::{Node, Payload, Role};
 use alloc::collections::BTreeMap;
 use shardlab_base::NodeId;
 
-/// Whether one of the `running` replicas of a group reaches a quorum of its own membership.
+/// Whether one of the `running` replicas of a group could be elected by its own membership.
 pub fn has_reachable_quorum<P: Payload>(
     running: &BTreeMap<NodeId, &Node<P>>,
-    are_partitioned: impl Fn(NodeId, NodeId) -> bool,
+    are_disconnected: impl Fn(NodeId, NodeId) -> bool,
 ) -> bool {
     let mut candidates = running.iter().filter(|(_, replica)| replica.is_promotable());
     candidates.any(|(candidate, replica)| {
         let members = replica.members();
+        let reaches = |node: NodeId| node == *candidate || !are_disconnected(*candidate, node);
+        // A candidate that still hears from a leader is about to receive that leader's log.
+        let last_entry = running
+            .iter()
+            .filter(|(node, peer)| peer.role() == Role::Leader && reaches(**node))
+            .map(|(_, leader)| leader.log().last())
+            .fold(replica.log().last(), Ord::max);
         let can_vote = |voter: NodeId| {
-            let is_listed_replica = running
-                .get(&voter)
-                .is_some_and(|peer| peer.replica_id() == members.replica_of(voter));
-            Some(is_listed_replica && (voter == *candidate || !are_partitioned(*candidate, voter)))
+            let would_vote = running.get(&voter).is_some_and(|peer| {
+                peer.replica_id() == members.replica_of(voter) && peer.log().last() <= last_entry
+            });
+            Some(would_vote && reaches(voter))
         };
         joint_tally(&members.voters, &members.outgoing, can_vote) == VoteResult::Won
     })

@@ -15,6 +15,7 @@ mod definitions;
 mod entries;
 mod state;
 mod terms;
+mod variants;
 
 use crate::{
     Durable, Entry, EntryId, Index, Membership, Payload, RaftEvent, ReplicaId, Role, Term, quorum,
@@ -29,6 +30,7 @@ use entries::{EntryHistory, MAX_INDEXES, ObservedEntry};
 use shardlab_base::{NodeId, Time};
 use state::DigestHistory;
 use terms::TermRuns;
+use variants::Variants;
 
 #[derive(Clone, Debug, Default)]
 struct ObservedNode {
@@ -37,6 +39,9 @@ struct ObservedNode {
     is_leader: bool,
     term: Term,
     log: TermRuns,
+    variants: Variants,
+    /// The end of the last installed snapshot, which does not show the payloads that it covers.
+    installed_upto: Index,
     commit: ObservedCommit,
     /// Recent votes. Kept across disk loss, because no replica id may ever vote twice in a term.
     votes: Vec<ObservedVote>,
@@ -87,10 +92,12 @@ pub struct RaftChecker {
     entries: EntryHistory,
     /// The longest prefix committed by any node.
     committed: TermRuns,
+    committed_variants: Variants,
     /// One per term in which entries were committed, in order.
     first_commits: Vec<FirstCommit>,
     /// Counts of what the run exercised, to show that the invariants did not hold vacuously.
     coverage: RaftCoverage,
+    exempt_commits: u64,
     violations: Rc<Vec<Violation>>,
     violation_count: u32,
     state_digests: DigestHistory,
@@ -123,6 +130,12 @@ impl RaftChecker {
     #[must_use]
     pub fn coverage(&self) -> RaftCoverage {
         self.coverage
+    }
+
+    /// The number of commits that passed the durability check only because of exempt disks.
+    #[must_use]
+    pub fn exempt_commits(&self) -> u64 {
+        self.exempt_commits
     }
 
     /// The highest index committed by any node.
@@ -208,6 +221,7 @@ impl RaftChecker {
         let relies_on_exemption =
             tally == quorum::VoteResult::Won && strict_tally != quorum::VoteResult::Won;
         self.coverage.durability_checks += u64::from(!relies_on_exemption);
+        self.exempt_commits += u64::from(relies_on_exemption);
         if tally != quorum::VoteResult::Won {
             let copies = members.voters.iter().filter(|voter| has_entry(**voter)).count();
             let message = format!(
@@ -315,6 +329,7 @@ impl RaftChecker {
             let observed = &mut self.nodes[node.index()];
             observed.term = term;
             observed.log = log;
+            observed.variants.truncate(last.index);
             self.coverage.restarts_with_log += u32::from(last.index > Index(0));
         }
         let observed = &mut self.nodes[node.index()];
@@ -442,6 +457,7 @@ impl RaftChecker {
             self.report(RaftInvariant::LogMatching, origin, None, message);
             self.nodes[node.index()].log = TermRuns::unknown(after);
         }
+        self.nodes[node.index()].variants.truncate(after);
         let log = &mut self.nodes[node.index()].log;
         log.truncate(after);
         // `None` if that part of the log is no longer tracked; the predecessor check is then
@@ -457,6 +473,9 @@ impl RaftChecker {
                     if recorded.digest != digest
                         || prev_term.is_some_and(|term| term != recorded.prev_term) =>
                 {
+                    if recorded.digest != digest {
+                        self.nodes[node.index()].variants.insert(entry_id.index, digest);
+                    }
                     let difference =
                         if recorded.digest == digest { "predecessor" } else { "payload" };
                     let message = format!(
@@ -536,6 +555,7 @@ impl RaftChecker {
             self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
         }
         self.nodes[node.index()].log = self.reconstruct_log(entry_id);
+        self.nodes[node.index()].installed_upto = entry_id.index;
     }
 
     // --- Commits ---------------------------------------------------------------------------------
@@ -562,7 +582,12 @@ impl RaftChecker {
                 format!("{node} commits index {}, but its log ends at {}", upto.0, last.0);
             self.report(RaftInvariant::StateMachineSafety, origin, None, message);
         }
-        let log = &self.nodes[node.index()].log;
+        let ObservedNode { log, variants, installed_upto, .. } = &self.nodes[node.index()];
+        let payload_conflict = variants.first_conflict(
+            &self.committed_variants,
+            previous.max(*installed_upto),
+            upto.min(self.committed.last()),
+        );
         if let Some(index) = log.first_conflict(&self.committed, previous, upto) {
             let (own_term, committed_term) = (log.term_at(index), self.committed.term_at(index));
             let message = format!(
@@ -574,17 +599,25 @@ impl RaftChecker {
             );
             let conflicting_seq = self.commit_event_seq(index);
             self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
+        } else if let Some(index) = payload_conflict {
+            let message = format!(
+                "{node} commits entry {} with a different payload than is already committed",
+                index.0
+            );
+            let conflicting_seq = self.commit_event_seq(index);
+            self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
         }
         self.extend_committed(origin, term, upto);
     }
 
     fn extend_committed(&mut self, origin: EventOrigin, term: Term, upto: Index) {
         let previous_commit = self.committed.last();
-        let log = &self.nodes[origin.node.index()].log;
+        let ObservedNode { log, variants, .. } = &self.nodes[origin.node.index()];
         let upto = upto.min(log.last());
         if upto <= previous_commit {
             return;
         }
+        self.committed_variants.extend_from(variants, previous_commit, upto);
         self.coverage.commits = self.coverage.commits.saturating_add(upto.0 - previous_commit.0);
         // Bound the loop in case a faulty node reports a huge index.
         for index in previous_commit.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1..=upto.0 {

@@ -290,7 +290,7 @@ impl ClientMetrics {
             .then_some(overwritten_at)
     }
 
-    /// Applies `stale_since` to every key that a scan covers, except those written during the scan.
+    /// Applies `stale_since` to every key that a scan covers, as if each were read on its own.
     fn scan_stale_since(
         &mut self,
         pending: &PendingOp,
@@ -298,15 +298,18 @@ impl ClientMetrics {
         common: &mut CommonMetrics,
     ) -> Option<Time> {
         let OpKind::Scan(limit) = pending.kind else { return None };
-        let mut keys = common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key));
-        keys.retain(|key| !self.write_history.is_written_since(key, pending.started_at));
-        let is_known = |key| common.ledger.latest_ack(key).is_some();
-        self.staleness_checked_reads +=
-            u64::from(!pending.is_historical && keys.iter().any(is_known));
-        let missed_write_at = |key| {
-            self.stale_since(key, rows.get(key), common.ledger.latest_ack(key), pending.started_at)
-        };
-        keys.iter().filter_map(missed_write_at).min()
+        let (mut is_checked, mut missed_at) = (false, Vec::new());
+        for key in common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key)) {
+            let latest_ack = common.ledger.latest_ack(&key).and_then(|current| {
+                self.write_history.latest_ack_before(&key, pending.started_at, current)
+            });
+            let found = rows.get(&key);
+            let is_excused = found.is_none() && self.pending_deletes.may_be_absent(&key);
+            is_checked |= latest_ack.is_some() && !is_excused;
+            missed_at.extend(self.stale_since(&key, found, latest_ack, pending.started_at));
+        }
+        self.staleness_checked_reads += u64::from(is_checked && !pending.is_historical);
+        missed_at.into_iter().min()
     }
 
     /// Records an acknowledged write, against which later reads are checked.

@@ -132,6 +132,19 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         network.is_partitioned(a, b) || network.is_partitioned(b, a)
     }
 
+    /// Whether two nodes cannot exchange messages, because of a partition or a link that loses all.
+    #[must_use]
+    pub fn are_disconnected(&self, a: NodeId, b: NodeId) -> bool {
+        let loses_all = |from, to| self.world.network().profile(from, to).loss_ppm >= 1_000_000;
+        self.are_partitioned(a, b) || loses_all(a, b) || loses_all(b, a)
+    }
+
+    /// A cheap test that rules out `are_disconnected` for all pairs of nodes.
+    #[must_use]
+    pub fn is_fully_connected(&self) -> bool {
+        !self.has_partitions() && !self.world.network().may_have_dead_links()
+    }
+
     #[must_use]
     pub fn has_partitions(&self) -> bool {
         !self.world.network().partitions().is_empty()

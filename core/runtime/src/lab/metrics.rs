@@ -240,7 +240,12 @@ impl ClusterMetrics {
 
     fn record_fault(&mut self, node: NodeId, fault: Fault, now: Time) {
         match fault {
-            Fault::Started | Fault::Resumed => self.common.ledger.set_running(node, true, now),
+            Fault::Started => {
+                self.common.ledger.clear_memory(node);
+                self.common.ledger.set_running(node, true, now);
+            }
+            Fault::Resumed => self.common.ledger.set_running(node, true, now),
+            Fault::Corrupted => self.common.ledger.keep_in_memory(node),
             Fault::Crashed | Fault::Halted | Fault::Paused => {
                 self.common.ledger.set_running(node, false, now);
             }

@@ -10,6 +10,7 @@
 
 mod durable_logs;
 mod entry;
+mod memory;
 mod read;
 mod unavailability;
 
@@ -18,6 +19,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use durable_logs::DurableLogs;
 use entry::{KeyReplica, KeyStatus, LedgerEntry};
+use memory::MemoryCopies;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 use smallvec::SmallVec;
@@ -87,6 +89,7 @@ pub struct ReplicaLedger {
     /// The sum of `transfers`: all data moved between nodes.
     total_transferred: TransferStats,
     hints: HintedVersions,
+    memory_copies: MemoryCopies,
     unavailability: UnavailabilityTracker,
     peak_unavailable: u64,
 }
@@ -95,6 +98,7 @@ impl ReplicaLedger {
     fn key_status(
         node_usage: &BTreeMap<NodeId, NodeUsage>,
         hints: &HintedVersions,
+        memory_copies: &MemoryCopies,
         entry: &LedgerEntry,
     ) -> KeyStatus {
         let is_live = entry.is_live();
@@ -111,6 +115,12 @@ impl ReplicaLedger {
                 }
             }
         }
+        let serves_from_memory = |node: &NodeId| {
+            let version = memory_copies[node].get(&entry.key.position());
+            version.is_some_and(|version| *version >= entry.highest_acked_version)
+                && node_usage.get(node).is_some_and(|usage| usage.running)
+        };
+        status.unavailable = status.unavailable && !memory_copies.keys().any(serves_from_memory);
         if status.lost
             && let Some(hints) = hints.get(&entry.key.position())
         {
@@ -169,9 +179,9 @@ impl ReplicaLedger {
             self.recount_from_logs(now);
             return;
         }
-        let before = Self::key_status(&self.node_usage, &self.hints, entry);
+        let before = Self::key_status(&self.node_usage, &self.hints, &self.memory_copies, entry);
         change(entry, &mut self.node_usage, &mut self.hints);
-        let after = Self::key_status(&self.node_usage, &self.hints, entry);
+        let after = Self::key_status(&self.node_usage, &self.hints, &self.memory_copies, entry);
         adjust(&mut self.live_keys, before.is_live, after.is_live);
         adjust(&mut self.lost, before.lost, after.lost);
         adjust(&mut self.unavailable, before.unavailable, after.unavailable);
@@ -190,7 +200,8 @@ impl ReplicaLedger {
         }
         let (mut keys, mut lost, mut unavailable) = (0, 0, BTreeSet::new());
         for entry in self.entries.iter() {
-            let status = Self::key_status(&self.node_usage, &self.hints, entry);
+            let status =
+                Self::key_status(&self.node_usage, &self.hints, &self.memory_copies, entry);
             keys += u64::from(status.is_live);
             lost += u64::from(status.lost);
             if status.unavailable {
@@ -226,7 +237,9 @@ impl ReplicaLedger {
             .last_index
             .iter()
             .filter(|(node, _)| running(node) && !logs.wiped.contains(node))
-            .map(|(_, last_index)| *last_index);
+            .map(|(node, last_index)| {
+                logs.memory_index.get(node).map_or(*last_index, |index| *index.max(last_index))
+            });
         let max_running_index = max_running_index.max();
         // `keys_after` counts the keys whose acknowledged version lies beyond a log index.
         self.lost = match logs.are_all_wiped() {
@@ -275,6 +288,11 @@ impl ReplicaLedger {
     /// older values on other replicas.
     pub fn record_versioned_replica(&mut self, node: NodeId, item: &Item, now: Time) {
         self.record_replica(node, item, now);
+        self.require_tombstone(item, now);
+    }
+
+    /// If `item` is a delete, records that only its tombstone shields the key from older values.
+    pub fn require_tombstone(&mut self, item: &Item, now: Time) {
         if item.value == Value::Tombstone {
             self.update_entry(&item.key, now, |entry, _| {
                 entry.required_tombstone = entry.required_tombstone.max(item.version);
@@ -402,6 +420,13 @@ impl ReplicaLedger {
                 usage.bytes = usage.bytes.saturating_sub(replica.bytes.into());
             }
         });
+        let in_memory = self.memory_copies.get_mut(&node);
+        if in_memory
+            .is_some_and(|versions| Rc::make_mut(versions).remove(&key.position()).is_some())
+            && self.is_only_in_memory(key)
+        {
+            self.recount(now);
+        }
     }
 
     /// Records a hint held for another node. `hint_id` is local to `node`.
@@ -409,6 +434,7 @@ impl ReplicaLedger {
         self.update_entry_and_hints(&item.key, now, |entry, _, hints| {
             hints.entry(entry.key.position()).or_default().push((node, hint_id, item.version));
         });
+        self.require_tombstone(item, now);
     }
 
     pub fn release_hint(&mut self, node: NodeId, hint_id: u64, key: &Key, now: Time) {
@@ -426,7 +452,7 @@ impl ReplicaLedger {
         let usage = self.node_usage.entry(node).or_default();
         if usage.running != running {
             usage.running = running;
-            if usage.keys > 0 || self.logs.is_some() {
+            if usage.keys > 0 || self.logs.is_some() || self.memory_copies.contains_key(&node) {
                 self.recount(now);
             }
         }

@@ -79,20 +79,24 @@ impl WriteHistory {
         }
         let Some(history) = self.0.get_mut(&item.key) else { return };
         let index = history.writes.partition_point(|write| write.version < item.version);
+        let is_tombstone = item.value == Value::Tombstone;
+        let value_digest = Some(StableHasher::of(&item.value));
         let next = history.writes.get(index);
         if next.is_some_and(|write| write.version == item.version) {
+            // A batch that writes a key twice gives both writes one version, and the last one wins.
+            let write = &mut Rc::make_mut(&mut history.writes)[index];
+            (write.is_tombstone, write.value_digest) = (is_tombstone, value_digest);
             return;
         }
         // If a newer version was acknowledged first, older ones have been stale since then.
         let older_versions_stale_since = next.map_or(now, |write| write.older_versions_stale_since);
-        let is_tombstone = item.value == Value::Tombstone;
         let write = AckedWrite {
             version: item.version,
             older_versions_stale_since,
             started_at,
             acked_at: now,
             is_tombstone,
-            value_digest: Some(StableHasher::of(&item.value)),
+            value_digest,
         };
         let writes = Rc::make_mut(&mut history.writes);
         writes.insert(index, write);
@@ -144,12 +148,17 @@ impl WriteHistory {
         later_writes.map(|write| write.acked_at).min()
     }
 
-    /// Whether a write to `key` was acknowledged at or after `at`.
+    /// The newest write of `key` that was acknowledged before `at`. `current` is the newest one now.
     #[must_use]
-    pub fn is_written_since(&self, key: &Key, at: Time) -> bool {
-        self.0
-            .get(key)
-            .is_some_and(|history| history.writes.iter().any(|write| write.acked_at >= at))
+    pub fn latest_ack_before(&self, key: &Key, at: Time, current: LatestAck) -> Option<LatestAck> {
+        let writes = self.0.get(key).map_or(&[][..], |history| history.writes.as_slice());
+        if writes.iter().all(|write| write.acked_at < at) {
+            return Some(current);
+        }
+        let mut earlier = writes.iter().filter(|write| write.acked_at < at);
+        let last_write_start = earlier.clone().map(|write| write.started_at).max()?;
+        let AckedWrite { version, is_tombstone, .. } = *earlier.next_back()?;
+        Some(LatestAck { version, is_tombstone, last_write_start })
     }
 
     /// Whether a read may find `key` absent: some acknowledged delete is followed by no write

@@ -13,6 +13,8 @@ use shardlab_storage::{CowMap, Version};
 pub(super) struct DurableLogs {
     /// Last durable log index per node.
     pub(super) last_index: BTreeMap<NodeId, u64>,
+    /// Last committed index in each node's memory, which a corrupt or lagging disk may not reach.
+    pub(super) memory_index: BTreeMap<NodeId, u64>,
     /// Nodes whose disk was erased and has received no entry since. They hold no key, not even a
     /// preloaded one.
     pub(super) wiped: BTreeSet<NodeId>,

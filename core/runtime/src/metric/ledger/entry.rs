@@ -48,7 +48,7 @@ impl LedgerEntry {
     /// Whether the key's acknowledged delete is all that keeps a stored value from coming back.
     pub(super) fn depends_on_tombstone(&self) -> bool {
         self.is_tombstone
-            && self.required_tombstone == self.highest_acked_version
+            && self.required_tombstone >= self.highest_acked_version
             && self.replicas.iter().any(|copy| !copy.is_tombstone)
     }
 }

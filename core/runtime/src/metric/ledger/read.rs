@@ -125,6 +125,10 @@ impl ReplicaLedger {
             {
                 logs.keys_after(index)
             }
+            // A node that is down may also have missed the deletes of keys that are no longer live.
+            (Some(logs), Some(index)) if !logs.wiped.contains(&node) => {
+                logs.keys_after(index).max(self.live_keys)
+            }
             _ => self.live_keys,
         }
     }
