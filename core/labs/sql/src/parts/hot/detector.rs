@@ -1,5 +1,6 @@
 //! Finds the heavy hitters of one window in constant memory per shard.
 
+use crate::parts::keyed::normalize;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -12,6 +13,11 @@ pub(super) const COUNTERS_PER_SHARD: usize = 16;
 /// Fewer requests in a window may be chance, however low the mean is.
 pub(super) const MIN_REQUESTS: u64 = 10;
 const DISTINCT_PRECISION: u32 = 12;
+
+/// The text by which a key is reported, which is the same for `1` and `1.00`.
+pub(super) fn key_text(key: &Value) -> String {
+    normalize(key.clone()).to_text(Dialect::Postgres)
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct HotKey {
@@ -43,7 +49,7 @@ impl Detector {
         let hash = StableHasher::of(key);
         let sketch =
             self.shards.entry(shard).or_insert_with(|| SpaceSaving::new(COUNTERS_PER_SHARD));
-        sketch.add(hash, &key.to_text(Dialect::Postgres), 1);
+        sketch.add(hash, &key_text(key), 1);
         self.distinct.add(hash);
     }
 

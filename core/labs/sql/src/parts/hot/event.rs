@@ -45,7 +45,7 @@ impl CounterRequest {
 pub(super) fn whole_number(value: &Value) -> Option<i64> {
     match value {
         Value::Integer(number) => Some(*number),
-        Value::Numeric(_) | Value::Real(_) => {
+        Value::Numeric(_) | Value::Real(_) | Value::Float4(_) => {
             normalize(value.clone()).to_text(Dialect::Postgres).parse().ok()
         }
         _ => None,

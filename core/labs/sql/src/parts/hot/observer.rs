@@ -3,7 +3,7 @@
 use super::check_copies::CopyChecker;
 use super::check_counters::CounterChecker;
 use super::check_detection::DetectionChecker;
-use super::detector::HotKey;
+use super::detector::{HotKey, key_text};
 use super::event::HotEvent;
 use super::statement::key_column;
 use super::{HotSpec, Mode};
@@ -22,9 +22,9 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sim::Fault;
+use shardlab_sql::Value;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
-use shardlab_sql::{Dialect, Value};
 
 const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was dropped");
 
@@ -88,7 +88,7 @@ impl HotObserver {
         match event {
             HotEvent::Counted { shard, key } => {
                 self.detector = Some(meta.node);
-                self.detection.count(*shard, key.to_text(Dialect::Postgres));
+                self.detection.count(*shard, key_text(key));
             }
             HotEvent::Uncounted => self.detection.uncounted += 1,
             HotEvent::Unchecked => self.counters.unchecked += 1,

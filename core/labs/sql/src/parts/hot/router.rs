@@ -5,7 +5,7 @@
 use super::detector::{Detector, HotKey};
 use super::event::{CounterRequest, Handshake, HotEvent};
 use super::job::Job;
-use super::statement::{Access, Route, TablePair, row_count};
+use super::statement::{Access, Route, TablePair, reads_unknown_relation, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
 use crate::bugs::Bug;
@@ -71,9 +71,16 @@ enum Path {
     DirectWrite,
     Redirected,
     Merged,
+    /// A query that the part's catalog did not connect with the table.
+    Unrecognized,
 }
 
 impl Request {
+    /// A request that goes to the database as it is, and that no checker follows.
+    fn unchanged(call: Call, path: Path) -> Self {
+        Self { call, key: None, path, uses_counter: false, traced: None }
+    }
+
     pub(super) fn bypasses_copy(&self, key: Option<&Value>) -> bool {
         self.path == Path::DirectWrite && self.key.as_ref().zip(key).is_none_or(|(a, b)| a == b)
     }
@@ -248,13 +255,7 @@ impl Router {
                 );
             } else if let Some(call) = self.on_call(call, cx) {
                 let steps = vec![call.sql.clone()];
-                let request = Request {
-                    call,
-                    key: None,
-                    path: Path::Original,
-                    uses_counter: false,
-                    traced: None,
-                };
+                let request = Request::unchanged(call, Path::Original);
                 self.start_job(Owner::Request(request), steps, false, cx);
             }
         }
@@ -267,6 +268,14 @@ impl Router {
         mut result: PartResult,
         cx: &mut PartContext<'_, '_>,
     ) {
+        // The result may have brought a catalog which shows that the query missed the sub-keys.
+        let sql = request.call.sql.clone();
+        if request.path == Path::Unrecognized
+            && let Some((tables, catalog)) = self.tables.clone().zip(self.catalog.clone())
+            && let Some(access) = Access::of(&sql, &tables.base, &catalog)
+        {
+            return self.intercept(request.call, &access, cx);
+        }
         match (request.path, &mut result) {
             (Path::Redirected, Ok(reply)) if row_count(reply) > 0 => cx.trace(HotEvent::Redirected),
             (Path::Redirected, Ok(reply)) if cx.config.has_bug(Bug::SaltBeforeSubKeys) => {
@@ -351,6 +360,12 @@ impl Part for Router {
                 && matches!(sql.statement(), Some(Statement::Execute(_)))
             {
                 cx.trace(HotEvent::Uncounted);
+            }
+            let is_salting = self.spec.mode == Mode::Salt && self.tables.is_some();
+            if is_salting && reads_unknown_relation(&sql, &catalog) {
+                let request = Request::unchanged(call, Path::Unrecognized);
+                self.start_job(Owner::Request(request), vec![sql.clone()], false, cx);
+                return None;
             }
             return Some(call);
         };

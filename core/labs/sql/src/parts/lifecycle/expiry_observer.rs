@@ -3,8 +3,8 @@
 //! The age is that of the deleted version at the time of the commit. A row that was refreshed after
 //! the worker had selected it therefore counts as young.
 
-use super::age_of;
 use super::expiry::ExpirySpec;
+use super::{age_of, is_unreadable_time};
 use crate::invariants::Tables;
 use crate::parts::{Observation, Observer, Verdict};
 use alloc::rc::Rc;
@@ -24,6 +24,8 @@ pub(super) struct ExpiryObserver {
     table: Rc<str>,
     column: Option<usize>,
     deleted: u64,
+    /// The deleted rows whose age is unknown.
+    unchecked: u64,
     max_age: Duration,
     violation: Option<Verdict>,
 }
@@ -31,7 +33,15 @@ pub(super) struct ExpiryObserver {
 impl ExpiryObserver {
     pub(super) fn new(spec: Rc<ExpirySpec>) -> Self {
         let table = Rc::clone(&spec.table);
-        Self { spec, table, column: None, deleted: 0, max_age: Duration::ZERO, violation: None }
+        Self {
+            spec,
+            table,
+            column: None,
+            deleted: 0,
+            unchecked: 0,
+            max_age: Duration::ZERO,
+            violation: None,
+        }
     }
 
     fn lag(&self) -> Option<Number> {
@@ -55,8 +65,12 @@ impl Observer for ExpiryObserver {
             .iter()
             .filter(|change| change.table == self.table && change.after == RowWrite::Delete);
         for time in deletions.filter_map(|it| it.before.as_ref()?.get(self.column?)) {
-            let age = age_of(time, meta.at);
             self.deleted += 1;
+            if is_unreadable_time(time) {
+                self.unchecked += 1;
+                continue;
+            }
+            let age = age_of(time, meta.at);
             self.max_age = self.max_age.max(age);
             if age < self.spec.ttl && self.violation.is_none() {
                 let text = format!(
@@ -81,8 +95,12 @@ impl Observer for ExpiryObserver {
         (keyword == "safe-expiry").then(|| match (&self.violation, self.deleted) {
             (Some(violation), _) => violation.clone(),
             (None, 0) => Verdict::Untested("no row was deleted by expiry"),
+            (None, count) if count == self.unchecked => {
+                Verdict::Untested("no deleted row had a time that could be read")
+            }
             (None, count) => {
-                Verdict::Holds(format!("{} had expired", pluralize(count, "deleted row")))
+                let checked = pluralize(count - self.unchecked, "deleted row");
+                Verdict::holds_except(format!("{checked} had expired"), self.unchecked, "row")
             }
         })
     }

@@ -41,11 +41,17 @@ fn timestamp_micros(time: Time) -> i64 {
     position(&timestamp_at(time)).unwrap_or_default()
 }
 
+/// Whether the value is a text that spells no time, so that its age is unknown.
+fn is_unreadable_time(value: &Value) -> bool {
+    matches!(value, Value::Text(_)) && cast(value, Type::Timestamp, Dialect::Postgres).is_err()
+}
+
 /// The age of a time value; zero if it is in the future or not a time.
 fn age_of(value: &Value, now: Time) -> Duration {
     let since_start = |micros: i64| (now.0 as i64).saturating_sub(micros);
     let micros = match value {
         Value::Integer(millis) => since_start(millis.saturating_mul(1_000)),
+        Value::Float4(millis) => since_start((f64::from(*millis) * 1_000.0) as i64),
         Value::Real(millis) => since_start((millis * 1_000.0) as i64),
         Value::Numeric(millis) => since_start((millis.to_f64() * 1_000.0) as i64),
         Value::Text(_) => {

@@ -16,8 +16,13 @@ pub(super) type TextVisitor<'v> = &'v mut dyn FnMut(&str);
 /// Visits a text, or the texts inside an array, a record or a JSON document.
 pub(super) fn visit_value(value: &Value, visit: TextVisitor<'_>) {
     match value {
-        Value::Text(text) => visit_text(text, visit),
-        Value::Padded(text) => visit_text(text.trim_end_matches(' '), visit),
+        Value::Text(text) | Value::Padded(text) => {
+            visit_text(text, visit);
+            // A CHAR(n) is stored without its padding, but returned with it.
+            if text.ends_with(' ') {
+                visit_text(text.trim_end_matches(' '), visit);
+            }
+        }
         Value::Json(text) => visit_text(text.trim_start(), visit),
         Value::Jsonb(json) => visit_json(json, visit),
         Value::Array(array) => {
