@@ -29,6 +29,8 @@ const MAX_TRACKED_ATTEMPTS: usize = 32;
 #[derive(Clone, Debug, Default)]
 struct TransferRecord {
     legs: Rc<[Leg]>,
+    /// The sequence number of the transfer's latest event.
+    last_seq: u32,
     /// Shards that committed. Saga progress is read from node state instead, because steps can be
     /// compensated.
     applied_shards: Vec<NodeId>,
@@ -82,6 +84,15 @@ impl TransferRecord {
         self.lost_prepares.retain(|other| *other != shard);
     }
 
+    fn is_partly_applied_saga(&self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
+        let applied_legs = ledger.applied_saga_legs(txn, &self.legs);
+        applied_legs.is_some_and(|count| (1..self.legs.len()).contains(&count))
+    }
+
+    fn is_cross_shard_commit(&self, ledger: &GlobalLedger<'_>) -> bool {
+        !self.applied_shards.is_empty() && ledger.settings.shards_of(&self.legs).len() > 1
+    }
+
     fn is_applied_everywhere(&self, ledger: &GlobalLedger<'_>) -> bool {
         let participants = ledger.settings.shards_of(&self.legs);
         participants.iter().all(|shard| self.applied_shards.contains(shard))
@@ -121,6 +132,8 @@ pub(super) struct AtomicityChecker {
     transfers: BTreeMap<u32, VecDeque<(u32, TransferRecord)>>,
     /// Some shard has applied its part of a transfer that spans shards.
     pub(super) has_cross_shard_commit: bool,
+    /// The outcome of such a transfer is known on all its shards.
+    pub(super) has_cross_shard_outcome: bool,
     /// Some transfer was reported as committed and applied on all its shards.
     pub(super) has_confirmed_commit: bool,
     /// Some shard has committed or aborted a transfer for which it held locks.
@@ -154,12 +167,14 @@ impl AtomicityChecker {
         let attempts = self.transfers.entry(txn.client).or_default();
         let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
         let index = existing.unwrap_or_else(|| {
-            // A forced commit is judged only at the end of the run.
+            // A forced commit and a partly applied saga are judged only at the end of the run.
             let is_evictable = |index: &usize| {
                 let (attempt, record) = &attempts[*index];
                 let later = attempts.range(index + 1..).map(|(_, record)| record);
+                let old_txn = AttemptId { attempt: *attempt, ..txn };
                 !record.is_forced
-                    && !ledger.is_in_flight(AttemptId { attempt: *attempt, ..txn })
+                    && !ledger.is_in_flight(old_txn)
+                    && !record.is_partly_applied_saga(old_txn, ledger)
                     && record.is_superseded_by(&later)
             };
             // The newest records stay, because events about them may still arrive.
@@ -183,6 +198,7 @@ impl AtomicityChecker {
     ) {
         let is_calvin = ledger.settings.protocol == Protocol::Calvin;
         let record = self.record_mut(event.txn, ledger);
+        record.last_seq = seq;
         let held_lock = is_calvin || record.prepared_shards.contains(&shard);
         match &event.kind {
             BankEventKind::Requested(transfer) => record.legs = transfer.legs.clone(),
@@ -214,8 +230,10 @@ impl AtomicityChecker {
         let is_commit = matches!(event.kind, BankEventKind::Applied { .. });
         let is_abort = matches!(event.kind, BankEventKind::Aborted);
         self.has_released_lock |= held_lock && (is_commit || is_abort);
-        self.has_cross_shard_commit = self.has_cross_shard_commit
-            || is_commit && ledger.settings.shards_of(&record.legs).len() > 1;
+        self.has_cross_shard_commit =
+            self.has_cross_shard_commit || record.is_cross_shard_commit(ledger);
+        self.has_cross_shard_outcome = self.has_cross_shard_outcome
+            || record.is_cross_shard_commit(ledger) && record.is_applied_everywhere(ledger);
         self.has_confirmed_commit = self.has_confirmed_commit || record.is_confirmed(ledger);
         self.check(seq, event.txn, &record, ledger);
     }
@@ -237,7 +255,19 @@ impl AtomicityChecker {
             checker.check(seq, txn, record, ledger);
             if ledger.is_in_flight(txn) {
                 checker.unfinished_count += 1;
-            } else if record.is_forced
+                return;
+            }
+            checker.has_cross_shard_outcome |= record.is_cross_shard_commit(ledger);
+            // Until now, a step or compensation that the lost coordinator had sent could still arrive.
+            if record.is_partly_applied_saga(txn, ledger) {
+                let description = "was abandoned while partly applied";
+                report(&mut checker.partial_commit, record.last_seq, txn, description);
+                if record.reported_committed == Some(true) {
+                    let description = "was reported as committed, but remains partly applied";
+                    report(&mut checker.false_response, record.last_seq, txn, description);
+                }
+            }
+            if record.is_forced
                 && !record.applied_shards.is_empty()
                 && !record.is_applied_everywhere(ledger)
             {
@@ -274,16 +304,12 @@ impl AtomicityChecker {
             true => applied_saga_legs.is_some_and(|count| count > 0),
             false => !record.applied_shards.is_empty(),
         };
-        // A finished saga will never run its missing steps.
-        let is_abandoned = applied_saga_legs.is_some_and(|count| count < record.legs.len())
-            && !ledger.is_in_flight(txn);
+        let is_undone_saga = applied_saga_legs == Some(0) && !ledger.is_in_flight(txn);
         let has_lost_prepare = !record.lost_prepares.is_empty();
         let was_told_committed = record.reported_committed == Some(true);
 
         let partial_commit = if is_applied && record.has_aborted_shard {
             Some("committed on one shard and aborted on another")
-        } else if is_applied && is_abandoned {
-            Some("was abandoned while partly applied")
         } else if is_applied && has_lost_prepare {
             Some("committed on one shard, but another lost its prepare")
         } else if record.has_lost_commit
@@ -299,7 +325,7 @@ impl AtomicityChecker {
         }
 
         let false_response = match record.reported_committed {
-            Some(true) if record.has_aborted_shard || is_abandoned => {
+            Some(true) if record.has_aborted_shard || is_undone_saga => {
                 Some("was reported as committed, but a shard aborted it")
             }
             Some(true) if has_lost_prepare => {

@@ -121,8 +121,12 @@ impl Invariant<Process> for BankInvariant {
                 (monitor.shard_commit_count == 0).then_some("no money was moved")
             }
             Self::NoOverdraft => (!monitor.has_applied_payment).then_some("no money was moved"),
-            Self::Atomic => (!monitor.atomicity.has_cross_shard_commit)
-                .then_some("no shard committed a transfer that spans shards"),
+            Self::Atomic if !monitor.atomicity.has_cross_shard_commit => {
+                Some("no shard committed a transfer that spans shards")
+            }
+            Self::Atomic => (!monitor.atomicity.has_cross_shard_outcome).then_some(
+                "every transfer that one shard committed is still unfinished on another",
+            ),
             Self::TruthfulResponses if monitor.response_count == 0 => {
                 Some("no client received a response")
             }

@@ -7,8 +7,8 @@
 //!
 //! The checker therefore remembers each write to a shard that its group does not own or still awaits.
 //! The write is *discarded* when the shard is replaced or deleted without it. A write to a region
-//! that does not cover its key is discarded at once, since no lookup will find it there. A write is
-//! lost once it is both discarded and acknowledged, in either order.
+//! that does not cover its key is discarded at once, since no correctly routed request finds it
+//! there. A write is lost once it is both discarded and acknowledged, in either order.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{Configuration, ShardId};
