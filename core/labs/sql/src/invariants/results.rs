@@ -52,9 +52,9 @@ struct Session {
 pub(super) struct ResultChecker {
     pub(super) violations: Violations,
     correct: u64,
-    /// A matching error alone does not show that the database can answer anything, and neither does a
-    /// statement like `select 1`, which reaches no shard.
-    pub(super) has_correct_reply: bool,
+    /// A matching error alone does not show that the database can answer anything.
+    has_correct_reply: bool,
+    has_correct_reply_from_shard: bool,
     partial: u64,
     /// Statements that a fault, a conflict or a limit left without a result.
     interrupted: u64,
@@ -297,8 +297,10 @@ impl ResultChecker {
                 _ if matches!(*step.statement, Statement::Transaction(_)) => {}
                 Finding::Correct => {
                     self.correct += 1;
-                    self.has_correct_reply |= step.outcome.result.reply().is_some()
-                        && !step.outcome.cost.shards.is_empty();
+                    let has_reply = step.outcome.result.reply().is_some();
+                    self.has_correct_reply |= has_reply;
+                    self.has_correct_reply_from_shard |=
+                        has_reply && !step.outcome.cost.shards.is_empty();
                 }
                 Finding::Unchecked => self.unchecked += 1,
             }
@@ -320,6 +322,13 @@ impl ResultChecker {
         let findings = reference.replay(replay, commits).ok()?;
         self.reference.replace(Some(reference));
         Some(findings)
+    }
+
+    /// A statement like `select 1` reaches no shard, so it cannot vouch for a script whose other
+    /// statements were not checked.
+    pub(super) fn has_evidence(&self) -> bool {
+        let is_all_checked = self.partial + self.unchecked + self.interrupted == 0;
+        self.has_correct_reply_from_shard || self.has_correct_reply && is_all_checked
     }
 
     pub(super) fn describe(&self) -> String {

@@ -98,7 +98,7 @@ impl SqlInvariant {
     fn evidence_gap(self, cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
         let Checkers { commits, results, workload, workload_gap, .. } = cluster.monitor;
         match self {
-            Self::CorrectResults => (!results.has_correct_reply).then(|| {
+            Self::CorrectResults => (!results.has_evidence()).then(|| {
                 EvidenceGap::with_detail(
                     "no successful statement was checked against the shards",
                     results.describe(),
