@@ -5,6 +5,7 @@ use super::row_change::RowChange;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
+use shardlab_sql::catalog::Table;
 
 #[derive(Clone, Debug)]
 pub(super) struct Batch {
@@ -35,6 +36,18 @@ impl Ledger {
         let in_flight = self.in_flight.iter().map(|(batch, _)| batch);
         let unapplied = self.unapplied.iter().map(|(batch, _)| batch);
         in_flight.chain(unapplied).any(|batch| batch.explains(change))
+    }
+
+    /// Whether an outstanding flush can change the shard key of `table`.
+    pub(super) fn may_move_row(&self, table: &Table) -> bool {
+        let in_flight = self.in_flight.iter().map(|(batch, _)| batch);
+        let unapplied = self.unapplied.iter().map(|(batch, _)| batch);
+        in_flight.chain(unapplied).chain(&self.in_doubt).any(|batch| {
+            let mut key = table.sharding.columns.iter().filter_map(|at| table.columns.get(*at));
+            key.any(|column| {
+                column.generated.is_some() || batch.counter.columns.contains(&column.name)
+            })
+        })
     }
 
     pub(super) fn credit(&mut self, change: RowChange) {

@@ -7,7 +7,7 @@
 
 use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
-use super::row_change::RowChange;
+use super::row_change::{Moves, RowChange};
 use super::{BufferSpec, INVARIANT};
 use crate::SqlEvent;
 use crate::invariants::Tables;
@@ -26,7 +26,7 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
@@ -66,8 +66,7 @@ pub(super) struct BufferObserver {
     possible_commits: usize,
     /// The transactions that committed the sum of a batch. Each needs a flush of its own.
     commits: Rc<BTreeSet<TxnId>>,
-    /// Those of `commits` that moved their row to another shard, and whose sum is therefore unknown.
-    moving_commits: Rc<BTreeSet<TxnId>>,
+    moves: Moves,
     has_changed_row: bool,
     /// The database has refused increments that the buffer does not wait to acknowledge.
     has_rejected_flush: bool,
@@ -185,15 +184,19 @@ impl BufferObserver {
         if !self.is_flush_target(&table.name) || shard > 0 && table.is_reference() {
             return;
         }
-        let change = RowChange { table: Rc::clone(table), change: Rc::clone(change) };
+        let is_half = change.before.is_none() || matches!(change.after, RowWrite::MoveTo(_));
+        let whole = if is_half && self.ledger.may_move_row(table) {
+            self.moves.join(change).map(Rc::new)
+        } else {
+            Some(Rc::clone(change))
+        };
+        let Some(change) = whole else { return };
+        let change = RowChange { table: Rc::clone(table), change };
         let is_expected = self.ledger.expects(&change);
         self.has_changed_row |= is_expected && change.alters_row();
         // A script may add the same sum, so only the parts' own statements count.
         if let Some(txn) = part_query.filter(|_| is_expected) {
             Rc::make_mut(&mut self.commits).insert(txn);
-            if change.is_move() {
-                Rc::make_mut(&mut self.moving_commits).insert(txn);
-            }
         }
         self.ledger.credit(change);
     }
@@ -252,9 +255,7 @@ impl BufferObserver {
     }
 
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
-        let applied = self.committed_flushes - self.ledger.unapplied.len() as u64;
-        let moves = self.moving_commits.len() as u64;
-        let checked = applied.saturating_sub(moves);
+        let checked = self.committed_flushes - self.ledger.unapplied.len() as u64;
         match self.ledger.unapplied.first().filter(|_| tables.is_settled()) {
             Some((batch, seq)) => {
                 let increments = pluralize(batch.increments.len(), "increment");
@@ -269,9 +270,6 @@ impl BufferObserver {
                 let text = format!("{flushes} committed {} times", self.commits.len());
                 Verdict::Violated(text, None)
             }
-            None if checked == 0 && moves > 0 => {
-                Verdict::Untested("every flush moved its row to another shard")
-            }
             None if checked == 0 || !self.has_changed_row => {
                 Verdict::Untested("no flush changed a row")
             }
@@ -281,7 +279,7 @@ impl BufferObserver {
             None if self.has_rejected_flush => {
                 Verdict::Untested("the database rejected a flush of acknowledged increments")
             }
-            None => Verdict::holds_except(self.describe_checked(checked), moves, "row move"),
+            None => Verdict::Holds(self.describe_checked(checked)),
         }
     }
 }

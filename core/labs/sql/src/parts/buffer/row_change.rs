@@ -4,15 +4,39 @@
 //! each counter must hold exactly what the database computes for the old value plus the sum, in the
 //! column's own type. No other column may differ. Otherwise the commit of `a = a + 1, b = b + 1`
 //! would be credited to a concurrent flush of `a = a + 1`, and its own flush would seem lost.
+//!
+//! A flush that increments the shard key may move its row. One shard then reports the old values and
+//! another the new ones, and [`Moves`] joins the two halves into one change.
 
 use super::protocol::{Counter, Increment, sum};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::operator::BinaryOp;
 use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, binary_op, cast};
 use shardlab_sql::{Dialect, Value};
+
+/// The halves of row moves whose other half has not been applied yet, by commit and row ID.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Moves(Rc<BTreeMap<(Timestamp, i64), Rc<Change>>>);
+
+impl Moves {
+    /// Returns the whole move once `half` completes it. An insert looks like the arrival of a row, so
+    /// it waits in vain.
+    pub(super) fn join(&mut self, half: &Rc<Change>) -> Option<Change> {
+        let (halves, id) = (Rc::make_mut(&mut self.0), (half.timestamp, half.row_id));
+        let Some(other) = halves.remove(&id) else {
+            halves.insert(id, Rc::clone(half));
+            return None;
+        };
+        let before = half.before.clone().or_else(|| other.before.clone());
+        let after = RowWrite::Put(Rc::clone(half.after.row().or(other.after.row())?));
+        Some(Change { before, after, ..Change::clone(half) })
+    }
+}
 
 /// A committed change to a buffered table or to its sub-keys, with the definition at that time.
 #[derive(Clone, Debug)]
@@ -22,22 +46,17 @@ pub(super) struct RowChange {
 }
 
 impl RowChange {
-    /// Whether the row left its shard. The new values are then in another shard's change.
-    pub(super) fn is_move(&self) -> bool {
-        matches!(self.change.after, RowWrite::MoveTo(_))
-    }
-
     pub(super) fn alters_row(&self) -> bool {
-        !self.is_move() && self.change.before.as_ref() != self.change.after.row()
+        self.change.before.as_ref() != self.change.after.row()
     }
 
-    /// Whether this is the result of adding `increments` to `counter`. Of a move, only the key is known.
+    /// Whether this is the result of adding `increments` to `counter`.
     pub(super) fn is_flush_of(&self, counter: &Counter, increments: &[Rc<Increment>]) -> bool {
         let Some(before) = &self.change.before else { return false };
         if !counter.key.iter().all(|(column, value)| self.has_value(before, column, value)) {
             return false;
         }
-        let Some(after) = self.change.after.row() else { return self.is_move() };
+        let Some(after) = self.change.after.row() else { return false };
         let mut fields = self.table.columns.iter().zip(before.iter().zip(after.iter())).enumerate();
         fields.all(|(position, (column, (old, new)))| {
             let Some(index) = counter.columns.iter().position(|name| *name == column.name) else {

@@ -74,15 +74,36 @@ impl Runner {
         self.tasks.insert(token, Task { purpose, sql, failures: 0 });
     }
 
-    fn step_statement(&self) -> String {
+    /// The condition that selects the rows that the backfill has yet to copy.
+    ///
+    /// While dual writes are rolled out, a transaction of the original release can overwrite the old
+    /// column after a dual write has set both. The new column is then stale instead of NULL. Without
+    /// dual writes the columns keep diverging, so a comparison would never let the backfill end.
+    fn needs_copy(&self, cx: &PartContext<'_, '_>) -> String {
+        let Migration { old, new, new_type, steps, .. } = &*self.spec;
+        let release = steps.iter().take(self.step_index).filter_map(|step| match step {
+            Step::Deploy(release) => Some(*release),
+            _ => None,
+        });
+        if release.max() == Some(Release::DualWrite) && !cx.config.has_bug(Bug::BackfillStaleValues)
+        {
+            // Every type can be compared as text, even one without an equality, such as JSON.
+            format!("{new}::text is distinct from cast({old} as {new_type})::text")
+        } else {
+            format!("{new} is null and {old} is not null")
+        }
+    }
+
+    fn step_statement(&self, cx: &PartContext<'_, '_>) -> String {
         let Migration { table, old, new, new_type, batch, .. } = &*self.spec;
         match self.step() {
             Step::Reserve => self.spec.reserve_statement(),
             Step::Expand => format!("alter table {table} add column {new} {new_type}"),
             Step::Contract | Step::Reclaim => format!("alter table {table} drop column {old}"),
-            _ => format!(
-                "select rowid, {old} from {table} where {new} is null and {old} is not null limit {batch}"
-            ),
+            _ => {
+                let condition = self.needs_copy(cx);
+                format!("select rowid, {old} from {table} where {condition} limit {batch}")
+            }
         }
     }
 
@@ -90,11 +111,11 @@ impl Runner {
         match self.step() {
             Step::Expand | Step::Backfill | Step::Contract => {
                 for shard in self.next_shard..self.next_shard + self.spec.wave {
-                    self.run(shard, Purpose::Step, self.step_statement(), cx);
+                    self.run(shard, Purpose::Step, self.step_statement(cx), cx);
                 }
             }
             Step::Reserve | Step::Verify | Step::Reclaim => {
-                self.run(CLUSTER_TOKEN, Purpose::Step, self.step_statement(), cx);
+                self.run(CLUSTER_TOKEN, Purpose::Step, self.step_statement(cx), cx);
             }
             Step::Deploy(release) => {
                 cx.send(cx.config.clients, release);
@@ -169,7 +190,8 @@ impl Runner {
             let arms = Vec::from_iter(rows.iter().map(arm)).join(" ");
             format!("update {table} set {new} = case rowid {arms} end where rowid in ({ids})")
         } else {
-            format!("update {table} set {new} = {old} where rowid in ({ids}) and {new} is null")
+            let condition = self.needs_copy(cx);
+            format!("update {table} set {new} = {old} where rowid in ({ids}) and {condition}")
         };
         let is_last = (rows.len() as u64) < *batch;
         self.run(shard, Purpose::WriteBatch { is_last }, sql, cx);
@@ -200,7 +222,7 @@ impl Runner {
                 if is_last {
                     self.finish_shard(cx);
                 } else {
-                    self.run(token, Purpose::Step, self.step_statement(), cx);
+                    self.run(token, Purpose::Step, self.step_statement(cx), cx);
                 }
             }
         }
