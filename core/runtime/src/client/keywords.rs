@@ -22,10 +22,10 @@ pub const METRICS: &[KeywordDoc] = &[
         "stale reads, which missed a write acknowledged before they began; concurrent writes are \
          ordered by version, all others by real time",
     ),
-    ("latency", "mean operation latency, including time in the client's queue"),
-    ("p50", "median operation latency"),
-    ("p99", "99th percentile of operation latency"),
-    ("p999", "99.9th percentile of operation latency"),
+    ("latency", "mean latency of answered operations, including time in the client's queue"),
+    ("p50", "median latency of answered operations"),
+    ("p99", "99th percentile latency of answered operations"),
+    ("p999", "99.9th percentile latency of answered operations"),
     ("read-p50", "median read latency, excluding time in the client's queue"),
     ("read-p99", "99th percentile of read latency"),
     ("read-p999", "99.9th percentile of read latency"),
@@ -56,9 +56,15 @@ pub const HIDDEN_IF_ZERO: &[&str] = &["shed-operations"];
 
 /// Longer descriptions of percentiles for the language reference, with the histogram's error bound.
 pub const PERCENTILES: &[KeywordDoc] = &[
-    ("p50", "median operation latency; histogram estimate, up to 3.1% too high"),
-    ("p99", "99th percentile of operation latency; histogram estimate, up to 3.1% too high"),
-    ("p999", "99.9th percentile of operation latency; histogram estimate, up to 3.1% too high"),
+    ("p50", "median latency of answered operations; histogram estimate, up to 3.1% too high"),
+    (
+        "p99",
+        "99th percentile latency of answered operations; histogram estimate, up to 3.1% too high",
+    ),
+    (
+        "p999",
+        "99.9th percentile latency of answered operations; histogram estimate, up to 3.1% too high",
+    ),
     (
         "read-p50",
         "median read latency, excluding time in the client's queue; histogram estimate, up to \
