@@ -66,7 +66,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         | Command::Heal
         | Command::Link { .. }
         | Command::Intercept { .. }
-        | Command::Mutate { .. } => network::apply(run, &resolver, command, out),
+        | Command::Mutate { .. } => network::apply(run, script, &resolver, command, out),
         Command::Join { nodes: names, weight } => {
             let join = |short_name: Rc<str>, name: &str| {
                 let (weight, name) = (*weight, name.into());

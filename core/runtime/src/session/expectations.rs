@@ -98,7 +98,7 @@ impl ExpectationChecker {
     }
 
     /// Restarts the deadlines of the `eventually` expectations that a fault in `cluster` concerns.
-    /// `None` stands for a fault that belongs to no cluster, such as a partition.
+    /// `None` stands for a fault that concerns all clusters, such as a change to every link.
     pub fn record_fault(&mut self, scenario: &Scenario, cluster: Option<usize>, at: Time) {
         for (monitor, expectation) in self.temporal_monitors.iter_mut().zip(&scenario.expectations)
         {
@@ -298,6 +298,9 @@ fn is_evidence(
     resolved: Option<&ResolvedInvariant>,
     holds: bool,
 ) -> bool {
+    if assertion::awaits_first_latency(source, assertion, holds) {
+        return false;
+    }
     match (operator, resolved) {
         // One state decides `sometimes`, so that state must have exercised the assertion. Every
         // safety invariant is true before anything has happened.

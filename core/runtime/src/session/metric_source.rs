@@ -5,6 +5,8 @@
 //! of its own. A *placement analysis* (`precomputes_placement`) is a lab that assigns keys to nodes
 //! without simulating machines. A cluster's `ledger` tracks which nodes hold each key.
 
+mod unanswered;
+
 use super::view_model::Role;
 use crate::client;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
@@ -48,6 +50,12 @@ impl MetricSource<'_> {
     /// The reason an existing metric has no samples. `None` if any targeted cluster has samples.
     #[must_use]
     pub fn vacuous_reason(&self, name: &MetricName) -> Option<&'static str> {
+        self.reason_of_clusters(name)
+            .or_else(|| self.awaits_first_outcome(name).then_some("no request has ended"))
+    }
+
+    /// The reason why the targeted clusters have no samples, according to their own collectors.
+    fn reason_of_clusters(&self, name: &MetricName) -> Option<&'static str> {
         let keyword = name.keyword.as_str();
         let subject = name.subject.as_deref();
         if keyword == "share" && subject.is_some_and(|nodes| self.names_nodes_without_keys(nodes)) {
@@ -139,7 +147,7 @@ impl MetricSource<'_> {
     }
 
     /// For a metric of all clusters, a cluster that is missing from it because all its operations
-    /// failed or are overdue.
+    /// failed or are still waiting.
     pub(super) fn cluster_without_answers(&self, name: &MetricName) -> Option<&str> {
         if name.subject.is_some() {
             return None;
@@ -152,8 +160,11 @@ impl MetricSource<'_> {
             let lacks_samples = |keyword: &str| self.vacuous_reason(&of_cluster(keyword)).is_some();
             let failed = self.evaluate(&of_cluster("failed")).map_or(0, |count| count.millionths);
             let was_asked = failed > 0 || self.overdue_op_count(index) > 0;
-            (was_asked && lacks_samples("latency") && lacks_samples(&name.keyword))
-                .then_some(cluster)
+            let is_missing = match lacks_samples(&name.keyword) {
+                true => was_asked && lacks_samples("latency"),
+                false => self.is_unfinished_latency(&of_cluster(&name.keyword)),
+            };
+            is_missing.then_some(cluster)
         })
     }
 

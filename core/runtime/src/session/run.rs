@@ -556,7 +556,9 @@ impl Run {
             SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Stopped)) => stop = true,
             // A node's boot is traced as a `Fault` but is not one. The checker needs the time of
             // the last fault because `eventually` expectations measure their deadline from it.
-            SimEventKind::Fault(fault) if *fault != Fault::Started => {
+            // An event of the network does not name the nodes that it affects, so its command
+            // records the fault instead.
+            SimEventKind::Fault(fault) if *fault != Fault::Started && node != NodeId::WORLD => {
                 self.record_fault(script, node, now);
             }
             _ => {}

@@ -243,8 +243,19 @@ fn drift_marker_shows_percent_or_ppm() {
 
 #[test]
 fn metric_without_samples_is_untested() {
-    let client_metrics =
-        ["available", "failed", "stale-reads", "latency", "p50", "p99", "p999", "missed-reads"];
+    let client_metrics = [
+        "available",
+        "failed",
+        "stale-reads",
+        "latency",
+        "p50",
+        "p99",
+        "p999",
+        "missed-reads",
+        "throughput",
+        "retries",
+        "redirects",
+    ];
     let key_metrics = [
         "lost",
         "balance",

@@ -2,17 +2,23 @@
 //!
 //! Commands refer to nodes by name. One name can denote several nodes, such as a region, or `n1`
 //! in every cluster. `run.world` is the simulator, and `out` collects its trace events.
+//!
+//! An `eventually` expectation measures its deadline from the last fault of its cluster, so each
+//! command also records which nodes it has affected.
 
 use super::super::build::EventBuffer;
 use super::super::run::Run;
+use super::super::script::Script;
 use super::NameResolver;
 use crate::scenario::Command;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_sim::{LinkRule, NetworkPartition, NodeSelector};
 
 pub(super) fn apply(
     run: &mut Run,
+    script: &Script,
     resolver: &NameResolver<'_>,
     command: &Command,
     out: EventBuffer<'_>,
@@ -29,16 +35,24 @@ pub(super) fn apply(
                 right: side(run, right, left),
                 one_way: *one_way,
             };
+            record_fault_between(run, script, &partition.left, &partition.right);
             run.world.partition(partition, out);
             run.world.name_last_partition_sides(side_names(left, right), side_names(right, left));
         }
-        Command::Heal => run.world.heal_partitions(out),
+        Command::Heal => {
+            let healed = run.world.network().partitions().to_vec();
+            for partition in &healed {
+                record_fault_between(run, script, &partition.left, &partition.right);
+            }
+            run.world.heal_partitions(out);
+        }
         Command::Link { from, to, bidirectional, change } => {
             let (sources, targets) = if from.is_empty() && to.is_empty() {
                 (NodeSelector::AllExcept(Vec::new()), NodeSelector::AllExcept(Vec::new()))
             } else {
                 (side(run, from, to), side(run, to, from))
             };
+            record_fault_between(run, script, &sources, &targets);
             let rule = LinkRule { from: sources.clone(), to: targets.clone(), change: *change };
             run.world.add_rule(rule, out);
             run.world.name_last_rule_sides(side_names(from, to), side_names(to, from));
@@ -52,7 +66,10 @@ pub(super) fn apply(
             for from in resolver.nodes_named(run, from) {
                 for to in resolver.nodes_named(run, to) {
                     let index = arrival_rank.saturating_sub(1) as usize;
-                    run.world.inject_message_fault(from, to, index, *action, out);
+                    // A dropped message is traced as a loss, and not as a fault.
+                    if run.world.inject_message_fault(from, to, index, *action, out) {
+                        run.record_fault(script, to, run.world.now());
+                    }
                 }
             }
         }
@@ -71,6 +88,22 @@ pub(super) fn apply(
             }
         }
         _ => {}
+    }
+}
+
+/// Records a fault for the nodes that either side lists, or for all nodes if neither lists any.
+fn record_fault_between(run: &mut Run, script: &Script, left: &NodeSelector, right: &NodeSelector) {
+    let now = run.world.now();
+    let mut affected: Vec<NodeId> = Vec::new();
+    for side in [left, right] {
+        let (NodeSelector::Only(nodes) | NodeSelector::AllExcept(nodes)) = side;
+        affected.extend(nodes);
+    }
+    if affected.is_empty() {
+        affected.push(NodeId::WORLD);
+    }
+    for node in affected {
+        run.record_fault(script, node, now);
     }
 }
 

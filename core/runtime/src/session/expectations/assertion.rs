@@ -150,6 +150,43 @@ pub(super) fn operands(assertion: &Assertion) -> impl Iterator<Item = &MetricNam
     operands.into_iter().flatten()
 }
 
+/// The operands for which a higher value could overturn the result `holds`. For example, a higher
+/// `p99` could overturn that `p99 < 1s` holds, but not that it fails. A result rests on such an
+/// operand only if no slow or failed requests are missing from it.
+pub(super) fn bounded_operands<'a>(
+    source: &MetricSource<'_>,
+    assertion: &'a Assertion,
+    holds: bool,
+) -> Vec<&'a MetricName> {
+    let Assertion::Metric { metric, comparison, expected } = assertion else { return Vec::new() };
+    let value_of = |name: &MetricName| source.evaluate(name).map(|number| number.millionths);
+    let (highest_expected, right_operand) = match expected {
+        Expected::Number(high) | Expected::Range(_, high) => (Some(*high), None),
+        Expected::Metric(other) => (value_of(other), Some(other)),
+    };
+    let (is_left_bounded, is_right_bounded) = match comparison {
+        Comparison::Less | Comparison::AtMost => (holds, !holds),
+        Comparison::Greater | Comparison::AtLeast => (!holds, holds),
+        Comparison::Equal | Comparison::NotEqual | Comparison::InRange => {
+            let value = value_of(metric);
+            (value <= highest_expected, highest_expected <= value)
+        }
+    };
+    let left_operand = is_left_bounded.then_some(metric);
+    left_operand.into_iter().chain(right_operand.filter(|_| is_right_bounded)).collect()
+}
+
+/// Whether the result `holds` may change once the first request succeeds and shows its latency.
+pub(super) fn awaits_first_latency(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    holds: bool,
+) -> bool {
+    let is_unfinished = |metric: &MetricName| source.is_unfinished_latency(metric);
+    operands(assertion).any(is_unfinished)
+        && bounded_operands(source, assertion, holds).into_iter().any(is_unfinished)
+}
+
 fn subject_metrics<'s>(
     source: &MetricSource<'s>,
     subject: Option<&str>,

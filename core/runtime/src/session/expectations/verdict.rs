@@ -7,7 +7,7 @@
 use super::assertion::{self, ResolvedInvariant, VacuousCluster};
 use super::undecided_reason;
 use crate::lab::Registry;
-use crate::scenario::{self, Assertion, Comparison, Expectation, TemporalQuantifier};
+use crate::scenario::{self, Assertion, Expectation, TemporalQuantifier};
 use crate::session::metric_source::MetricSource;
 use crate::session::run::Truncation;
 use crate::session::view_model::{Verdict, VerdictBasis};
@@ -116,6 +116,9 @@ impl VerdictInput<'_> {
         if let Some(reason) = reading.no_samples_reason {
             return Some(format!("The metric has no samples: {reason}"));
         }
+        if self.lacks_first_latency(reading) {
+            return Some(String::from("The metric has no samples: no request succeeded"));
+        }
         let gap = match (self.monitor.operator(), decision.holds) {
             // The monitor of `sometimes` is only shown states that exercised the assertion.
             (TemporalOperator::Sometimes, _) if self.monitor.has_samples() => None,
@@ -128,6 +131,15 @@ impl VerdictInput<'_> {
         };
         gap.or_else(|| self.unanswered_cluster(decision))
             .or_else(|| self.unaudited_past(reading, decision))
+    }
+
+    /// Whether the verdict would rest on the latency of requests of which none has succeeded.
+    fn lacks_first_latency(&self, reading: &Reading) -> bool {
+        let is_decided_by_past = self.monitor.decision(/* ended */ None).is_some();
+        !is_decided_by_past
+            && reading.holds.is_some_and(|holds| {
+                assertion::awaits_first_latency(self.source, self.assertion(), holds)
+            })
     }
 
     /// An audit of the final state can refute `always` and confirm `sometimes`, but not the reverse.
@@ -164,12 +176,9 @@ impl VerdictInput<'_> {
     /// while one of them has left all its operations unanswered. Confirming `p99 < 1s` and refuting
     /// `p99 > 1s` both state such a bound.
     fn unanswered_cluster(&self, decision: Decision) -> Option<String> {
-        let Assertion::Metric { metric, comparison, .. } = self.assertion() else { return None };
-        let asserts_lower_bound = matches!(comparison, Comparison::Greater | Comparison::AtLeast);
-        if asserts_lower_bound == decision.holds {
-            return None;
-        }
-        let name = self.source.cluster_without_answers(metric)?;
+        let bounded = assertion::bounded_operands(self.source, self.assertion(), decision.holds);
+        let name =
+            bounded.into_iter().find_map(|metric| self.source.cluster_without_answers(metric))?;
         Some(format!("The metric has no samples in cluster {name}: no operation was answered"))
     }
 
