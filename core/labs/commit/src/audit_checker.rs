@@ -174,7 +174,7 @@ impl AuditChecker {
                 self.failed_audits += 1;
             }
             BankEventKind::AuditCompleted(audit) => {
-                self.coverage.record_completion(client);
+                self.coverage.record_completion(client, audit.latency);
                 self.unanswered_audits = self.unanswered_audits.saturating_sub(1);
                 self.check_audit(meta.seq, event, audit, ledger);
             }

@@ -6,11 +6,19 @@
 //! of a disk, and after the start of the last audit that failed. It must also follow the last crash of
 //! the auditors' node, because an audit that is due while that node is down is skipped.
 //!
+//! A transfer can commit without any event that says so, for example once all shards have prepared it
+//! under parallel commits. An attempt therefore counts as a commit until its client learns otherwise.
+//!
+//! An audit that is still running at the end counts as failed. The only exception is a background
+//! audit that has not yet taken much longer than the completed ones, since the end of the run always
+//! interrupts some of those.
+//!
 //! Background auditors stop together with the workload, so they usually miss its last few commits. A
 //! check of the shards' final state stands in for the missing audit, but only if the auditors kept
 //! up with the workload. A scripted payment must be followed by a real audit.
 
 use super::clients::ClientsConfig;
+use super::message::AttemptId;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, Time};
@@ -19,6 +27,10 @@ use shardlab_runtime::lab::EventMeta;
 /// An audit that is unanswered for longer at the end of the run counts as failed. Background
 /// auditors that fall further behind the last commit have not kept up with the workload.
 const MAX_AUDIT_DELAY: Duration = Duration::seconds(1);
+/// A running audit is stuck once it has taken this many times as long as the slowest completed one,
+/// plus `MIN_AUDIT_PATIENCE`, which allows for its first wait on a lock.
+const STUCK_AUDIT_FACTOR: u64 = 3;
+const MIN_AUDIT_PATIENCE: Duration = Duration::millis(100);
 
 /// The latest events that an audit must follow. They are ordered by their trace sequence numbers.
 #[derive(Clone, Debug, Default)]
@@ -31,13 +43,16 @@ pub(super) struct AuditCoverage {
     last_failed: Option<EventMeta>,
     /// The latest commit of each client.
     last_commits: BTreeMap<u32, EventMeta>,
+    /// The latest request or prepare of each attempt whose client has not learned the outcome.
+    undecided: BTreeMap<AttemptId, EventMeta>,
+    slowest_audit: Duration,
     last_disk_loss: Option<EventMeta>,
     last_auditor_crash: Option<EventMeta>,
     /// Set at the end: the node of the auditors is down or paused.
     pub(super) are_auditors_stopped: bool,
     /// Set at the end: the background workload, if it includes auditors.
     pub(super) audited_workload: Option<Rc<ClientsConfig>>,
-    /// Set at the end: all shards are running, their total is right, and they hold every committed
+    /// Set at the end: all shards are running and not paused, their total is right, and they hold every committed
     /// transfer in full, or are certain to apply the rest of it.
     pub(super) is_final_state_correct: bool,
 }
@@ -52,7 +67,8 @@ impl AuditCoverage {
         keep_latest(&mut self.last_failed, self.running.insert(auditor, event));
     }
 
-    pub(super) fn record_completion(&mut self, auditor: u32) {
+    pub(super) fn record_completion(&mut self, auditor: u32, latency: Duration) {
+        self.slowest_audit = self.slowest_audit.max(latency);
         keep_latest(&mut self.last_completed, self.running.remove(&auditor));
     }
 
@@ -62,6 +78,29 @@ impl AuditCoverage {
 
     pub(super) fn record_commit(&mut self, client: u32, event: EventMeta) {
         self.last_commits.insert(client, event);
+    }
+
+    pub(super) fn record_request(&mut self, txn: AttemptId, event: EventMeta) {
+        self.undecided.insert(txn, event);
+    }
+
+    pub(super) fn record_prepare(&mut self, txn: AttemptId, event: EventMeta) {
+        self.undecided.entry(txn).and_modify(|latest| *latest = event);
+    }
+
+    /// Records that the client knows whether the attempt committed.
+    pub(super) fn record_outcome(&mut self, txn: AttemptId) {
+        self.undecided.remove(&txn);
+    }
+
+    /// Counts each attempt without a known outcome as a commit. Called at the end of the run.
+    pub(super) fn presume_commits(&mut self) {
+        for (txn, event) in core::mem::take(&mut self.undecided) {
+            let latest = self.last_commits.entry(txn.client).or_insert(event);
+            if latest.seq < event.seq {
+                *latest = event;
+            }
+        }
     }
 
     pub(super) fn record_auditor_crash(&mut self, event: EventMeta) {
@@ -90,6 +129,18 @@ impl AuditCoverage {
         unaudited.all(|(client, _)| workload.is_background_client(*client))
     }
 
+    /// Whether the audit that `auditor` began at `start` may merely have been interrupted by the end
+    /// of the run.
+    fn is_in_progress(&self, auditor: u32, start: Time, now: Time) -> bool {
+        let workload = self.audited_workload.as_ref();
+        let is_background = workload.is_some_and(|workload| auditor < workload.auditors);
+        let patience = MIN_AUDIT_PATIENCE + Duration(self.slowest_audit.0 * STUCK_AUDIT_FACTOR);
+        // The audit would fail if a shard is down or damaged.
+        is_background
+            && self.is_final_state_correct
+            && now.since(start) <= patience.min(MAX_AUDIT_DELAY)
+    }
+
     /// Explains what the audits have left unchecked; `None` if they cover the whole run.
     pub(super) fn gap(&self, now: Time) -> Option<&'static str> {
         if self.last_disk_loss.is_some_and(|loss| self.is_unaudited(&loss)) {
@@ -100,11 +151,11 @@ impl AuditCoverage {
         {
             return Some("no audit has run since the node of the auditors stopped");
         }
-        // A running audit would fail too if a shard is down or damaged.
         let overdue = self
             .running
-            .values()
-            .filter(|start| now.since(start.at) > MAX_AUDIT_DELAY || !self.is_final_state_correct);
+            .iter()
+            .filter(|(auditor, start)| !self.is_in_progress(**auditor, start.at, now))
+            .map(|(_, start)| start);
         if overdue.chain(&self.last_failed).any(|start| self.is_unaudited(start)) {
             return Some("the last audit failed or was never answered");
         }

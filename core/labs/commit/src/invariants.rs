@@ -76,6 +76,8 @@ impl BankInvariant {
                 let violations = [
                     &monitor.serializability.anomaly,
                     &monitor.atomicity.partial_commit,
+                    // A serial execution contains exactly the transfers that clients saw commit.
+                    &monitor.atomicity.false_response,
                     &monitor.audits.fractured_audit,
                     &monitor.audits.misordered_audit,
                 ];
@@ -187,9 +189,7 @@ impl Invariant<Process> for BankInvariant {
             Self::Atomic | Self::NoOverdraft => {
                 pluralize(sum(|monitor| monitor.shard_commit_count), "shard commit")
             }
-            Self::TruthfulResponses => {
-                pluralize(sum(|monitor| monitor.response_count), "correct response")
-            }
+            Self::TruthfulResponses => pluralize(sum(|monitor| monitor.response_count), "response"),
             Self::LocksReleased => {
                 format!("{} acquired", pluralize(sum(|monitor| monitor.prepare_count), "lock"))
             }

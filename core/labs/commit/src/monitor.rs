@@ -102,13 +102,20 @@ impl BankMonitor {
             self.audits.coverage.record_commit(event.txn.client, meta);
         }
         match event.kind {
-            BankEventKind::Prepared => self.prepare_count += 1,
+            BankEventKind::Requested(_) => self.audits.coverage.record_request(event.txn, meta),
+            BankEventKind::Prepared => {
+                self.prepare_count += 1;
+                self.audits.coverage.record_prepare(event.txn, meta);
+            }
             BankEventKind::Applied { .. } => {
                 self.shard_commit_count += 1;
                 self.has_applied_payment |= !event.txn.is_migration();
             }
             BankEventKind::Completed(TransferOutcome::Unknown, _) => self.unanswered_count += 1,
-            BankEventKind::Completed(..) => self.response_count += 1,
+            BankEventKind::Completed(..) => {
+                self.response_count += 1;
+                self.audits.coverage.record_outcome(event.txn);
+            }
             _ => {}
         }
         let is_overdraft = match event.kind {
@@ -187,12 +194,15 @@ impl BankMonitor {
         let settings = ledger.settings;
         let mut shards = ledger.nodes.iter().filter(|node| settings.shards.contains(&node.address));
         let coverage = &mut self.audits.coverage;
+        coverage.presume_commits();
         coverage.are_auditors_stopped = cluster.running_machine(settings.client_node).is_none();
         coverage.audited_workload = match cluster.config(settings.client_node) {
             Some(ProcessConfig::Clients(config)) if config.auditors > 0 => Some(config.clone()),
             _ => None,
         };
-        coverage.is_final_state_correct = shards.all(|shard| shard.running_on.is_some())
+        let is_running = |node: NodeId| cluster.running_machine(node).is_some();
+        coverage.is_final_state_correct = shards
+            .all(|shard| shard.running_on.is_some_and(is_running))
             && self.imbalance == Totals::default()
             && self.atomicity.partial_commit.is_none()
             && self.atomicity.false_response.is_none();

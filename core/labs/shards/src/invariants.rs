@@ -82,11 +82,14 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
     {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
-    let undeleted = metrics.migrations.iter().find(|it| it.ended_at.is_none())?;
-    Some(format!(
-        "g{} has not deleted its copy of migrated shard s{}",
-        undeleted.from.0, undeleted.shard.0
-    ))
+    if let Some(undeleted) = metrics.migrations.iter().find(|record| record.ended_at.is_none()) {
+        return Some(format!(
+            "g{} has not deleted its copy of migrated shard s{}",
+            undeleted.from.0, undeleted.shard.0
+        ));
+    }
+    let group = input.monitor.final_state.migrating_group?;
+    Some(format!("the disks of g{} hold an unfinished migration", group.0))
 }
 
 fn lock_violation(input: CheckerInput<'_>) -> Option<String> {
@@ -100,8 +103,13 @@ fn settled_caveats(input: &CheckerInput<'_>) -> Vec<String> {
     let is_member = |group: &&GroupId| config.is_some_and(|config| config.group(**group).is_some());
     let down_groups = state.down_groups.iter().filter(is_member);
     let commands = state.unexecuted_commands.iter();
+    let fate = if input.monitor.has_lost_configurations {
+        "was never executed or has been forgotten"
+    } else {
+        "was never executed"
+    };
     commands
-        .map(|command| format!("\"{}\" was never executed", controller_command(command)))
+        .map(|command| format!("\"{}\" {fate}", controller_command(command)))
         .chain(down_groups.map(|group| format!("{} is down", group_name(*group))))
         .collect()
 }
@@ -167,9 +175,12 @@ impl Invariant<Process> for ShardInvariant {
                 (!has_handed_over)
                     .then_some("no shard migration reached its cutover or was cancelled")
             }
+            Self::Settled if monitor.has_lost_configurations => Some(
+                "the controllers lost committed log entries, so the latest configuration is in doubt",
+            ),
             Self::Settled if !monitor.final_state.unexecuted_commands.is_empty() => Some(
-                "a command was never executed, because the controllers crashed before persisting \
-                 it or it was still waiting at the end",
+                "a command was never executed, because the controllers were down or crashed \
+                 before persisting it, or because it was still waiting at the end",
             ),
             Self::Settled => {
                 // Splits, merges and replica moves also exercise convergence.
@@ -193,6 +204,9 @@ impl Invariant<Process> for ShardInvariant {
                 .has_lost_keys
                 .then_some("keys were lost, and may have been half of a transaction"),
             Self::LocksReleased if metrics.locks.acquired == 0 => Some("no key was locked"),
+            Self::LocksReleased if monitor.final_state.has_doubtful_lock => {
+                Some("a group lost committed log entries, and its disks still hold a lock")
+            }
             Self::LocksReleased if monitor.locks.has_abandoned_lock(input.now) => {
                 Some("the run ended before an abandoned lock could expire and be resolved")
             }

@@ -95,6 +95,9 @@ pub trait Monitor<L: Lab>: Clone + Debug + Default {
         common: &mut CommonMetrics,
     ) -> MonitorResult;
 
+    /// Learns of a request from the scenario, even if its node is down and never receives it.
+    fn observe_request(&mut self, _request: &L::Request) {}
+
     /// Checks the cluster's state at the end of the run.
     fn finish(&mut self, _cluster: &ClusterView<'_, L>) {}
 }

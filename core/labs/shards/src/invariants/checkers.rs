@@ -9,9 +9,9 @@ use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
 use crate::app::{ApplyResult, KvOutput};
-use crate::configuration::{ConfigChange, ShardId};
+use crate::configuration::{CONTROLLER, ConfigChange, ShardId};
 use crate::controller::ControllerCommand;
-use crate::message::ShardingEvent;
+use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
 use crate::preload::{initial_copy, record_holders};
 use crate::replication::{LostDelete, SurvivingLogs, lost_deletes, lost_keys, shard_contents};
@@ -55,7 +55,7 @@ pub struct ShardCheckers {
     has_reported_loss: bool,
     /// The node to which the runtime attributes the preloaded keys, although it stores none of them.
     preload_node: Option<NodeId>,
-    /// The operator commands that controllers have received, by ID.
+    /// The operator commands that the scenario has issued, by ID.
     commands: Rc<BTreeMap<u64, Rc<ControllerCommand>>>,
     /// Some disk has been wiped, has been corrupted or has lost acknowledged writes.
     has_damaged_disk: bool,
@@ -71,6 +71,8 @@ pub struct ShardCheckers {
     /// Such a group has carried on. Its new entries reuse indexes, so the checkers have taken them
     /// for repetitions and skipped them.
     pub(super) has_skipped_entries: bool,
+    /// The controllers have lost committed entries, so the latest configuration is in doubt.
+    pub(super) has_lost_configurations: bool,
     pub(super) has_lost_keys: bool,
     pub(super) final_state: FinalState,
 }
@@ -172,6 +174,8 @@ impl ShardCheckers {
         self.check_pending_writes(&states);
         self.record_lost_writes(now, common);
         self.has_lost_keys |= common.ledger.lost() > 0;
+        self.has_lost_configurations |=
+            logs.last_index(CONTROLLER) < self.applied.highest(CONTROLLER);
         for group in self.group_nodes.keys() {
             if logs.last_index(*group) < self.applied.highest(*group) {
                 self.truncated_groups.insert(*group);
@@ -353,10 +357,6 @@ impl Monitor<Process> for ShardCheckers {
                 self.has_lost_keys |= common.ledger.lost() > 0;
                 MonitorResult { violated: before != violations(self), metrics_changed }
             }
-            Observation::Lab(ShardEvent::CommandReceived { id, command }) => {
-                Rc::make_mut(&mut self.commands).insert(*id, command.clone());
-                MonitorResult::default()
-            }
             Observation::Lab(ShardEvent::Sharding(ShardingEvent::RoleChanged {
                 group,
                 role: Role::Leader,
@@ -387,6 +387,12 @@ impl Monitor<Process> for ShardCheckers {
         }
     }
 
+    fn observe_request(&mut self, request: &Request) {
+        if let Request::Controller { id, command } = request {
+            Rc::make_mut(&mut self.commands).insert(*id, command.clone());
+        }
+    }
+
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
         let logs = SurvivingLogs::read(cluster);
         let down = self.group_nodes.iter().filter(|(_, machines)| !is_up(machines, cluster));
@@ -395,8 +401,7 @@ impl Monitor<Process> for ShardCheckers {
         // Replaying the logs takes time, and shows nothing new if all that they lack is traced.
         if self.has_damaged_disk || self.locks.held_count() > 0 {
             let states = logs.newest_states();
-            let epochs = states.iter().map(|(group, state)| (*group, state.store.epoch()));
-            self.final_state.stored_epochs = Some(epochs.collect());
+            self.final_state.inspect_disks(&states, &self.truncated_groups);
             let states: Vec<Rc<ReplicaState>> = states.into_values().collect();
             self.check_pending_writes(&states);
             self.locks.mark_lost(|lock| {

@@ -2,13 +2,14 @@
 //!
 //! The other checkers follow trace events, and so learn only of what has happened. A wiped disk or a
 //! forgotten command emits no such event. Without a last look at the disks, a cluster would still
-//! count as settled after it had lost every replica.
+//! count as settled after it had lost every replica. A disk that loses its latest writes can also undo
+//! what the events reported, such as the installation of a shard or the release of a lock.
 
 use crate::configuration::CONTROLLER;
 use crate::controller::ControllerCommand;
-use crate::replication::SurvivingLogs;
-use crate::{Config, Process};
-use alloc::collections::BTreeMap;
+use crate::replication::{SurvivingLogs, shard_contents};
+use crate::{Config, Process, ReplicaState};
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
@@ -19,15 +20,39 @@ use shardlab_runtime::lab::ClusterView;
 pub(super) struct FinalState {
     /// The epoch that each group's disks have reached; `None` if no disk is in doubt.
     pub(super) stored_epochs: Option<BTreeMap<GroupId, u32>>,
+    /// A group whose disks show a shard that it has yet to receive or to delete.
+    pub(super) migrating_group: Option<GroupId>,
+    /// A group that has lost committed entries stores a lock, whose release may be among them.
+    pub(super) has_doubtful_lock: bool,
     /// Groups of which no majority is running.
     pub(super) down_groups: Vec<GroupId>,
-    /// Operator commands that a controller received, but that were neither executed nor rejected.
+    /// Operator commands that the controllers have no record of executing or rejecting.
     pub(super) unexecuted_commands: Vec<Rc<ControllerCommand>>,
 }
 
-/// The `received` commands, given by ID, that the controller group has not committed.
+impl FinalState {
+    /// Examines the state that each group's disks hold. The `truncated_groups` have lost committed
+    /// entries.
+    pub(super) fn inspect_disks(
+        &mut self,
+        states: &BTreeMap<GroupId, Rc<ReplicaState>>,
+        truncated_groups: &BTreeSet<GroupId>,
+    ) {
+        let epochs = states.iter().map(|(group, state)| (*group, state.store.epoch()));
+        self.stored_epochs = Some(epochs.collect());
+        for (group, state) in states {
+            if !state.store.is_settled() || state.store.outgoing_shards().next().is_some() {
+                self.migrating_group = Some(*group);
+            }
+            self.has_doubtful_lock |= truncated_groups.contains(group)
+                && shard_contents(state).any(|data| !data.locks().is_empty());
+        }
+    }
+}
+
+/// The `issued` commands, given by ID, that the controller group has not committed.
 pub(super) fn unexecuted_commands(
-    received: &BTreeMap<u64, Rc<ControllerCommand>>,
+    issued: &BTreeMap<u64, Rc<ControllerCommand>>,
     cluster: &ClusterView<'_, Process>,
     logs: &SurvivingLogs,
 ) -> Vec<Rc<ControllerCommand>> {
@@ -46,6 +71,6 @@ pub(super) fn unexecuted_commands(
         2 * copies > controller_count.unwrap_or(0)
             || running.any(|replica| replica.state().controller.has_processed(id))
     };
-    let unexecuted = received.iter().filter(|(id, _)| !is_executed(**id));
+    let unexecuted = issued.iter().filter(|(id, _)| !is_executed(**id));
     unexecuted.map(|(_, command)| command.clone()).collect()
 }

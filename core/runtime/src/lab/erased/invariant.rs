@@ -36,7 +36,10 @@ impl ClusterMonitor {
     pub fn observes(event: &Event<Process>) -> bool {
         matches!(
             event.kind,
-            SimEventKind::Traced(_) | SimEventKind::WriteCompleted { .. } | SimEventKind::Fault(_)
+            SimEventKind::Traced(_)
+                | SimEventKind::WriteCompleted { .. }
+                | SimEventKind::Fault(_)
+                | SimEventKind::Requested { .. }
         )
     }
 }
@@ -82,6 +85,11 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         common: &mut CommonMetrics,
         lab_metrics: &mut LabMetrics,
     ) -> MonitorResult {
+        if let SimEventKind::Requested { request, .. } = &event.kind
+            && let Some(request) = request.get::<L>()
+        {
+            self.0.observe_request(request);
+        }
         let (Some(observed), Some(metrics)) = (observation::<L>(event), lab_metrics.get_mut::<L>())
         else {
             return MonitorResult::default();
