@@ -48,7 +48,9 @@ impl Invariant<Process> for IdInvariant {
             Self::Unique => {
                 let collisions: u64 = clusters.iter().map(|input| input.metrics.collisions).sum();
                 let generated: u64 = clusters.iter().map(|input| input.metrics.generated).sum();
-                format!("{} among {generated}", pluralize(collisions, "duplicate ID"))
+                // Each cluster numbers its workers from one, so two may well issue the same IDs.
+                let scope = if clusters.len() > 1 { "; not compared across clusters" } else { "" };
+                format!("{} among {generated}{scope}", pluralize(collisions, "duplicate ID"))
             }
         }
     }

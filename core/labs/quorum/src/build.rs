@@ -315,18 +315,23 @@ impl MetricHooks for Spec {
         super::availability::outage(cluster, ledger)
     }
 
+    fn ended_while_replicating(
+        monitor: &QuorumMonitor,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+        replicas: usize,
+    ) -> bool {
+        monitor.ended_while_replicating(cluster, ledger.under_replicated_keys(replicas))
+    }
+
     fn record_fault(
         metrics: &mut QuorumMetrics,
         cluster: &ClusterView<'_, Process>,
         _: NodeId,
         fault: Fault,
     ) {
-        match fault {
-            Fault::Partitioned { .. } => (metrics.is_partitioned, metrics.healed_at) = (true, None),
-            Fault::Healed if metrics.is_partitioned => {
-                (metrics.is_partitioned, metrics.healed_at) = (false, Some(cluster.now()));
-            }
-            _ => {}
+        if matches!(fault, Fault::Healed | Fault::LinkRuleAdded { .. }) {
+            metrics.links_changed_at = cluster.now();
         }
     }
 

@@ -9,6 +9,7 @@
 //! instance of it. In events, `read_quorum` is the quorum size R or W, and the `copies` field counts
 //! the replicas that responded.
 
+mod deliveries;
 mod disks;
 mod membership;
 mod monitor;
@@ -197,10 +198,18 @@ impl QuorumChecker {
             reads_after_delete,
             ..
         } = self.coverage;
+        // No quorum can meet a write that is on no disk, so reads may miss it unnoticed.
+        let unchecked = match excused_lost_writes {
+            0 => String::new(),
+            count => format!(
+                "; not checked: later reads of {} that disk faults destroyed",
+                pluralize(count, "write")
+            ),
+        };
         match invariant {
             QuorumInvariant::ReadsLatestWrite => {
                 format!(
-                    "{} checked, none missed the latest write",
+                    "{} checked, none missed the latest write{unchecked}",
                     pluralize(checked_reads, "read")
                 )
             }
@@ -222,7 +231,7 @@ impl QuorumChecker {
             QuorumInvariant::MembershipConverged => self.membership.summary(),
             QuorumInvariant::NoResurrection => {
                 format!(
-                    "{} checked after a delete, none returned a deleted value",
+                    "{} checked after a delete, none returned a deleted value{unchecked}",
                     pluralize(reads_after_delete, "read")
                 )
             }

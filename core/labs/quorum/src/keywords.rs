@@ -73,7 +73,7 @@ pub const METRICS: &[KeywordDoc] = &[
     ("tombstones-purged", "tombstones purged, summed over all replicas"),
     ("quorum-failures", "attempts in which a coordinator failed to reach a quorum"),
     ("convergence-time", "longest time until gossip told every node of a crash or restart"),
-    ("false-suspicions", "times that gossip made a node mark a running peer down"),
+    ("false-suspicions", "times that gossip made a node suspect a peer that had not crashed"),
     ("divergent-keys", "keys whose replicas currently diverge"),
     (
         "checked-reads",

@@ -24,10 +24,9 @@ pub struct QuorumMetrics {
     pub divergent_keys: u64,
     pub(crate) first_missed_read: Option<u32>,
     pub(crate) gossip: Option<GossipMetrics>,
-    pub(crate) is_partitioned: bool,
-    /// When a network partition was healed, unless another has begun since. Monitors do not see
-    /// network faults.
-    pub(crate) healed_at: Option<Time>,
+    /// When the network last healed or a link's settings last changed, or else the start of the run.
+    /// Monitors do not see network faults.
+    pub(crate) links_changed_at: Time,
     /// Most siblings returned by one read.
     pub max_siblings: u64,
     pub read_repairs: u64,
@@ -158,6 +157,9 @@ impl MetricsCollector for QuorumMetrics {
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "missed-reads" => (self.coverage.checked_reads == 0).then_some(NO_INTERSECTING_READS),
+            "convergence-time" if self.gossip?.is_spreading() => {
+                Some("the run ended before every node had learned of a crash or restart")
+            }
             "convergence-time" => {
                 (!self.gossip?.has_changes).then_some("no node crashed or restarted")
             }

@@ -77,7 +77,9 @@ impl ClientInvariant {
                     && cluster.input.outage().is_none()
             }
             Self::Durable => cluster.common.ledger.lost() == 0,
-            Self::Replicated => cluster.input.under_replicated() == 0,
+            Self::Replicated => {
+                cluster.input.under_replicated() == 0 || cluster.input.ended_while_replicating()
+            }
             Self::Fresh => cluster.client.stale_reads == 0,
             // Decided by the history checker.
             Self::Linearizable => true,
@@ -102,6 +104,9 @@ impl ClientInvariant {
                 ("no write of a value was acknowledged", false)
             }
             Self::Durable => ("no key was loaded or written", ledger.has_acked_values()),
+            Self::Replicated if cluster.input.ended_while_replicating() => {
+                ("the run ended while a write was still being replicated", false)
+            }
             Self::Replicated => ("there are no keys", ledger.live_key_count() > 0),
             // A read is checked only if its key had an acknowledged write when the read began.
             Self::Fresh => (NO_CHECKED_READS, client.staleness_checked_reads > 0),

@@ -59,6 +59,12 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         on_link.map(|(_, message)| message)
     }
 
+    /// The messages that are on their way to `to`, from any sender.
+    pub fn in_flight_to(&self, to: NodeId) -> impl Iterator<Item = &'w Message> + use<'w, L> {
+        let world = self.world;
+        world.in_flight().filter(move |(flight, _)| flight.to == to).map(|(_, message)| message)
+    }
+
     /// All nodes of the run.
     #[must_use]
     pub fn node_table(&self) -> &'w NodeTable {

@@ -265,6 +265,17 @@ pub trait MetricHooks: Setup {
         None
     }
 
+    /// Whether the run has ended and all missing replicas were still on their way. The `replicated`
+    /// invariant is then untested instead of violated.
+    fn ended_while_replicating(
+        _monitor: &<Self::Process as Lab>::Monitor,
+        _cluster: ClusterView<'_, Self::Process>,
+        _ledger: &ReplicaLedger,
+        _replicas: usize,
+    ) -> bool {
+        false
+    }
+
     /// The reason why some live key cannot be served now, even if a running node holds it. For
     /// example, its replicas may lack a quorum. The `available` invariant asks after every event.
     fn outage(

@@ -90,6 +90,11 @@ impl ErasedCheckInput<'_> {
         lacking_replicas.max(self.metrics.common.ledger.lost())
     }
 
+    /// Whether keys are under-replicated only because the end of the run interrupted replication.
+    pub(crate) fn ended_while_replicating(&self) -> bool {
+        self.metrics.common.ledger.lost() == 0 && self.monitor.ended_while_replicating(self)
+    }
+
     /// The lab's reason why some live key cannot be served now.
     pub(crate) fn outage(&self) -> Option<&'static str> {
         match self.metrics.common.ledger.live_key_count() {

@@ -2,12 +2,17 @@
 //!
 //! A running node's view is right if it has marked exactly the nodes that send no heartbeats: those
 //! that have crashed or are paused. Gossip needs several rounds to notice a change, so a wrong view
-//! proves nothing while the change of the viewer or of its peer is recent. Likewise, a running
-//! peer may still be marked down shortly after the partition that silenced it has healed.
+//! proves nothing while the change of the viewer or of its peer is recent.
+//!
+//! The same is true shortly after a partition heals, a link changes or any node resumes, because
+//! heartbeats that were held up then begin to spread. A running peer may still be marked down, and
+//! a crashed one may be marked up again when its last heartbeat finally arrives. This does not
+//! excuse a view of a running peer whose heartbeats still cannot reach the viewer.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, Time};
 
@@ -23,11 +28,25 @@ pub(crate) struct GossipMetrics {
 }
 
 impl GossipMetrics {
+    /// Whether some node has yet to learn of a crash or restart.
+    pub(crate) fn is_spreading(&self) -> bool {
+        self.spreading_since.is_some()
+    }
+
     /// A change that is still spreading counts with its age.
     pub(crate) fn convergence_time(&self, now: Time) -> Duration {
         let age = self.spreading_since.map_or(Duration::ZERO, |since| now.since(since));
         age.max(self.longest_spread)
     }
+}
+
+/// The conditions under which the nodes were gossiping when the run ended.
+#[derive(Clone, Debug)]
+pub(super) struct FinalNetwork {
+    /// The time within which all nodes should notice a change.
+    pub(super) detection_time: Duration,
+    /// The pairs of nodes that cannot exchange messages, in both orders.
+    pub(super) cut_links: BTreeSet<(NodeId, NodeId)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -36,8 +55,10 @@ pub(super) struct MembershipChecker {
     views: BTreeMap<NodeId, BTreeSet<NodeId>>,
     down: BTreeSet<NodeId>,
     paused: BTreeSet<NodeId>,
-    /// When each node last crashed, restarted, paused or resumed.
+    /// When each node last stopped or began to send heartbeats.
     changed_at: BTreeMap<NodeId, Time>,
+    /// When any node last resumed.
+    resumed_at: Time,
     /// The time of each crash or restart that some running node has yet to learn of.
     spreading: BTreeMap<NodeId, Time>,
     longest_spread: Duration,
@@ -49,13 +70,17 @@ impl MembershipChecker {
     pub(super) fn on_start(&mut self, node: NodeId, at: Time) {
         self.views.insert(node, BTreeSet::new());
         if self.down.remove(&node) {
+            self.changed_at.insert(node, at);
             self.on_change(node, at);
         }
     }
 
     pub(super) fn on_crash(&mut self, node: NodeId, at: Time) {
-        self.paused.remove(&node);
+        let was_silent = self.paused.remove(&node);
         if self.views.remove(&node).is_some() {
+            if !was_silent {
+                self.changed_at.insert(node, at);
+            }
             self.down.insert(node);
             self.on_change(node, at);
         }
@@ -70,6 +95,7 @@ impl MembershipChecker {
 
     pub(super) fn on_resume(&mut self, node: NodeId, at: Time) {
         if self.paused.remove(&node) {
+            self.resumed_at = at;
             self.changed_at.insert(node, at);
         }
     }
@@ -89,7 +115,6 @@ impl MembershipChecker {
     fn on_change(&mut self, node: NodeId, at: Time) {
         self.longest_spread = self.convergence_time(at);
         self.spreading.insert(node, at);
-        self.changed_at.insert(node, at);
         self.settle(at);
     }
 
@@ -131,20 +156,44 @@ impl MembershipChecker {
         self.wrong_views_among(|_, _| true)
     }
 
-    /// Whether some view is wrong although gossip has had `detection_time` to correct it.
+    /// Whether some view is wrong although gossip has had time to correct it.
     pub(super) fn has_overdue_view(
         &self,
         now: Time,
-        detection_time: Duration,
-        healed_at: Option<Time>,
+        network: &FinalNetwork,
+        links_changed_at: Time,
     ) -> bool {
-        let is_recent = |at: Option<Time>| at.is_some_and(|at| now.since(at) < detection_time);
-        let is_settled = |node: NodeId| !is_recent(self.changed_at.get(&node).copied());
+        let is_old = |at: Time| now.since(at) >= network.detection_time;
+        let is_settled = |node: NodeId| self.changed_at.get(&node).is_none_or(|at| is_old(*at));
+        let is_gossip_settled = is_old(links_changed_at) && is_old(self.resumed_at);
         let is_overdue = |viewer: NodeId, peer: NodeId| {
-            let is_silent = self.down.contains(&peer) || self.paused.contains(&peer);
-            is_settled(viewer) && is_settled(peer) && (is_silent || !is_recent(healed_at))
+            is_settled(viewer)
+                && is_settled(peer)
+                && (is_gossip_settled
+                    || self.is_running(peer) && !self.can_gossip_reach(peer, viewer, network))
         };
         self.wrong_views_among(is_overdue) > 0
+    }
+
+    fn is_running(&self, node: NodeId) -> bool {
+        self.views.contains_key(&node) && !self.paused.contains(&node)
+    }
+
+    /// Whether a chain of running nodes can pass a heartbeat from `from` to `to`.
+    fn can_gossip_reach(&self, from: NodeId, to: NodeId, network: &FinalNetwork) -> bool {
+        let (mut reached, mut frontier) = (BTreeSet::from([from]), Vec::from([from]));
+        while let Some(sender) = frontier.pop() {
+            for &receiver in self.views.keys() {
+                let is_linked = !network.cut_links.contains(&(sender, receiver));
+                if is_linked && self.is_running(receiver) && reached.insert(receiver) {
+                    frontier.push(receiver);
+                }
+            }
+            if reached.contains(&to) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Counts the wrong views, considering only the pairs of a viewer and a peer that `is_included`

@@ -4,6 +4,8 @@
 //! A node reports what its disk holds when it boots. That is too late if it never boots again: a
 //! run that destroys the last copy of a key and then ends must not pass as durable.
 
+use super::deliveries::Deliveries;
+use super::membership::FinalNetwork;
 use super::reads::PendingScan;
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::machine::Durable;
@@ -11,14 +13,14 @@ use crate::message::QuorumEvent;
 use crate::metrics::QuorumMetrics;
 use crate::record::Record;
 use crate::{Config, Process};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{ClientEvent, OpKind, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
-use shardlab_storage::Item;
+use shardlab_storage::{Item, Key};
 
 /// The state on which the invariants of one cluster are decided.
 #[derive(Clone, Debug, Default)]
@@ -26,10 +28,11 @@ pub struct QuorumMonitor {
     pub(super) checker: QuorumChecker,
     /// Scans have no trace events of their own, so they are followed by their clients' events.
     scans: BTreeMap<OpId, PendingScan>,
+    has_ended: bool,
     /// The run ended with divergent replicas, but only because writes were still on their way.
-    ended_while_replicating: bool,
-    /// The time that gossip needs to detect a change. Set once a run with gossip has ended.
-    detection_time: Option<Duration>,
+    ended_while_converging: bool,
+    /// Set once a run with gossip has ended.
+    final_network: Option<FinalNetwork>,
 }
 
 impl Monitor<Process> for QuorumMonitor {
@@ -60,15 +63,35 @@ impl Monitor<Process> for QuorumMonitor {
     }
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
-        let (checker, now) = (&self.checker, cluster.now());
-        let mut divergent = checker.keys.iter().filter(|state| state.divergent_since.is_some());
-        self.ended_while_replicating =
-            checker.divergent_count > 0 && divergent.all(|state| state.is_replicating(now));
-        self.detection_time = detection_time(cluster);
+        self.has_ended = true;
+        self.ended_while_converging = self.checker.divergent_count > 0 && {
+            let deliveries = Deliveries::new(*cluster);
+            let keys = self.checker.keys.iter();
+            keys.filter(|state| state.divergent_since.is_some())
+                .all(|state| deliveries.explain_divergence(state))
+        };
+        self.final_network = final_network(cluster);
     }
 }
 
 impl QuorumMonitor {
+    /// Whether the run has ended with `under_replicated` keys whose copies were all on their way.
+    pub(crate) fn ended_while_replicating<'k>(
+        &self,
+        cluster: ClusterView<'_, Process>,
+        under_replicated: impl Iterator<Item = &'k Key>,
+    ) -> bool {
+        let mut keys = under_replicated.peekable();
+        if !self.has_ended || keys.peek().is_none() {
+            return false;
+        }
+        let deliveries = Deliveries::new(cluster);
+        keys.all(|key| {
+            let state = self.checker.keys.get(key);
+            state.is_some_and(|state| deliveries.explain_under_replication(state))
+        })
+    }
+
     /// If the end of the run came too early to decide `invariant`, explains why.
     pub(super) fn interruption(
         &self,
@@ -77,16 +100,16 @@ impl QuorumMonitor {
         now: Time,
     ) -> Option<&'static str> {
         let membership = &self.checker.membership;
-        let is_still_detecting = |time: Duration| {
+        let is_still_detecting = |network: &FinalNetwork| {
             membership.wrong_views() > 0
-                && !membership.has_overdue_view(now, time, metrics.healed_at)
+                && !membership.has_overdue_view(now, network, metrics.links_changed_at)
         };
         match invariant {
-            QuorumInvariant::Converged if self.ended_while_replicating => {
-                Some("the run ended while a write of the last 100 ms was still being replicated")
+            QuorumInvariant::Converged if self.ended_while_converging => {
+                Some("the run ended while a write was still being replicated")
             }
             QuorumInvariant::MembershipConverged
-                if self.detection_time.is_some_and(is_still_detecting) =>
+                if self.final_network.as_ref().is_some_and(is_still_detecting) =>
             {
                 Some("the run ended before gossip had time to detect the last change")
             }
@@ -167,14 +190,28 @@ impl QuorumMonitor {
     }
 }
 
-/// The time within which all nodes should notice a change: `suspect-rounds` for a node's last
-/// heartbeat to spread, and as many again for the silence. `None` without gossip.
-fn detection_time(cluster: &ClusterView<'_, Process>) -> Option<Duration> {
-    let spec = cluster.nodes().find_map(|node| match cluster.config(node)? {
-        Config::Node(config) => Some(config.spec),
+/// `None` without gossip.
+fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
+    let config = cluster.nodes().find_map(|node| match cluster.config(node)? {
+        Config::Node(config) => Some(config),
         Config::Client(_) => None,
     })?;
-    Some(Duration(spec.gossip_interval?.0.saturating_mul(2 * u64::from(spec.suspect_rounds()))))
+    let interval = config.spec.gossip_interval?;
+    let (mut slowest_link, mut cut_links) = (Duration::ZERO, BTreeSet::new());
+    for from in config.layout.nodes() {
+        for to in config.layout.nodes().filter(|to| *to != from) {
+            if cluster.are_disconnected(from, to) {
+                cut_links.insert((from, to));
+            } else {
+                slowest_link = slowest_link.max(cluster.latency(from, to));
+            }
+        }
+    }
+    // A node's last heartbeat gets `suspect-rounds` to spread, and its silence as many again. The
+    // heartbeat may also spend two round trips on the network, if another node relays it.
+    let rounds = interval.0.saturating_mul(2 * u64::from(config.spec.suspect_rounds()));
+    let detection_time = Duration(rounds.saturating_add(slowest_link.0.saturating_mul(4)));
+    Some(FinalNetwork { detection_time, cut_links })
 }
 
 /// The contents of a storage node's disk, if `fault` may have cost it acknowledged writes.

@@ -328,19 +328,6 @@ impl KeyState {
         }
     }
 
-    /// Whether the replicas differ in recent writes, and only in those.
-    pub(super) fn is_replicating(&self, now: Time) -> bool {
-        let is_recent = |write: &KnownWrite| now.since(write.applied_at) < MAX_REPLICATION_LAG;
-        let is_unevenly_spread = |write: &&KnownWrite| {
-            let has_seen = |node: &NodeId| {
-                self.cells_on(*node).is_some_and(|cells| cells.context().covers(write.dot))
-            };
-            self.replicas.iter().any(has_seen) && !self.replicas.iter().all(has_seen)
-        };
-        let mut uneven_writes = self.recent_writes.iter().filter(is_unevenly_spread).peekable();
-        uneven_writes.peek().is_some() && uneven_writes.all(is_recent)
-    }
-
     pub(super) fn is_converged(&self) -> bool {
         // A purged tombstone is equivalent to a present one.
         let live_values = |node: &NodeId| {

@@ -69,6 +69,9 @@ pub trait DynMonitor: Any + Debug + DynClone {
     /// See [`MetricHooks::under_replicated`].
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64>;
 
+    /// See [`MetricHooks::ended_while_replicating`].
+    fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool;
+
     /// See [`MetricHooks::outage`].
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
 }
@@ -117,6 +120,12 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64> {
         let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
         L::Spec::under_replicated(view, &cluster.metrics.common.ledger)
+    }
+
+    fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
+        let ledger = &cluster.metrics.common.ledger;
+        L::Spec::ended_while_replicating(&self.0, view, ledger, cluster.replicas)
     }
 
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {

@@ -105,7 +105,12 @@ impl ReplicaLedger {
             let deciding = missing_counts.get(replicas.saturating_sub(1));
             return deciding.copied().unwrap_or(self.live_keys);
         }
-        let is_under_replicated = |entry: &&LedgerEntry| {
+        self.under_replicated_keys(replicas).count() as u64
+    }
+
+    /// The keys that `under_replicated` counts in a store without a replicated log.
+    pub fn under_replicated_keys(&self, replicas: usize) -> impl Iterator<Item = &Key> {
+        let is_under_replicated = move |entry: &&LedgerEntry| {
             let up_to_date = entry.replicas.iter().filter(|copy| {
                 copy.version >= entry.highest_acked_version && self.usage(copy.node).running
             });
@@ -113,7 +118,7 @@ impl ReplicaLedger {
             let needs_copies = entry.is_live() || entry.depends_on_tombstone();
             needs_copies && (lacks_sibling || up_to_date.count() < replicas)
         };
-        self.entries.iter().filter(is_under_replicated).count() as u64
+        self.entries.iter().filter(is_under_replicated).map(|entry| &entry.key)
     }
 
     /// In a log-replicated store, the keys of which `node` is no up-to-date, running replica.

@@ -1,0 +1,140 @@
+//! Decides whether a replica lacks a write only because the end of the run cut its delivery short.
+//!
+//! Replicas always differ for a while, and how long depends on the links and disks. No fixed time
+//! limit is therefore fair. Instead, the checker looks for the missing write in the final state of
+//! the cluster. A write is *on its way* to a running replica if it is in that replica's memory, in
+//! a message to it, or in a hint that a connected node will hand over. It is also on its way if a
+//! connected node holds it and either the replica is rebuilding its disk, or the write is so recent
+//! that its coordinator may not have noticed a lost message yet.
+//!
+//! For example, if n3's disk takes 300 ms to sync and the run ends 200 ms after a write, `converged`
+//! and `replicated` are untested. If n3 is down or partitioned, or could only learn of the write
+//! from a future read or round of anti-entropy, they fail.
+
+use super::state::{KeyState, MAX_REPLICATION_LAG, has_write};
+use crate::node::Node;
+use crate::record::{Cells, Record};
+use crate::{Message, Process};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_quorum::Dot;
+use shardlab_runtime::lab::ClusterView;
+use shardlab_storage::{Key, Version};
+
+/// A write that every replica of its key should hold.
+#[derive(Clone, Copy)]
+struct RequiredWrite {
+    dot: Dot,
+    version: Version,
+}
+
+impl RequiredWrite {
+    fn is_in(self, cells: &Cells, state: &KeyState) -> bool {
+        has_write(cells, (self.dot, self.version, state.lww), &state.superseded_dots)
+    }
+}
+
+/// The replication work that was unfinished when the run ended.
+pub(super) struct Deliveries<'w> {
+    cluster: ClusterView<'w, Process>,
+    /// The contents of messages and deliverable hints, by recipient and key.
+    incoming: BTreeMap<(NodeId, Key), Vec<&'w Cells>>,
+}
+
+impl<'w> Deliveries<'w> {
+    pub(super) fn new(cluster: ClusterView<'w, Process>) -> Self {
+        let mut deliveries = Self { cluster, incoming: BTreeMap::new() };
+        for id in cluster.nodes() {
+            let Some(node) = deliveries.running_node(id) else { continue };
+            let messages = cluster.in_flight_to(id).filter_map(|message| message.get::<Process>());
+            for record in messages.flat_map(carried_records) {
+                deliveries.add(id, record);
+            }
+            for hint in node.hints().iter() {
+                if !cluster.are_disconnected(id, hint.target) {
+                    deliveries.add(hint.target, &hint.payload);
+                }
+            }
+        }
+        deliveries
+    }
+
+    fn add(&mut self, recipient: NodeId, record: &'w Record) {
+        self.incoming.entry((recipient, record.key.clone())).or_default().push(&*record.cells);
+    }
+
+    fn running_node(&self, id: NodeId) -> Option<&'w Node> {
+        match self.cluster.running_machine(id)? {
+            Process::Node(node) => Some(&**node),
+            Process::Client(_) => None,
+        }
+    }
+
+    /// Whether the key's replicas differ only in writes that are on their way.
+    pub(super) fn explain_divergence(&self, state: &KeyState) -> bool {
+        let stored = state.records_by_node.iter().flat_map(|(_, cells)| cells.values());
+        let writes = stored.map(|(dot, cell)| RequiredWrite { dot: *dot, version: cell.version });
+        self.are_missing_copies_on_their_way(state, writes)
+    }
+
+    /// Whether the key will be fully replicated once the writes that are on their way have arrived.
+    pub(super) fn explain_under_replication(&self, state: &KeyState) -> bool {
+        let acked = state.acked_writes.iter();
+        let writes = acked.map(|write| RequiredWrite { dot: write.dot, version: write.version });
+        state.corrupt_on.is_empty()
+            && state.replicas.iter().all(|replica| self.running_node(*replica).is_some())
+            && self.are_missing_copies_on_their_way(state, writes)
+    }
+
+    /// False if no copy is missing, because then something else is wrong with the key.
+    fn are_missing_copies_on_their_way(
+        &self,
+        state: &KeyState,
+        writes: impl Iterator<Item = RequiredWrite>,
+    ) -> bool {
+        let mut is_any_missing = false;
+        for write in writes {
+            for &replica in state.replicas.iter() {
+                if state.cells_on(replica).is_some_and(|cells| write.is_in(cells, state)) {
+                    continue;
+                }
+                if !self.is_on_its_way(write, replica, state) {
+                    return false;
+                }
+                is_any_missing = true;
+            }
+        }
+        is_any_missing
+    }
+
+    fn is_on_its_way(&self, write: RequiredWrite, replica: NodeId, state: &KeyState) -> bool {
+        let Some(node) = self.running_node(replica) else { return false };
+        let in_memory = node.records().get(&state.key).map(|record| &*record.cells);
+        let incoming = self.incoming.get(&(replica, state.key.clone())).into_iter().flatten();
+        if incoming.copied().chain(in_memory).any(|cells| write.is_in(cells, state)) {
+            return true;
+        }
+        let is_recent = state.recent_writes.iter().any(|known| {
+            known.dot == write.dot
+                && self.cluster.now().since(known.applied_at) < MAX_REPLICATION_LAG
+        });
+        let will_send = |holder: NodeId| {
+            let is_awaited_by_rebuild = !node.has_rebuilt_from(&[holder]);
+            (is_recent || is_awaited_by_rebuild)
+                && self.running_node(holder).is_some()
+                && !self.cluster.are_disconnected(holder, replica)
+        };
+        state.nodes_holding(|cells| write.is_in(cells, state)).into_iter().any(will_send)
+    }
+}
+
+fn carried_records(message: &Message) -> &[Record] {
+    match message {
+        Message::Replicate { record, .. } => core::slice::from_ref(&**record),
+        Message::MissingRecords { records } => records,
+        Message::TreeDiff(diff) => &diff.records,
+        Message::RebuildReply(page) => &page.records,
+        _ => &[],
+    }
+}
