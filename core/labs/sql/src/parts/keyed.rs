@@ -108,6 +108,11 @@ impl KeyWatcher {
         let typed = key.0.iter().map(|(name, text)| {
             let table = self.catalog.tables.get(&*self.table)?;
             let data_type = table.columns[table.column_position(name)?].data_type;
+            // `id = 1.0` selects the integer 1.
+            let text = match text.trim_end_matches('0').strip_suffix('.') {
+                Some(whole) if data_type.is_integer() => whole,
+                _ => text.as_str(),
+            };
             let value = cast(&Value::text(text), data_type, Dialect::Postgres).ok()?;
             Some((name.clone(), normalize(value)))
         });

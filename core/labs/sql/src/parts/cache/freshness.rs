@@ -2,6 +2,10 @@
 //!
 //! A cached result carries no version, so the checker walks back through the writes to its key until
 //! one explains the value. The oldest write that it passes is the one since which the value is stale.
+//!
+//! That method can be fooled by a result of several rows, because one row may explain a write to
+//! another. For an entry that has outlived its TTL, the checker therefore also adds up the writes since
+//! the fetch, and asks whether they cancel out.
 
 use super::protocol::Fill;
 use crate::invariants::Tables;
@@ -62,6 +66,26 @@ impl WriteHistory {
 
     pub(super) fn has_writes(&self, key: &Key) -> bool {
         self.latest.contains_key(key)
+    }
+
+    /// The time since which the rows of `key` have differed from those at the time of the fetch.
+    pub(super) fn changed_since(&self, key: &Key, fill: &Fill, fetched_at: Time) -> Option<Time> {
+        let newest = self.writes.get(*self.latest.get(key)?);
+        let writes = core::iter::successors(newest, |write| self.writes.get(write.2?));
+        let later = Vec::from_iter(writes.take_while(|(at, ..)| *at > fetched_at));
+        // The number of times that each row has been added, less the times that it was removed.
+        let mut surplus = BTreeMap::<Row, i64>::new();
+        let mut since = None;
+        for (at, change, _) in later.into_iter().rev().filter(|write| !write.1.is_salted) {
+            for (image, sign) in change.project(&fill.reply.columns).into_iter().zip([-1, 1]) {
+                if let Some(row) = image {
+                    *surplus.entry(row).or_default() += sign;
+                }
+            }
+            surplus.retain(|_, count| *count != 0);
+            since = if surplus.is_empty() { None } else { since.or(Some(*at)) };
+        }
+        since
     }
 
     /// The time of the oldest write that `fill` provably lacks: it holds the overwritten value, or

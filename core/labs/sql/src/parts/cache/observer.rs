@@ -129,8 +129,14 @@ impl CacheObserver {
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
-        let since = self.history.stale_since(&fetch.key, fill, fetch.fetched_at);
-        if since.is_none() && self.history.is_rewritten_since(fetch.fetched_at) {
+        let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
+        let is_rewritten = self.history.is_rewritten_since(fetch.fetched_at);
+        let mut since = self.history.stale_since(&fetch.key, fill, fetch.fetched_at);
+        if !is_rewritten && meta.at.since(fetch.fetched_at) > bound {
+            let changed = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
+            since = since.into_iter().chain(changed).min();
+        }
+        if since.is_none() && is_rewritten {
             self.totals.unchecked_hits += 1;
             return;
         }
@@ -139,7 +145,6 @@ impl CacheObserver {
         let staleness = meta.at.since(since);
         self.totals.stale_hits += 1;
         self.totals.staleness = self.totals.staleness.max(staleness);
-        let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
         if staleness > bound {
             let text =
                 format!("a hit for {} was {staleness} stale; the bound is {bound}", fill.key);

@@ -15,7 +15,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use observer::{HomeObserver, NotFound, Routed};
-use shardlab_base::Time;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, Value};
@@ -140,8 +139,9 @@ struct User {
 
 #[derive(Clone, Debug)]
 enum Pending {
-    AtHome(Call, Time),
-    Everywhere(Call, Time),
+    AtHome(Call),
+    /// Holds the token of the attempt at home, which identifies the request.
+    Everywhere(Call, u64),
     Home,
 }
 
@@ -212,8 +212,8 @@ impl Part for Directory {
         }
         let ((head, filter), column) =
             (call.sql.split_at(offset), identifier(&self.spec.home_column));
-        let token = self.track(id, Pending::AtHome(call.clone(), cx.now()));
-        cx.trace(Routed { is_abroad, session: call.workload_session() });
+        let token = self.track(id, Pending::AtHome(call.clone()));
+        cx.trace(Routed { request: token, is_abroad, session: call.workload_session() });
         let sql = format!(
             "{} {column} = {} and {filter}",
             head.trim_end_matches(' '),
@@ -227,15 +227,16 @@ impl Part for Directory {
         let Some((id, pending)) = self.pending.remove(&token) else { return };
         let is_miss = result.as_ref().is_ok_and(matched_no_row);
         let is_own_view = matches!(&pending, Pending::Everywhere(call, _) if call.in_block);
+        let request = if let Pending::Everywhere(_, first) = &pending { *first } else { token };
         match pending {
-            Pending::AtHome(call, since) if is_miss && !cx.config.has_bug(Bug::TrustCachedHome) => {
+            Pending::AtHome(call) if is_miss && !cx.config.has_bug(Bug::TrustCachedHome) => {
                 self.refresh_home(&call, &id, None, cx);
-                let token = self.track(id, Pending::Everywhere(call.clone(), since));
+                let token = self.track(id, Pending::Everywhere(call.clone(), request));
                 cx.forward(&call, call.sql.clone(), token);
             }
-            Pending::AtHome(call, since) | Pending::Everywhere(call, since) => {
+            Pending::AtHome(call) | Pending::Everywhere(call, _) => {
                 if is_miss {
-                    cx.trace(NotFound { user: id, latency: cx.now().since(since), is_own_view });
+                    cx.trace(NotFound { request, user: id, is_own_view });
                 }
                 cx.respond(&call, result);
             }

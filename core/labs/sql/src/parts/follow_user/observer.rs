@@ -14,8 +14,9 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_base::Time;
+use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, pluralize};
-use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::shard::{Change, RowWrite};
@@ -24,6 +25,7 @@ use shardlab_sql::{Dialect, Value};
 
 #[derive(Debug)]
 pub(super) struct Routed {
+    pub(super) request: u64,
     pub(super) is_abroad: bool,
     /// The name of the session, if that belongs to the workload.
     pub(super) session: Option<String>,
@@ -45,8 +47,8 @@ impl Payload for Routed {
 /// The client was told that its statement matched no row.
 #[derive(Debug)]
 pub(super) struct NotFound {
+    pub(super) request: u64,
     pub(super) user: Value,
-    pub(super) latency: Duration,
     /// The statement searched all regions inside a transaction block, which may have an older
     /// snapshot or may have deleted the row itself.
     pub(super) is_own_view: bool,
@@ -71,6 +73,8 @@ pub(super) struct HomeObserver {
     exists_since: Rc<BTreeMap<(Value, i64), Time>>,
     /// The user of each row, by row ID.
     users: Rc<BTreeMap<i64, Value>>,
+    /// The start of each request in true time, because the clock of `clients` may drift.
+    started_at: LayeredMap<Time>,
     requests: u64,
     requests_abroad: u64,
     /// The sessions whose routed statement has yet to find its row.
@@ -88,6 +92,7 @@ impl HomeObserver {
             user_type: None,
             exists_since: Rc::default(),
             users: Rc::default(),
+            started_at: LayeredMap::default(),
             requests: 0,
             requests_abroad: 0,
             searching: BTreeSet::new(),
@@ -133,12 +138,14 @@ impl HomeObserver {
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &dyn Payload) {
-        if let Some(Routed { is_abroad, session }) = event.get() {
+        if let Some(Routed { request, is_abroad, session }) = event.get() {
+            self.started_at.insert(*request, meta.at);
             self.searching.extend(session.clone());
             self.requests += 1;
             self.requests_abroad += u64::from(*is_abroad);
-        } else if let Some(NotFound { user, latency, is_own_view: false }) = event.get()
-            && self.existing_since(user).is_some_and(|since| since + *latency < meta.at)
+        } else if let Some(NotFound { request, user, is_own_view: false }) = event.get()
+            && let Some(start) = self.started_at.get(request)
+            && self.existing_since(user).is_some_and(|since| since < *start)
         {
             let text = format!("a statement missed the row of user {}", literal(user));
             self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));

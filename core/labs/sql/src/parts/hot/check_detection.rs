@@ -19,7 +19,7 @@ pub(super) struct DetectionChecker {
     windows: u64,
     /// The windows in which a hot key was missed within the error bound.
     inexact_windows: u64,
-    /// The statements on the table that name no single key.
+    /// The statements on the table that name no single key, or that its sharding hid from the detector.
     pub uncounted: u64,
     violation: Option<Verdict>,
 }

@@ -16,6 +16,7 @@ mod router;
 mod salt;
 mod statement;
 mod switch;
+mod unrecognized;
 
 pub(super) use keywords::{COPY, DETECT, SALT};
 pub(crate) use statement::shard_key;

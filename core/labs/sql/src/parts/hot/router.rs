@@ -5,7 +5,7 @@
 use super::detector::{Detector, HotKey};
 use super::event::{CounterRequest, Handshake, HotEvent};
 use super::job::Job;
-use super::statement::{Access, Route, TablePair, reads_unknown_relation, row_count};
+use super::statement::{Access, Route, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
 use crate::bugs::Bug;
@@ -44,12 +44,16 @@ pub(super) struct Router {
     pub has_reported: bool,
     /// The calls that wait for the first catalog.
     held: Vec<Call>,
-    last_job: u64,
+    pub last_job: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Owner {
     Request(Request),
+    /// Looks up the relations of a call that the catalog lacks.
+    Probe(Call),
+    /// A call that the catalog did not connect with the table.
+    Unrecognized(Call),
     Setup,
     Prepare(Value),
 }
@@ -71,14 +75,12 @@ enum Path {
     DirectWrite,
     Redirected,
     Merged,
-    /// A query that the part's catalog did not connect with the table.
-    Unrecognized,
 }
 
 impl Request {
     /// A request that goes to the database as it is, and that no checker follows.
-    fn unchanged(call: Call, path: Path) -> Self {
-        Self { call, key: None, path, uses_counter: false, traced: None }
+    fn unchanged(call: Call) -> Self {
+        Self { call, key: None, path: Path::Original, uses_counter: false, traced: None }
     }
 
     pub(super) fn bypasses_copy(&self, key: Option<&Value>) -> bool {
@@ -113,8 +115,17 @@ impl Router {
         router
     }
 
+    pub(super) fn table(&self) -> Option<Rc<Table>> {
+        self.tables.as_ref().map(|pair| Rc::clone(&pair.base)).or_else(|| self.base.table.clone())
+    }
+
     /// Feeds the detector with the requests that the part can relieve.
-    fn count(&mut self, access: &Access<'_>, table: &Table, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn count(
+        &mut self,
+        access: &Access<'_>,
+        table: &Table,
+        cx: &mut PartContext<'_, '_>,
+    ) {
         let is_relevant = match self.spec.mode {
             Mode::Detect => true,
             Mode::Salt => access.increment().is_some_and(|(column, _)| {
@@ -122,10 +133,9 @@ impl Router {
             }),
             Mode::Copy => access.is_point_read(),
         };
-        let is_detecting = cx.is_client()
-            && self.spec.keys.is_empty()
-            && self.spec.mode.obstacle(table, None).is_none();
-        match access.key.as_ref().zip(self.catalog.as_ref()) {
+        let is_detecting = cx.is_client() && self.spec.keys.is_empty();
+        let key = access.key.as_ref().filter(|_| self.spec.mode.obstacle(table, None).is_none());
+        match key.zip(self.catalog.as_ref()) {
             Some((key, catalog)) if is_detecting && is_relevant => {
                 let shards = catalog.layout.shard_count();
                 let shard = table.sharding.rule.shard(core::slice::from_ref(key), shards);
@@ -167,13 +177,18 @@ impl Router {
     }
 
     /// The name of the salted counter, if the statement reads it or changes existing values of it.
-    fn counter_used_by(&self, access: &Access<'_>) -> Option<&str> {
+    pub(super) fn counter_used_by(&self, access: &Access<'_>) -> Option<&str> {
         let counter = self.tables.as_ref().map(salt::counter).or(self.counter.as_deref())?;
         let is_used = access.usage.uses(counter) && !access.only_inserts();
         (self.spec.mode == Mode::Salt && is_used).then_some(counter)
     }
 
-    fn intercept(&mut self, call: Call, access: &Access<'_>, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn intercept(
+        &mut self,
+        call: Call,
+        access: &Access<'_>,
+        cx: &mut PartContext<'_, '_>,
+    ) {
         let original = access.sql.clone();
         let changes_rows =
             self.spec.mode == Mode::Copy && access.is_write() && !access.only_inserts();
@@ -217,9 +232,12 @@ impl Router {
         self.run(self.last_job, Job::new(owner, steps, is_transaction), cx);
     }
 
-    fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_, '_>) {
         match (job.steps.front(), &job.owner) {
             (Some(sql), Owner::Request(request)) => cx.forward(&request.call, sql.clone(), id),
+            (Some(sql), Owner::Probe(call) | Owner::Unrecognized(call)) => {
+                cx.forward(call, sql.clone(), id);
+            }
             (Some(sql), _) => cx.execute(0, sql.clone(), id),
             (None, _) => return self.finish(id, job, cx),
         }
@@ -230,6 +248,8 @@ impl Router {
         let Some(result) = job.result else { return };
         match (job.owner, &result) {
             (Owner::Request(request), _) => return self.finish_request(id, request, result, cx),
+            (Owner::Probe(call), _) => return self.finish_probe(call, result, cx),
+            (Owner::Unrecognized(call), _) => return self.finish_unrecognized(call, result, cx),
             (Owner::Prepare(key), Ok(reply)) if row_count(reply) > 0 => {
                 cx.trace(HotEvent::Switched(key.clone()));
                 self.keys.insert(key, Phase::Active);
@@ -255,7 +275,7 @@ impl Router {
                 );
             } else if let Some(call) = self.on_call(call, cx) {
                 let steps = vec![call.sql.clone()];
-                let request = Request::unchanged(call, Path::Original);
+                let request = Request::unchanged(call);
                 self.start_job(Owner::Request(request), steps, false, cx);
             }
         }
@@ -268,14 +288,6 @@ impl Router {
         mut result: PartResult,
         cx: &mut PartContext<'_, '_>,
     ) {
-        // The result may have brought a catalog which shows that the query missed the sub-keys.
-        let sql = request.call.sql.clone();
-        if request.path == Path::Unrecognized
-            && let Some((tables, catalog)) = self.tables.clone().zip(self.catalog.clone())
-            && let Some(access) = Access::of(&sql, &tables.base, &catalog)
-        {
-            return self.intercept(request.call, &access, cx);
-        }
         match (request.path, &mut result) {
             (Path::Redirected, Ok(reply)) if row_count(reply) > 0 => cx.trace(HotEvent::Redirected),
             (Path::Redirected, Ok(reply)) if cx.config.has_bug(Bug::SaltBeforeSubKeys) => {
@@ -352,20 +364,13 @@ impl Part for Router {
             return None;
         }
         let (sql, catalog) = (call.sql.clone(), self.catalog.clone());
-        let table =
-            self.tables.as_ref().map(|it| Rc::clone(&it.base)).or_else(|| self.base.table.clone());
-        let Some((table, catalog)) = table.zip(catalog) else { return Some(call) };
+        let Some((table, catalog)) = self.table().zip(catalog) else { return Some(call) };
         let Some(access) = Access::of(&sql, &table, &catalog) else {
-            if self.spec.mode == Mode::Detect
-                && matches!(sql.statement(), Some(Statement::Execute(_)))
-            {
-                cx.trace(HotEvent::Uncounted);
+            if self.spec.mode != Mode::Detect {
+                return self.on_unrecognized(call, &catalog, cx);
             }
-            let is_salting = self.spec.mode == Mode::Salt && self.tables.is_some();
-            if is_salting && reads_unknown_relation(&sql, &catalog) {
-                let request = Request::unchanged(call, Path::Unrecognized);
-                self.start_job(Owner::Request(request), vec![sql.clone()], false, cx);
-                return None;
+            if matches!(sql.statement(), Some(Statement::Execute(_))) {
+                cx.trace(HotEvent::Uncounted);
             }
             return Some(call);
         };

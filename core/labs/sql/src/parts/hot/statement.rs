@@ -8,9 +8,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_sql::catalog::{Catalog, Column, ForeignKeyConstraint, Table};
-use shardlab_sql::parse::ast::TableRefKind;
 use shardlab_sql::parse::statement::{ReferentialAction, Statement};
-use shardlab_sql::parse::{Node, walk};
 use shardlab_sql::value::cast;
 use shardlab_sql::{Dialect, Reply, Value};
 
@@ -133,22 +131,6 @@ pub(crate) fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
         }
         value => Some(value.clone()),
     }
-}
-
-/// Whether the statement is a plain query on a relation that the catalog lacks. That relation may
-/// turn out to be the part's table under a new name.
-pub(super) fn reads_unknown_relation(sql: &Sql, catalog: &Catalog) -> bool {
-    let Some(statement @ Statement::Query(query)) = sql.statement() else { return false };
-    let mut is_unknown = false;
-    walk(Node::Statement(statement), &mut |node| {
-        if let Node::Source(source) = node
-            && let TableRefKind::Named(name) = &source.kind
-        {
-            is_unknown |=
-                catalog.table(&name.text).is_none() && !catalog.views.contains_key(&name.text);
-        }
-    });
-    is_unknown && query.is_read_only()
 }
 
 pub(super) fn cascades(key: &ForeignKeyConstraint) -> bool {

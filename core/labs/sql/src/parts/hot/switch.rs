@@ -66,7 +66,7 @@ impl Router {
     }
 
     fn is_busy(&self) -> bool {
-        self.jobs.values().any(|it| !matches!(it.owner, Owner::Request(_)))
+        self.jobs.values().any(|job| matches!(job.owner, Owner::Setup | Owner::Prepare(_)))
     }
 
     pub(super) fn close_window(&mut self, cx: &mut PartContext<'_, '_>) {

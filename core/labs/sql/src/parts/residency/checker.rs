@@ -77,6 +77,8 @@ pub(super) struct Checker {
     source: Option<Source>,
     /// Whether the table has lost one of those columns, so that new values may go unnoticed.
     has_lost_column: bool,
+    /// Whether a name in the rule has passed to a table or column that the checker does not follow.
+    has_reused_name: bool,
     /// Whether a personal column has had a type whose values are not text.
     has_other_type: bool,
     /// The personal values of rows that name no region.
@@ -101,12 +103,29 @@ impl Checker {
             self.columns_version = tables.catalog().version;
         }
         let source = Source::find(&self.followed, &self.rule);
-        self.has_lost_column |= is_same_table && self.source.is_some() && source.is_none();
+        let lacks_column = self.followed.table.is_some() && source.is_none();
+        let was_watching = is_same_table && self.source.is_some();
+        self.has_lost_column |=
+            lacks_column && (was_watching || self.sightings.personal_count() > 0);
+        self.has_reused_name |= self.is_name_reused(tables);
         self.source = source;
         if let Some(Source { table, personal, .. }) = &self.source {
             let mut types = personal.iter().map(|position| table.columns[*position].data_type);
             self.has_other_type |= types.any(|other| !other.is_string() && other != Type::Uuid);
         }
+    }
+
+    /// After `rename name to old, add name`, the rule may mean either column, and so with tables.
+    fn is_name_reused(&self, tables: Tables<'_>) -> bool {
+        let Self { followed, rule, .. } = self;
+        let is_reused = |name: &String| {
+            let position = followed.position(name);
+            let is_watched = |other: &String| followed.original_position(other) == position;
+            position.is_some() && !rule.personal_columns.iter().any(is_watched)
+        };
+        *followed.name() != *rule.table && tables.catalog().tables.contains_key(&*rule.table)
+            || followed.position(&rule.home_column) != followed.original_position(&rule.home_column)
+            || rule.personal_columns.iter().any(is_reused)
     }
 
     /// Records the personal values of a row, if it belongs to the rule's table.
@@ -164,6 +183,8 @@ impl Checker {
             "a personal column is not text, and only text can be recognized in other places"
         } else if self.has_lost_column {
             "one of the columns was dropped"
+        } else if self.has_reused_name {
+            "another table or column has taken over a name in the rule"
         } else if self.sightings.personal_count() == 0 && self.source.is_none() {
             "the table or one of the columns does not exist"
         } else if self.sightings.personal_count() == 0 {

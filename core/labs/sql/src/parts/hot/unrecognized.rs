@@ -1,0 +1,144 @@
+//! Handles the statements that the part's catalog does not connect with its table.
+//!
+//! The part learns of a schema change only from a later result. After `alter table t rename to u`,
+//! it would therefore let `insert into seen select v from u` pass, and that would miss the sub-keys.
+//!
+//! So the part first probes each relation that it does not know. If the probe fails, the statement
+//! fails with the same error. Otherwise, the probe has brought a catalog that explains the name.
+//!
+//! A known name can change its meaning too, as with CREATE OR REPLACE VIEW. That shows only in the
+//! statement's own result. A query is then repeated, but for a write the part can only raise an alert.
+
+use super::Mode;
+use super::event::HotEvent;
+use super::job::Job;
+use super::router::{Owner, Router};
+use super::statement::Access;
+use crate::parts::shape::identifier;
+use crate::parts::{Call, PartContext, PartResult, Sql};
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::ast::TableRefKind;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::{Node, walk};
+
+/// The names that a statement reads from or writes to.
+#[derive(Default)]
+struct Relations<'s> {
+    used: BTreeSet<&'s str>,
+    ctes: BTreeSet<&'s str>,
+}
+
+impl<'s> Relations<'s> {
+    fn of(statement: &'s Statement) -> Self {
+        let mut relations = Self::default();
+        walk(Node::Statement(statement), &mut |node| relations.visit(node));
+        relations
+    }
+
+    fn visit(&mut self, node: Node<'s>) {
+        match node {
+            Node::Cte(cte) => _ = self.ctes.insert(&cte.name.text),
+            Node::Source(source) => {
+                if let TableRefKind::Named(name) = &source.kind {
+                    self.used.insert(&name.text);
+                }
+            }
+            Node::Statement(Statement::Insert(insert)) => _ = self.used.insert(&insert.table.text),
+            Node::Statement(Statement::Update(update)) => _ = self.used.insert(&update.table.text),
+            Node::Statement(Statement::Delete(delete)) => _ = self.used.insert(&delete.table.text),
+            Node::Statement(Statement::Truncate(truncate)) => {
+                self.used.extend(truncate.tables.iter().map(|name| &*name.text));
+            }
+            _ => {}
+        }
+    }
+
+    /// A query without any effect for each relation that the catalog lacks.
+    fn probes(&self, catalog: &Catalog) -> Vec<Sql> {
+        let mut probes = Vec::new();
+        for &name in self.used.difference(&self.ctes) {
+            if catalog.table(name).is_none() && !catalog.views.contains_key(name) {
+                probes.push(format!("select 1 from {} where false", identifier(name)).into());
+            }
+        }
+        probes
+    }
+}
+
+impl Router {
+    /// Keeps the call, unless it uses no relation at all.
+    pub(super) fn on_unrecognized(
+        &mut self,
+        call: Call,
+        catalog: &Catalog,
+        cx: &mut PartContext<'_, '_>,
+    ) -> Option<Call> {
+        let sql = call.sql.clone();
+        let relations = sql.statement().map(Relations::of).unwrap_or_default();
+        if relations.used.is_empty() {
+            return Some(call);
+        }
+        let probes = relations.probes(catalog);
+        if probes.is_empty() {
+            self.start_job(Owner::Unrecognized(call), vec![sql.clone()], false, cx);
+        } else {
+            let mut job = Job::new(Owner::Probe(call), probes, false);
+            job.stops_without_rows = false;
+            self.last_job += 1;
+            self.run(self.last_job, job, cx);
+        }
+        None
+    }
+
+    pub(super) fn finish_probe(
+        &mut self,
+        call: Call,
+        result: PartResult,
+        cx: &mut PartContext<'_, '_>,
+    ) {
+        let sql = call.sql.clone();
+        if result.is_err() {
+            cx.respond(&call, result);
+        } else if let Some((table, catalog)) = self.table().zip(self.catalog.clone())
+            && let Some(access) = Access::of(&sql, &table, &catalog)
+        {
+            self.count(&access, &table, cx);
+            self.intercept(call, &access, cx);
+        } else {
+            self.start_job(Owner::Unrecognized(call), vec![sql.clone()], false, cx);
+        }
+    }
+
+    /// Examines the statement again, under the catalog that came with its result.
+    pub(super) fn finish_unrecognized(
+        &mut self,
+        call: Call,
+        result: PartResult,
+        cx: &mut PartContext<'_, '_>,
+    ) {
+        let sql = call.sql.clone();
+        if let Some((tables, catalog)) = self.tables.clone().zip(self.catalog.clone())
+            && let Some(access) = Access::of(&sql, &tables.base, &catalog)
+        {
+            let uses_counter = self.counter_used_by(&access).is_some();
+            let is_query =
+                matches!(sql.statement(), Some(Statement::Query(query)) if query.is_read_only());
+            // An error has aborted the transaction block.
+            let can_repeat = is_query && (result.is_ok() || !call.in_block);
+            if uses_counter && can_repeat {
+                return self.intercept(call, &access, cx);
+            }
+            if result.is_ok() && (uses_counter || access.is_write() && !access.only_inserts()) {
+                if self.spec.mode == Mode::Salt {
+                    cx.trace(HotEvent::Unchecked);
+                }
+                let side = &tables.side.name;
+                cx.report_error(format!("a statement raced a schema change and bypassed {side}"));
+            }
+        }
+        cx.respond(&call, result);
+    }
+}
