@@ -212,6 +212,11 @@ impl CommitChecker {
         self.last_writers.iter().any(|(at, other)| *at > snapshot && Some(*other) != txn)
     }
 
+    /// Whether some shard has yet to end `txn`.
+    pub(super) fn is_in_flight(&self, txn: TxnId) -> bool {
+        self.in_flight.range((txn, 0)..=(txn, usize::MAX)).next().is_some()
+    }
+
     /// The earliest commit that some shard has yet to apply. The history is complete below it.
     pub(super) fn first_unapplied(&self) -> Timestamp {
         let commits = self.in_flight.iter().filter_map(|(txn, _)| self.commit_timestamp(*txn));

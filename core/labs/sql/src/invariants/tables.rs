@@ -6,7 +6,7 @@ use super::versions::TableVersions;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::txn::Timestamp;
+use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 
 /// The committed contents of the database at one moment of the run.
@@ -69,6 +69,12 @@ impl<'a> Tables<'a> {
     #[must_use]
     pub fn settled_before(self) -> Timestamp {
         self.commits.first_unapplied()
+    }
+
+    /// Whether some shard has yet to apply its share of the acknowledged transaction `txn`.
+    #[must_use]
+    pub fn is_in_flight(self, txn: TxnId) -> bool {
+        self.commits.is_in_flight(txn)
     }
 
     /// False while some shard has yet to apply its share of a commit.

@@ -6,6 +6,11 @@
 //! credit matches neither the state after that commit nor the one before it. A state that
 //! the tables reached only after the backup does not count. If the schema changed during the backup,
 //! the states under each of its versions are searched.
+//!
+//! Commits have two orders: that of their timestamps, and that in which the shards first apply them.
+//! Both yield states of the tables, with one exception. A *local* transaction skips the oracle, and can
+//! get a lower timestamp than a commit that preceded it. A snapshot between these two timestamps has the
+//! second commit without the first (*causal reverse*), which the tables had at no moment.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
 use crate::invariants::Tables;
@@ -23,7 +28,7 @@ use shardlab_base::{BudgetRef, Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
-use shardlab_sql::txn::Timestamp;
+use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::{Row, Type, cast};
 use shardlab_sql::{Cluster, Dialect, SqlError, SqlResult, SqlState, Value};
 
@@ -40,6 +45,25 @@ struct ChecksumChange {
     timestamp: Timestamp,
     catalog_version: Timestamp,
     difference: Checksum,
+    txn: TxnId,
+    /// The trace event at which a shard applied the change.
+    seq: u32,
+}
+
+/// Whether a snapshot includes a local transaction that followed one which it excludes.
+fn has_causal_reverse(included: &[ChecksumChange], excluded: &[ChecksumChange]) -> bool {
+    let Some(first_excluded) = excluded.iter().map(|commit| commit.seq).min() else { return false };
+    included.iter().any(|commit| commit.txn.is_local() && commit.seq > first_excluded)
+}
+
+/// Takes `state` back through `changes`, the latest first, and returns each state on the way.
+fn undo_in_order(mut state: Checksum, changes: &[ChecksumChange]) -> Vec<Checksum> {
+    let mut states = vec![state];
+    for change in changes.iter().rev() {
+        state -= change.difference;
+        states.push(state);
+    }
+    states
 }
 
 #[derive(Clone, Debug)]
@@ -51,6 +75,7 @@ struct Restore {
     earliest: Timestamp,
     /// The last commit before the backup ended.
     latest: Timestamp,
+    start_seq: u32,
     seq: u32,
     /// The versions of the catalog that were current during the backup.
     catalog_versions: Vec<Timestamp>,
@@ -67,6 +92,7 @@ pub(super) struct BackupObserver {
     commits: CowLog<ChecksumChange>,
     last_commit: Timestamp,
     started: (Time, Timestamp),
+    start_seq: u32,
     copied_shards: usize,
     /// The versions overwritten so far, while a snapshot is held between shards.
     pinned: Option<u64>,
@@ -82,7 +108,7 @@ impl BackupObserver {
         Self { spec, ..Self::default() }
     }
 
-    fn on_change(&mut self, shard: usize, change: &Change) {
+    fn on_change(&mut self, seq: u32, shard: usize, txn: TxnId, change: &Change) {
         let Change { timestamp, table, before, after, .. } = change;
         self.last_commit = self.last_commit.max(*timestamp);
         self.pinned = self.pinned.map(|count| count + u64::from(before.is_some()));
@@ -93,6 +119,8 @@ impl BackupObserver {
                 timestamp: *timestamp,
                 catalog_version: self.catalog.version,
                 difference: checksum(table, after.row()) - checksum(table, before),
+                txn,
+                seq,
             });
         }
     }
@@ -102,6 +130,7 @@ impl BackupObserver {
         match event {
             Event::Started | Event::Abandoned => {
                 (self.started, self.copied_shards) = ((meta.at, self.last_commit), 0);
+                self.start_seq = meta.seq;
                 self.dump_catalogs = vec![Rc::clone(&self.catalog)];
             }
             Event::Copied { shard, keeps_snapshot } => {
@@ -132,6 +161,7 @@ impl BackupObserver {
             discrepancy_error,
             earliest,
             latest: self.last_commit,
+            start_seq: self.start_seq,
             seq: meta.seq,
             catalog_versions: catalogs.iter().map(|catalog| catalog.version).collect(),
             rows: self.restored_rows,
@@ -177,27 +207,50 @@ impl BackupObserver {
     /// Whether the tables had the checksum `restored` at some time during the backup.
     fn existed(&self, restored: Checksum, restore: &Restore, tables: Tables<'_>) -> bool {
         let mut versions = restore.catalog_versions.iter();
-        versions.any(|version| self.states(*version, restore, tables).contains(&restored))
+        versions.any(|version| self.existed_under(*version, restored, restore, tables))
     }
 
-    /// The checksums that the tables had during the backup, under the catalog `version`.
-    fn states(&self, version: Timestamp, restore: &Restore, tables: Tables<'_>) -> Vec<Checksum> {
+    /// Searches the states that the tables had during the backup, under the catalog `version`.
+    fn existed_under(
+        &self,
+        version: Timestamp,
+        restored: Checksum,
+        restore: &Restore,
+        tables: Tables<'_>,
+    ) -> bool {
         let last_rows = |table: &String| checksum(table, tables.rows_under(table, version));
-        let mut state: Checksum = self.spec.tables.iter().map(last_rows).sum();
-        let mut commits = BTreeMap::<Timestamp, Checksum>::new();
-        for change in self.commits.iter_from(0).filter(|change| change.catalog_version == version) {
-            if change.timestamp > restore.latest {
-                state -= change.difference;
-            } else if change.timestamp > restore.earliest {
-                *commits.entry(change.timestamp).or_default() += change.difference;
+        let last_state: Checksum = self.spec.tables.iter().map(last_rows).sum();
+        let mut commits = self.commits_under(version);
+        let undo_all = |commits: &[ChecksumChange]| {
+            last_state - commits.iter().map(|commit| commit.difference).sum::<Checksum>()
+        };
+
+        commits.sort_by_key(|commit| commit.seq);
+        let start = commits.partition_point(|commit| commit.seq < restore.start_seq);
+        let end = commits.partition_point(|commit| commit.seq < restore.seq);
+        let states = undo_in_order(undo_all(&commits[end..]), &commits[start..end]);
+
+        commits.sort_by_key(|commit| commit.timestamp);
+        let start = commits.partition_point(|commit| commit.timestamp <= restore.earliest);
+        let end = commits.partition_point(|commit| commit.timestamp <= restore.latest);
+        let snapshots = undo_in_order(undo_all(&commits[end..]), &commits[start..end]);
+        for (cut, snapshot) in (start..=end).rev().zip(snapshots) {
+            // Looking for a causal reverse takes a pass over the commits, so only a match is examined.
+            if snapshot == restored && !has_causal_reverse(&commits[start..cut], &commits[cut..]) {
+                return true;
             }
         }
-        let mut states = vec![state];
-        for difference in commits.values().rev() {
-            state -= *difference;
-            states.push(state);
+        states.contains(&restored)
+    }
+
+    /// The net change of each transaction under the catalog `version`, at its first trace event.
+    fn commits_under(&self, version: Timestamp) -> Vec<ChecksumChange> {
+        let mut commits = BTreeMap::<TxnId, ChecksumChange>::new();
+        for change in self.commits.iter_from(0).filter(|change| change.catalog_version == version) {
+            let commit = commits.entry(change.txn);
+            commit.and_modify(|commit| commit.difference += change.difference).or_insert(*change);
         }
-        states
+        commits.into_values().filter(|commit| commit.difference != Wrapping(0)).collect()
     }
 
     fn check(&self, restore: &Restore, tables: Tables<'_>) -> Verdict {
@@ -234,8 +287,8 @@ impl Observer for BackupObserver {
                     self.on_event(meta, event);
                 }
             }
-            Observation::Committed { shard, changes, .. } => {
-                changes.iter().for_each(|change| self.on_change(shard, change));
+            Observation::Committed { shard, txn, changes, .. } => {
+                changes.iter().for_each(|change| self.on_change(meta.seq, shard, txn, change));
             }
             Observation::Catalog(catalog) => {
                 self.catalog = Rc::clone(catalog);

@@ -4,6 +4,9 @@
 //! by that sum. A flush that reports success without such a change violates `exact-flushes`, as do
 //! more commits than flushes. A flush that leaves its row as it was, such as one that adds to NULL,
 //! is no evidence, because any sum would have looked the same. `row_change` defines the match.
+//!
+//! A two-phase commit is acknowledged before all of its shards apply it, so the run may end before the
+//! change of a correct flush appears. Each such commit of the worker excuses one flush, and no more.
 
 use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
@@ -66,6 +69,8 @@ pub(super) struct BufferObserver {
     possible_commits: usize,
     /// The transactions that committed the sum of a batch. Each needs a flush of its own.
     commits: Rc<BTreeSet<TxnId>>,
+    /// The transactions whose commit was acknowledged to the worker.
+    acknowledged: CowLog<TxnId>,
     moves: Moves,
     has_changed_row: bool,
     /// The database has refused increments that the buffer does not wait to acknowledge.
@@ -256,7 +261,10 @@ impl BufferObserver {
 
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
         let checked = self.committed_flushes - self.ledger.unapplied.len() as u64;
-        match self.ledger.unapplied.first().filter(|_| tables.is_settled()) {
+        let excused =
+            self.acknowledged.iter_from(0).filter(|txn| tables.is_in_flight(**txn)).count();
+        let unapplied = &self.ledger.unapplied;
+        match unapplied.first().filter(|_| unapplied.len() > excused) {
             Some((batch, seq)) => {
                 let increments = pluralize(batch.increments.len(), "increment");
                 let key = predicate(&batch.counter.key);
@@ -279,7 +287,10 @@ impl BufferObserver {
             None if self.has_rejected_flush => {
                 Verdict::Untested("the database rejected a flush of acknowledged increments")
             }
-            None => Verdict::Holds(self.describe_checked(checked)),
+            None => {
+                let text = self.describe_checked(checked);
+                Verdict::holds_except(text, unapplied.len() as u64, "flush")
+            }
         }
     }
 }
@@ -291,6 +302,11 @@ impl Observer for BufferObserver {
                 client, kind, ..
             })) => {
                 Rc::make_mut(&mut self.client_templates).insert(*client, Rc::clone(kind));
+            }
+            Observation::Other(SqlEvent::Acknowledged(trace)) if self.worker == Some(meta.node) => {
+                if let Some(txn) = trace.txn {
+                    self.acknowledged.push(txn);
+                }
             }
             Observation::Own(payload) if let Some(event) = payload.get::<Event>() => {
                 if let Err(text) = self.on_event(meta, event) {

@@ -165,6 +165,8 @@ impl PartSpec for Consumer {
             wrong_move_seq: None,
             latest_attempt: Time::ZERO,
             commits: CowLog::default(),
+            is_source_rewritten: false,
+            earlier_violation: None,
         })
     }
 }
@@ -193,6 +195,9 @@ struct ConsumerObserver {
     wrong_move_seq: Option<u32>,
     latest_attempt: Time,
     commits: CowLog<Commit>,
+    is_source_rewritten: bool,
+    /// The violation that was evident when a schema change rewrote the source.
+    earlier_violation: Option<Verdict>,
 }
 
 impl ConsumerObserver {
@@ -210,6 +215,27 @@ impl ConsumerObserver {
         if self.progress.moves.len() > first && expected != self.delivered {
             self.wrong_move_seq.get_or_insert(seq);
         }
+    }
+
+    /// Compares the batches with the rows of the source under the catalog `version`.
+    fn find_violation(&self, tables: Tables<'_>, version: Timestamp) -> Option<Verdict> {
+        let Subscription { name, source, .. } = &self.spec.subscription;
+        let expected = self.progress.source_at_cursor(tables, version);
+        if expected != self.delivered {
+            let rows = pluralize(self.delivered.rows, "row");
+            let text =
+                format!("{name} applied {rows} that differ from the {} of {source}", expected.rows);
+            return Some(Verdict::Violated(text, self.wrong_move_seq));
+        }
+        if self.wrong_move_seq.is_some() {
+            let text = format!(
+                "{name} repeated or skipped changes of {source}, which later ones cancelled"
+            );
+            return Some(Verdict::Violated(text, self.wrong_move_seq));
+        }
+        let Commit { txn, seq, .. } = self.unrecorded_commit(tables)?;
+        let text = format!("{name} committed a batch in transaction {txn} without recording it");
+        Some(Verdict::Violated(text, Some(*seq)))
     }
 
     /// A commit of effects that neither the cursor nor a reply recorded. It is missing from
@@ -261,6 +287,14 @@ impl Observer for ConsumerObserver {
         });
     }
 
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        let old_version = self.progress.on_schema_change(tables);
+        if !self.is_source_rewritten && self.progress.is_rewritten(tables, &self.progress.source) {
+            self.is_source_rewritten = true;
+            self.earlier_violation = self.find_violation(tables, old_version);
+        }
+    }
+
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         self.progress.metric(keyword, now)
     }
@@ -271,30 +305,12 @@ impl Observer for ConsumerObserver {
         }
         let Subscription { name, source, .. } = &self.spec.subscription;
         let rows = pluralize(self.delivered.rows, "row");
-        Some(match self.progress.source_at_cursor(tables) {
-            Err(reason) => Verdict::Untested(reason),
-            Ok(expected) if expected != self.delivered => Verdict::Violated(
-                format!("{name} applied {rows} that differ from the {} of {source}", expected.rows),
-                self.wrong_move_seq,
-            ),
-            Ok(_) if self.wrong_move_seq.is_some() => Verdict::Violated(
-                format!(
-                    "{name} repeated or skipped changes of {source}, which later ones cancelled"
-                ),
-                self.wrong_move_seq,
-            ),
-            Ok(_) if let Some(commit) = self.unrecorded_commit(tables) => Verdict::Violated(
-                format!(
-                    "{name} committed a batch in transaction {} without recording it",
-                    commit.txn
-                ),
-                Some(commit.seq),
-            ),
-            Ok(_) => self.progress.verdict_on_match(
-                format!("the batches of {name} add up to the {rows} of {source}"),
-                tables.now(),
-            ),
-        })
+        let matched = format!("the batches of {name} add up to the {rows} of {source}");
+        self.earlier_violation
+            .clone()
+            .or_else(|| self.progress.evidence_gap(tables).map(Verdict::Untested))
+            .or_else(|| self.find_violation(tables, tables.catalog().version))
+            .or_else(|| Some(self.progress.verdict_on_match(matched, tables.now())))
     }
 
     fn status(&self, now: Time) -> Vec<(&'static str, String)> {

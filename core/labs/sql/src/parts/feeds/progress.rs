@@ -4,6 +4,9 @@
 //! rows, so that state is the source's latest one minus the commits beyond the cursor. A comparison
 //! at the end alone would miss an error that a later change cancels, such as a skipped delete of a row
 //! that is inserted again. Each move of the cursor is therefore recorded with the changes it passed.
+//!
+//! A schema change that rewrites the source has no row events, so the sums mean nothing after it. The
+//! observers then compare one last time, with the rows that the tables had just before the change.
 
 use super::cursor::Cursor;
 use super::delta::Checksum;
@@ -47,6 +50,8 @@ pub(super) struct Progress {
     catalog: Rc<Catalog>,
     /// The version of the catalog under which the backfill completed.
     backfill_version: Timestamp,
+    /// The version of the catalog at the latest `on_schema_change`.
+    schema_version: Timestamp,
     poll: Duration,
     advanced_at: Time,
     pub(super) cursor: Cursor,
@@ -59,9 +64,10 @@ pub(super) struct Progress {
     peak_lag: Duration,
 }
 
-pub(super) fn table_checksum(tables: Tables<'_>, table: &str) -> Checksum {
+/// The checksum of the last rows that `table` had under the catalog `version`.
+pub(super) fn table_checksum(tables: Tables<'_>, table: &str, version: Timestamp) -> Checksum {
     let mut checksum = Checksum::default();
-    tables.rows(table).for_each(|(_, row)| checksum.add_stored_row(row, 1));
+    tables.rows_under(table, version).for_each(|row| checksum.add_stored_row(row, 1));
     checksum
 }
 
@@ -143,22 +149,34 @@ impl Progress {
         Number::count(self.pending.values().map(|it| it.changes).sum())
     }
 
-    /// The checksum of the source as of the cursor, or why a comparison would prove nothing.
-    pub(super) fn source_at_cursor(&self, tables: Tables<'_>) -> Result<Checksum, &'static str> {
-        let mut checksum = table_checksum(tables, &self.source);
-        self.pending.values().for_each(|it| checksum.add(it.checksum, -1));
-        if self.cursor.is_backfilled() && self.is_rewritten(tables, &self.source) {
-            Err("the source table was altered or dropped, or lost time partitions")
-        } else if !self.cursor.is_backfilled() || self.applied == 0 && checksum.rows == 0 {
-            Err("no change was applied")
+    /// Returns the version of the catalog that the schema change has replaced.
+    pub(super) fn on_schema_change(&mut self, tables: Tables<'_>) -> Timestamp {
+        core::mem::replace(&mut self.schema_version, tables.catalog().version)
+    }
+
+    /// The checksum of the source as of the cursor. No row may have changed since the catalog `version`
+    /// was current.
+    pub(super) fn source_at_cursor(&self, tables: Tables<'_>, version: Timestamp) -> Checksum {
+        let mut checksum = table_checksum(tables, &self.source, version);
+        self.pending.values().for_each(|commit| checksum.add(commit.checksum, -1));
+        checksum
+    }
+
+    /// The reason why a comparison with the present source would prove nothing.
+    pub(super) fn evidence_gap(&self, tables: Tables<'_>) -> Option<&'static str> {
+        let is_empty = || self.source_at_cursor(tables, tables.catalog().version).rows == 0;
+        if self.is_rewritten(tables, &self.source) {
+            Some("the source table was altered or dropped, or lost time partitions")
+        } else if !self.cursor.is_backfilled() || self.applied == 0 && is_empty() {
+            Some("no change was applied")
         } else {
-            Ok(checksum)
+            None
         }
     }
 
     /// Whether a schema change has altered the rows of `table` since the backfill.
     pub(super) fn is_rewritten(&self, tables: Tables<'_>, table: &str) -> bool {
-        tables.is_rewritten_since(table, self.backfill_version)
+        self.cursor.is_backfilled() && tables.is_rewritten_since(table, self.backfill_version)
     }
 
     /// The verdict when everything up to the cursor matches, as `matched` describes it.

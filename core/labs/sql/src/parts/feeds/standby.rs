@@ -198,6 +198,10 @@ struct StandbyObserver {
     batch_changes: CowLog<(Timestamp, Checksum)>,
     /// The latest trace event at which a shard applied a batch.
     batch_seq: Option<u32>,
+    /// Whether the checksums could be compared after the latest schema change.
+    is_comparable: bool,
+    /// The violation that was evident when a schema change ended the comparison.
+    earlier_violation: Option<Verdict>,
     source_seen_at: Option<Time>,
     recovered_at: Option<Time>,
 }
@@ -260,6 +264,35 @@ impl StandbyObserver {
         !columns(&self.progress.source).eq(columns(&self.copy))
     }
 
+    /// The reason why a different checksum of the copy would prove nothing.
+    fn copy_gap(&self, tables: Tables<'_>) -> Option<&'static str> {
+        if self.progress.is_rewritten(tables, &self.copy) {
+            return Some("the copy was altered or dropped");
+        }
+        self.has_other_columns(tables)
+            .then_some("the copy's columns differ from the source's in name, type or order")
+    }
+
+    /// Compares the rows that the copy and the source had under the catalog `version`.
+    fn compare(&self, tables: Tables<'_>, version: Timestamp) -> Verdict {
+        let expected = self.progress.source_at_cursor(tables, version);
+        let mut copied = table_checksum(tables, &self.copy, version);
+        copied.add(self.own_writes, -1);
+        let copy = &self.copy;
+        let rows = format!("the {} copied to {copy}", pluralize(copied.rows, "row"));
+        if expected != copied && tables.is_settled() {
+            Verdict::Violated(format!("{rows} differed from the source's {}", expected.rows), None)
+        } else if let Some(timestamp) = self.first_wrong_batch(tables) {
+            let text =
+                format!("the batch at {timestamp} changed {copy} differently than its source");
+            Verdict::Violated(text, None)
+        } else if expected == copied {
+            self.progress.verdict_on_match(format!("{rows} matched"), tables.now())
+        } else {
+            Verdict::Untested("the run ended during a commit")
+        }
+    }
+
     fn lost_writes(&self) -> Number {
         let unapplied = self.acknowledged.iter().filter(|it| self.is_pending(it));
         Number::count(self.progress.promotion.map_or(0, |_| unapplied.count() as u64))
@@ -303,6 +336,19 @@ impl Observer for StandbyObserver {
         }
     }
 
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        let old_version = self.progress.on_schema_change(tables);
+        let was_comparable = self.is_comparable && self.progress.cursor.is_backfilled();
+        self.is_comparable = !self.progress.is_rewritten(tables, &self.progress.source)
+            && self.copy_gap(tables).is_none();
+        if was_comparable
+            && !self.is_comparable
+            && let violation @ Verdict::Violated(..) = self.compare(tables, old_version)
+        {
+            self.earlier_violation.get_or_insert(violation);
+        }
+    }
+
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         match keyword {
             "standby-promotions" => Some(Number::count(self.progress.cursor.is_promoted.into())),
@@ -321,33 +367,14 @@ impl Observer for StandbyObserver {
         if keyword != INVARIANT {
             return None;
         }
-        let mut copied = table_checksum(tables, &self.copy);
-        copied.add(self.own_writes, -1);
-        let rows = format!("the {} copied to {}", pluralize(copied.rows, "row"), self.copy);
-        let wrong_batch = self.first_wrong_batch(tables);
-        Some(match self.progress.source_at_cursor(tables) {
-            Err(reason) => Verdict::Untested(reason),
-            Ok(expected) if expected == copied && wrong_batch.is_none() => {
-                self.progress.verdict_on_match(format!("{rows} matched"), tables.now())
-            }
-            Ok(_) if self.progress.is_rewritten(tables, &self.copy) => {
-                Verdict::Untested("the copy was altered or dropped")
-            }
-            Ok(_) if self.has_other_columns(tables) => Verdict::Untested(
-                "the copy's columns differ from the source's in name, type or order",
-            ),
-            Ok(expected) if expected != copied && tables.is_settled() => Verdict::Violated(
-                format!("{rows} differed from the source's {}", expected.rows),
-                None,
-            ),
-            Ok(_) if let Some(timestamp) = wrong_batch => Verdict::Violated(
-                format!(
-                    "the batch at {timestamp} changed {} differently than its source",
-                    self.copy
-                ),
-                None,
-            ),
-            Ok(_) => Verdict::Untested("the run ended during a commit"),
+        let gap = self.progress.evidence_gap(tables).map(Verdict::Untested);
+        if let Some(verdict) = self.earlier_violation.clone().or(gap) {
+            return Some(verdict);
+        }
+        let verdict = self.compare(tables, tables.catalog().version);
+        Some(match self.copy_gap(tables) {
+            Some(reason) if !matches!(verdict, Verdict::Holds(_)) => Verdict::Untested(reason),
+            _ => verdict,
         })
     }
 

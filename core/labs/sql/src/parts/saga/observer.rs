@@ -8,7 +8,7 @@
 //! saga is stuck, for example on a compensation that always fails, even while other sagas finish. It
 //! is also untested if anything but the saga's own step edits the progress, which skips or repeats
 //! steps: a script, another saga's step, a schema change, or a `failover`. The same goes for a saga
-//! that is deleted or given an unknown state when it is half done.
+//! that is deleted or given an unknown state when it is half done, or whose table is dropped.
 
 use super::failover::Failover;
 use super::{Progress, ProgressColumns, SagaSpec, State};
@@ -58,6 +58,8 @@ struct OpenSaga {
     progress: Progress,
     /// When the saga was first seen with this progress.
     advanced_at: Time,
+    /// Identifies the table that had the saga's row.
+    table_created_at: Option<Timestamp>,
 }
 
 #[derive(Clone, Debug)]
@@ -142,7 +144,8 @@ impl SagaObserver {
         let is_new = self.failover.is_none() && !self.open.contains_key(&row_id);
         self.begun_midway +=
             u64::from(is_new && progress.state == State::Running && progress.step > 0);
-        let new = OpenSaga { first_seen: now, progress, advanced_at: now };
+        let table_created_at = self.table.as_ref().map(|table| table.created_at);
+        let new = OpenSaga { first_seen: now, progress, advanced_at: now, table_created_at };
         let saga = Rc::make_mut(&mut self.open).entry(row_id).or_insert(new);
         if saga.progress != progress {
             (saga.progress, saga.advanced_at) = (progress, now);
@@ -192,6 +195,15 @@ impl SagaObserver {
         if from.step == to.step { Transition::Restated } else { Transition::Advanced }
     }
 
+    /// Whether a half-done saga has vanished with its table, which no row event shows. A table that was
+    /// created since then has other sagas, even if it has the same name.
+    fn has_dropped_saga(&self) -> bool {
+        let created_at = self.table.as_ref().map(|table| table.created_at);
+        let is_dropped = |saga: &OpenSaga| saga.table_created_at != created_at;
+        self.failover.is_none()
+            && self.open.values().any(|saga| saga.progress.is_half_done() && is_dropped(saga))
+    }
+
     /// Whether a step advanced another saga besides its own.
     fn has_advanced_two_sagas(&self) -> bool {
         let mut advances = BTreeMap::<TxnId, usize>::new();
@@ -235,6 +247,9 @@ impl SagaObserver {
             }
             None if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) => {
                 Verdict::Untested("a saga is stuck on a step or compensation")
+            }
+            None if self.has_dropped_saga() => {
+                Verdict::Untested("the table of a half-done saga was dropped or renamed")
             }
             None if self.is_broken_by_failover(tables) => Verdict::Untested(
                 "the promoted standby lacked the progress of a saga, or never resumed one",
