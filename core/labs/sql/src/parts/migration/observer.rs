@@ -4,6 +4,9 @@
 //! release that relies on the new column. `columns-agree` later reads the table at those snapshots,
 //! and requires the new column to hold the old value, converted to the new type. A new column starts
 //! out as NULL, so only a row with a value is evidence that anything was copied.
+//!
+//! A shard that assigns its own timestamps can commit a later write below such a snapshot. The observer
+//! then keeps the row that this write replaced, and compares that instead.
 
 use super::{Event, INVARIANT, Migration, Release, Step};
 use crate::SqlEvent;
@@ -11,7 +14,7 @@ use crate::invariants::Tables;
 use crate::parts::shape::literal;
 use crate::parts::{Observation, Observer, Verdict};
 use crate::service::{AppliedCall, LogOutput};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -25,7 +28,18 @@ use shardlab_sql::Dialect;
 use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::shard::{Change, ShardRequest};
 use shardlab_sql::txn::Timestamp;
-use shardlab_sql::value::{Value, cast};
+use shardlab_sql::value::{Row, Value, cast};
+
+/// A release that relies on the new column.
+#[derive(Clone, Debug)]
+struct Switch {
+    /// The latest commit before the release.
+    snapshot: Timestamp,
+    seq: u32,
+    /// By ID, the rows as they were before a later write committed below `snapshot`. `None` if that
+    /// write inserted the row.
+    overwritten: BTreeMap<i64, Option<Row>>,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct MigrationObserver {
@@ -41,11 +55,7 @@ pub(super) struct MigrationObserver {
     missing_column_errors: u64,
     retries: u64,
     last_commit: Timestamp,
-    /// The snapshot and trace event of each release that relies on the new column.
-    switches: Vec<(Timestamp, u32)>,
-    /// With local timestamps, the last release can commit below those snapshots. It leaves out the
-    /// old column, so the rows with these IDs cannot be compared.
-    late_rows: BTreeSet<Value>,
+    switches: Vec<Switch>,
 }
 
 impl MigrationObserver {
@@ -62,8 +72,10 @@ impl MigrationObserver {
             }
             Event::Released(release) => {
                 self.release = release;
-                self.switches
-                    .extend((release >= Release::ReadNew).then_some((self.last_commit, meta.seq)));
+                if release >= Release::ReadNew {
+                    let (snapshot, overwritten) = (self.last_commit, BTreeMap::new());
+                    self.switches.push(Switch { snapshot, seq: meta.seq, overwritten });
+                }
             }
             Event::Backfilled { rows, .. } => self.backfilled_rows += rows,
             Event::Retried => self.retries += 1,
@@ -73,10 +85,15 @@ impl MigrationObserver {
 
     fn on_change(&mut self, change: &Change) {
         self.last_commit = self.last_commit.max(change.timestamp);
-        let is_below_switch = self.switches.last().is_some_and(|(at, _)| change.timestamp <= *at);
-        if self.release == Release::StopOld && is_below_switch && *change.table == *self.spec.table
-        {
-            self.late_rows.insert(Value::Integer(change.row_id));
+        if *change.table != *self.spec.table {
+            return;
+        }
+        // A two-phase commit below a snapshot took its timestamp from the oracle before the release.
+        let is_later_write = change.timestamp.logical > 0;
+        for switch in &mut self.switches {
+            if is_later_write && change.timestamp <= switch.snapshot {
+                switch.overwritten.entry(change.row_id).or_insert_with(|| change.before.clone());
+            }
         }
     }
 
@@ -96,11 +113,16 @@ impl MigrationObserver {
     }
 
     /// `None` if no row has a value to compare.
-    fn compare(&self, tables: Tables<'_>, snapshot: Timestamp, seq: u32) -> Option<Verdict> {
+    fn compare(&self, tables: Tables<'_>, switch: &Switch) -> Option<Verdict> {
         let Migration { table, old, new, .. } = &*self.spec;
         let missing = Verdict::Untested("the table or a column was renamed or dropped meanwhile");
-        let Some((table, mut rows)) = tables.at(table, snapshot) else { return Some(missing) };
-        rows.retain(|row| row.last().is_none_or(|id| !self.late_rows.contains(id)));
+        let Some((table, mut rows)) = tables.at(table, switch.snapshot) else {
+            return Some(missing);
+        };
+        rows.retain(|row| {
+            !matches!(row.last(), Some(Value::Integer(id)) if switch.overwritten.contains_key(id))
+        });
+        rows.extend(switch.overwritten.values().flatten());
         let Some((source, target)) = table.column_position(old).zip(table.column_position(new))
         else {
             return Some(missing);
@@ -113,9 +135,6 @@ impl MigrationObserver {
         });
         let Some(first) = different.next() else {
             let mut text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
-            if !self.late_rows.is_empty() {
-                text += &format!(", {} unchecked", self.late_rows.len());
-            }
             if self.release < Release::StopOld {
                 text += "; dual writes had not ended";
             }
@@ -125,7 +144,7 @@ impl MigrationObserver {
         let count = pluralize(1 + different.count(), "row");
         let (expected, actual) = (literal(&first[source]), literal(&first[target]));
         let text = format!("{count} differed; first: {old} = {expected}, {new} = {actual}");
-        Some(Verdict::Violated(text, Some(seq)))
+        Some(Verdict::Violated(text, Some(switch.seq)))
     }
 }
 
@@ -167,7 +186,7 @@ impl Observer for MigrationObserver {
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
-        let verdicts = self.switches.iter().filter_map(|(at, seq)| self.compare(tables, *at, *seq));
+        let verdicts = self.switches.iter().filter_map(|switch| self.compare(tables, switch));
         let untested = Verdict::Untested("reads never switched to a new column with values");
         (keyword == INVARIANT).then(|| verdicts.max().unwrap_or(untested))
     }
