@@ -137,7 +137,7 @@ impl Invariant<Process> for BankInvariant {
             ),
             Self::LocksReleased if monitor.prepare_count == 0 => Some("no shard ever held a lock"),
             Self::LocksReleased if monitor.has_lock_on_down_shard => {
-                Some("a shard that is down still holds a lock")
+                Some("a shard that is down or paused still holds a lock")
             }
             Self::LocksReleased if monitor.has_lost_lock => Some("a shard's disk lost a lock"),
             Self::LocksReleased => {

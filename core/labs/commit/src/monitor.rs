@@ -8,7 +8,7 @@ use super::atomicity_checker::AtomicityChecker;
 use super::audit_checker::AuditChecker;
 use super::display::txn_name;
 use super::invariants::FirstViolation;
-use super::ledger::GlobalLedger;
+use super::ledger::{GlobalLedger, NodeState};
 use super::machine::ProcessConfig;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use super::serializability::SerializabilityChecker;
@@ -41,7 +41,7 @@ pub struct BankMonitor {
     /// When each shard's current locks were first seen. The time that a shard itself records is of no
     /// use here, because its clock may drift.
     locked_since: BTreeMap<(NodeId, AttemptId), Time>,
-    /// Set at the end: a shard that is down or has no leader holds a lock.
+    /// Set at the end: a shard that is down, is paused or has no leader holds a lock.
     pub(super) has_lock_on_down_shard: bool,
     /// A lock, which may have been orphaned, vanished with the data on a shard's disk.
     pub(super) has_lost_lock: bool,
@@ -62,6 +62,11 @@ pub struct BankMonitor {
     pub(super) has_shared_account: bool,
     /// Latest term and leader of each Raft group, which is identified by its first replica.
     leaders: BTreeMap<NodeId, (u32, NodeId)>,
+}
+
+/// Whether the node, or the leader of its Raft group, is up and not paused.
+fn is_running(node: &NodeState<'_>, cluster: &ClusterView<'_, Process>) -> bool {
+    node.running_on.is_some_and(|host| cluster.running_machine(host).is_some())
 }
 
 impl BankMonitor {
@@ -168,14 +173,19 @@ impl BankMonitor {
         }
     }
 
-    fn update_lock_ages(&mut self, now: Time, ledger: &GlobalLedger<'_>) {
+    fn update_lock_ages(
+        &mut self,
+        now: Time,
+        cluster: &ClusterView<'_, Process>,
+        ledger: &GlobalLedger<'_>,
+    ) {
         self.oldest_lock_since = None;
         let mut lock_count = 0;
         for node in &ledger.nodes {
             lock_count += node.state.prepared.len();
             for txn in node.state.prepared.keys() {
                 let since = *self.locked_since.entry((node.address, *txn)).or_insert(now);
-                if node.running_on.is_some() {
+                if is_running(node, cluster) {
                     self.oldest_lock_since = Time::earlier(self.oldest_lock_since, Some(since));
                 }
             }
@@ -200,9 +210,7 @@ impl BankMonitor {
             Some(ProcessConfig::Clients(config)) if config.auditors > 0 => Some(config.clone()),
             _ => None,
         };
-        let is_running = |node: NodeId| cluster.running_machine(node).is_some();
-        coverage.is_final_state_correct = shards
-            .all(|shard| shard.running_on.is_some_and(is_running))
+        coverage.is_final_state_correct = shards.all(|shard| is_running(shard, cluster))
             && self.imbalance == Totals::default()
             && self.atomicity.partial_commit.is_none()
             && self.atomicity.false_response.is_none();
@@ -260,7 +268,7 @@ impl Monitor<Process> for BankMonitor {
             Observation::WriteCompleted | Observation::Client(_) => {}
         }
         self.update_totals(meta.seq, ledger);
-        self.update_lock_ages(meta.at, ledger);
+        self.update_lock_ages(meta.at, cluster, ledger);
         self.last_event = meta.seq;
         MonitorResult {
             violated: self.violation_count() > violations_before,
@@ -275,7 +283,7 @@ impl Monitor<Process> for BankMonitor {
         self.has_lock_on_down_shard = ledger
             .nodes
             .iter()
-            .any(|node| node.running_on.is_none() && !node.state.prepared.is_empty());
+            .any(|node| !is_running(node, cluster) && !node.state.prepared.is_empty());
         // A crash can lose the event of a write that is nonetheless durable.
         if self.overdrawn.is_none() && ledger.has_overdraft() {
             self.overdrawn = Some((self.last_event, String::from("an account is overdrawn")));

@@ -3,9 +3,10 @@
 //! A key depends on the group that holds it, and during a handoff also on the group that is to
 //! receive it. For example, if g1 has frozen a shard for g2 and g2 is down, the shard's keys are
 //! unavailable although g1 has them all. Conversely, once g2 serves them, it does not matter that g1
-//! is down and cannot delete its copy.
+//! is down and cannot delete its copy. A partition between the two groups blocks a handoff too.
 //!
-//! The invariant asks after every event, so keys are examined only while some group lacks a quorum.
+//! The invariant asks after every event, so keys are examined only while some group lacks a quorum
+//! or some handoff is blocked.
 
 use super::metrics::ledger_id;
 use super::{Process, ReplicaState};
@@ -51,7 +52,14 @@ pub(super) fn outage(
     }
     states.retain(|(group, _)| healthy_groups.contains(group));
     let handoffs = || states.iter().flat_map(|(_, state)| state.store.outgoing_shards());
-    if !is_holder_down && handoffs().all(|handoff| healthy_groups.contains(&handoff.to)) {
+    let nodes_of = |group: GroupId| {
+        running_by_group.get(&group).into_iter().flat_map(|running| running.keys().copied())
+    };
+    let can_hand_over = |source: GroupId, target: GroupId| {
+        let reaches_target = |from| nodes_of(target).any(|to| !cluster.are_disconnected(from, to));
+        healthy_groups.contains(&target) && nodes_of(source).any(reaches_target)
+    };
+    if !is_holder_down && handoffs().all(|handoff| can_hand_over(handoff.from, handoff.to)) {
         return None;
     }
 
@@ -70,10 +78,15 @@ pub(super) fn outage(
         }
         let with_key = handoffs().filter(|handoff| handoff.data.item(key).is_some());
         match with_key.max_by_key(|handoff| handoff.epoch) {
-            Some(handoff) => !healthy_groups.contains(&handoff.to),
+            Some(handoff) => !can_hand_over(handoff.from, handoff.to),
             None => is_holder_down,
         }
     };
     let has_stranded_key = ledger.live_versions().any(|(key, _)| is_stranded(key));
-    has_stranded_key.then_some("no replica of some group reaches a majority of its voters")
+    let has_all_quorums = handoffs().all(|handoff| healthy_groups.contains(&handoff.to));
+    has_stranded_key.then_some(if has_all_quorums && !is_holder_down {
+        "a shard is frozen for a migration, but its source cannot reach its target"
+    } else {
+        "no replica of some group reaches a majority of its voters"
+    })
 }
