@@ -316,7 +316,17 @@ impl MetricHooks for Spec {
             _ => None,
         });
         let most_advanced = replicas.max_by_key(|raft| (raft.commit_index(), raft.term()))?;
-        most_advanced.members().all_nodes().map(|node| ledger.keys_missing_from_log(node)).max()
+        let missing_keys = |node| {
+            // A log of full length is no replica of a write that it holds with another value.
+            let altered = match cluster.machine(node) {
+                Some(Process::Replica(replica)) => {
+                    replica.store().items().filter(|item| ledger.is_altered(item)).count()
+                }
+                _ => 0,
+            };
+            ledger.keys_missing_from_log(node).max(altered as u64)
+        };
+        most_advanced.members().all_nodes().map(missing_keys).max()
     }
 
     fn outage(cluster: ClusterView<'_, Process>, _: &ReplicaLedger) -> Option<&'static str> {

@@ -7,7 +7,8 @@
 //! The ledger identifies a write by its log index, which is sound only until the log *forks*. For
 //! example, if two of three disks forget entry 5, their nodes can elect a leader that commits
 //! another entry 5. Every log then reaches that index, but the write is gone. After a fork, the
-//! monitor therefore looks up each acknowledged write in the store of the newest leader.
+//! monitor therefore looks up each acknowledged write in the store of the newest leader. It
+//! also compares values, because the other entry 5 may write the same key.
 
 use super::kv::Kv;
 use super::{Config, Process, ReplicaEvent};
@@ -24,7 +25,7 @@ use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
-use shardlab_runtime::metric::CommonMetrics;
+use shardlab_runtime::metric::{CommonMetrics, ReplicaLedger};
 use shardlab_sim::Fault;
 use shardlab_storage::{Key, Version};
 
@@ -147,7 +148,9 @@ impl RaftMonitor {
         // A running replica serves from memory what its disk has corrupted or not yet received.
         let unavailable_before = common.ledger.unavailable();
         if let Some(Process::Replica(replica)) = cluster.machine(node) {
-            let memory_index = written_index.max(replica.raft().commit_index());
+            let raft = replica.raft();
+            let held_index = self.checker.committed_log_end(raft.log(), raft.commit_index());
+            let memory_index = written_index.max(held_index);
             common.ledger.record_memory_index(node, memory_index.0, cluster.now());
         }
         // An intact disk has the default `Corruption`. On any other, count what recovery keeps.
@@ -195,7 +198,8 @@ impl RaftMonitor {
 }
 
 /// Reports as lost each acknowledged write that the newest leader lacks, although it has applied
-/// the log up to the write's index. Returns whether the number of lost keys changed.
+/// the log up to the write's index, and each write of which only altered copies remain. Returns
+/// whether the number of lost keys changed.
 fn report_overwritten_keys(cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) -> bool {
     let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
         Process::Replica(replica) => Some(replica),
@@ -204,8 +208,9 @@ fn report_overwritten_keys(cluster: &ClusterView<'_, Process>, common: &mut Comm
     let leaders = replicas.filter(|replica| replica.raft().role() == raft::Role::Leader);
     let Some(leader) = leaders.max_by_key(|leader| leader.raft().term()) else { return false };
     let is_overwritten = |(key, version): &(&Key, Version)| {
-        version.0 <= leader.applied().0
-            && leader.store().version(key).is_none_or(|stored| stored < *version)
+        let is_missing = version.0 <= leader.applied().0
+            && leader.store().version(key).is_none_or(|stored| stored < *version);
+        is_missing || has_only_altered_copies(key, *version, cluster, &common.ledger)
     };
     let overwritten = common.ledger.acked_versions().filter(is_overwritten);
     let overwritten = overwritten.map(|(key, _)| key.clone()).collect();
@@ -214,15 +219,31 @@ fn report_overwritten_keys(cluster: &ClusterView<'_, Process>, common: &mut Comm
     common.ledger.lost() != lost_before
 }
 
-/// Whether the event acknowledges a write or extends a leader's committed log.
+/// Whether every disk whose log reaches `version` is known to hold another value of `key` there.
+fn has_only_altered_copies(
+    key: &Key,
+    version: Version,
+    cluster: &ClusterView<'_, Process>,
+    ledger: &ReplicaLedger,
+) -> bool {
+    let is_altered = |node: NodeId| match cluster.machine(node) {
+        Some(Process::Replica(replica)) => {
+            replica.store().latest_write(key).is_some_and(|item| ledger.is_altered(item))
+        }
+        _ => false,
+    };
+    let lacks_entry = |node: NodeId| ledger.durable_index(node).is_none_or(|last| last < version.0);
+    cluster.nodes().any(is_altered)
+        && cluster.nodes().all(|node| lacks_entry(node) || is_altered(node))
+}
+
+/// Whether the event acknowledges a write, extends a committed log or erases a disk.
 fn may_reveal_overwrite(observation: Observation<'_, ReplicaEvent>) -> bool {
     matches!(
         observation,
         Observation::Client(ClientEvent::Completed { outcome: Outcome::Written(_), .. })
-            | Observation::Lab(ReplicaEvent::Raft(raft::RaftEvent::Committed {
-                quorum_members: Some(_),
-                ..
-            }))
+            | Observation::Lab(ReplicaEvent::Raft(raft::RaftEvent::Committed { .. }))
+            | Observation::Fault(Fault::Wiped)
     )
 }
 

@@ -98,7 +98,7 @@ pub const INVARIANTS: &[KeywordDoc] = &[
     ("state-machine-safety", "no two nodes commit different entries at the same index"),
     ("committed-entries-retained", "a node never truncates an entry that it knows is committed"),
     ("monotonic-term-and-commit", "a running node's term and commit index never decrease"),
-    ("majority-durable", "committed entries are durable on a quorum"),
+    ("majority-durable", "an entry is durable on a quorum when the leader commits it"),
     ("same-digest", "replicas that have applied the log up to the same index hold the same state"),
 ];
 

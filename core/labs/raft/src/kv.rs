@@ -85,6 +85,12 @@ impl KvStore {
         self.items.get(key).filter(|item| item.value != Value::Tombstone)
     }
 
+    /// The latest write to `key`, which may be a delete.
+    #[must_use]
+    pub fn latest_write(&self, key: &Key) -> Option<&Item> {
+        self.items.get(key)
+    }
+
     /// The version of the latest write to `key`, which may be a delete.
     #[must_use]
     pub fn version(&self, key: &Key) -> Option<Version> {

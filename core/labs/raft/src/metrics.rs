@@ -8,6 +8,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_raft::{RaftEvent, Role};
 use shardlab_runtime::lab::{LeadershipChange, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
+use shardlab_storage::Item;
 
 #[derive(Clone, Debug, Default)]
 pub struct RaftMetrics {
@@ -64,6 +65,7 @@ impl MetricsCollector for RaftMetrics {
                 // The ledger tracks which nodes hold each key, to count lost and unavailable keys.
                 for item in items.iter() {
                     common.ledger.record_replica(node, item, at);
+                    common.stored_writes.push(Item::clone(item));
                 }
             }
             ReplicaEvent::Restored { items, .. } => {

@@ -3,16 +3,17 @@
 //! Those invariants consult the *ledger*, the metrics' record of which node stores which key. The
 //! ledger follows the nodes' trace events, and a node traces a write only once it is durable. The
 //! monitor supplies what these events miss: data that a disk fault destroys, and writes that are
-//! acknowledged before any disk has them.
+//! acknowledged before the disks have them, which their owners serve from memory.
 
 use super::{Process, RingEvent};
+use alloc::vec::Vec;
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::Monitor;
 pub use shardlab_runtime::lab::NoInvariant;
 use shardlab_runtime::lab::{ClusterView, EventMeta, MonitorResult, Observation};
 use shardlab_runtime::metric::{CommonMetrics, ReplicaLedger};
 use shardlab_sim::Fault;
-use shardlab_storage::Item;
+use shardlab_storage::{Key, Version};
 
 /// Corrects the ledger where the disks differ from what the trace suggests.
 #[derive(Clone, Debug, Default)]
@@ -39,9 +40,24 @@ impl Monitor<Process> for DiskFaultMonitor {
             Observation::Client(ClientEvent::Completed {
                 outcome: Outcome::Written(item), ..
             }) => {
-                record_acknowledgement(item, cluster, &mut common.ledger);
+                common.ledger.require_tombstone(item, meta.at);
+                record_memory_copies(&item.key, item.version, cluster, &mut common.ledger);
+            }
+            // The last running disk with a key may be gone, while a slower owner has it in memory.
+            Observation::Fault(Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Wiped)
+                if common.ledger.unavailable() > 0 =>
+            {
+                let live = common.ledger.live_versions();
+                let live: Vec<_> = live.map(|(key, version)| (key.clone(), version)).collect();
+                for (key, version) in live {
+                    record_memory_copies(&key, version, cluster, &mut common.ledger);
+                }
             }
             _ => return MonitorResult::default(),
+        }
+        if common.ledger.peak_unavailable() == 0 {
+            // Copies in memory may have just disproved what the event alone suggested.
+            common.first_unavailable_seq = None;
         }
         if common.ledger.lost() > 0 {
             common.first_lost_seq.get_or_insert(meta.seq);
@@ -50,19 +66,21 @@ impl Monitor<Process> for DiskFaultMonitor {
     }
 }
 
-/// Accounts for an acknowledged write that may so far be only in its coordinator's memory.
-fn record_acknowledgement(
-    item: &Item,
+/// If no running node has an acknowledged write on disk, records the nodes that have it in memory.
+fn record_memory_copies(
+    key: &Key,
+    version: Version,
     cluster: &ClusterView<'_, Process>,
     ledger: &mut ReplicaLedger,
 ) {
-    ledger.require_tombstone(item, cluster.now());
-    if !ledger.is_only_in_memory(&item.key) {
+    if !ledger.is_only_in_memory(key) {
         return;
     }
     for node in cluster.nodes() {
-        if matches!(cluster.machine(node), Some(Process::Storage(storage)) if storage.holds(item)) {
-            ledger.record_memory_copy(node, item, cluster.now());
+        if let Some(Process::Storage(storage)) = cluster.machine(node)
+            && storage.holds(key, version)
+        {
+            ledger.record_memory_copy(node, key, version, cluster.now());
         }
     }
 }

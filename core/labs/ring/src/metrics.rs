@@ -11,6 +11,7 @@ use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
+use shardlab_storage::Item;
 
 #[derive(Clone, Debug, Default)]
 pub struct RingMetrics {
@@ -37,6 +38,7 @@ impl MetricsCollector for RingMetrics {
         match event {
             RingEvent::Stored(item) => {
                 common.ledger.record_versioned_replica(node, item, at);
+                common.stored_writes.push(Item::clone(item));
             }
             RingEvent::BatchStored(batch) => {
                 // A repair only brings returning members up to date; its keys are not "moved".

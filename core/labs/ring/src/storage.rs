@@ -220,9 +220,9 @@ impl Storage {
         self.requested_tasks.has_own_changes()
     }
 
-    /// Whether the node has `item` or a newer version in memory.
-    pub(crate) fn holds(&self, item: &Item) -> bool {
-        self.items.get(&item.key).is_some_and(|stored| stored.version >= item.version)
+    /// Whether the node has `version` of `key`, or a newer one, in memory.
+    pub(crate) fn holds(&self, key: &Key, version: Version) -> bool {
+        self.items.get(key).is_some_and(|stored| stored.version >= version)
     }
 
     /// Whether the node's own map makes it a serving owner of `key`.

@@ -11,6 +11,7 @@
 //! fault model; they are exempt from the durability check, but not from the other invariants.
 
 mod availability;
+mod completeness;
 mod definitions;
 mod entries;
 mod state;
@@ -18,7 +19,8 @@ mod terms;
 mod variants;
 
 use crate::{
-    Durable, Entry, EntryId, Index, Membership, Payload, RaftEvent, ReplicaId, Role, Term, quorum,
+    Durable, Entry, EntryId, Index, Log, Membership, Payload, RaftEvent, ReplicaId, Role, Term,
+    quorum,
 };
 use alloc::format;
 use alloc::rc::Rc;
@@ -60,11 +62,13 @@ struct ObservedCommit {
     seq: u32,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct ObservedLeader {
     term: Term,
     node: NodeId,
     seq: u32,
+    /// The leader's log when it was elected.
+    log: Rc<TermRuns>,
 }
 
 /// The first commit made during a term.
@@ -183,16 +187,23 @@ impl RaftChecker {
     pub fn committed_prefix_end<P: Payload>(&self, disk: &Durable<P>) -> Index {
         let snapshot =
             disk.snapshot.as_ref().map_or(Index(0), |snapshot| snapshot.last_included.index);
-        let mut index = disk.log.last().index.min(self.committed.last());
+        self.committed_log_end(&disk.log, snapshot)
+    }
+
+    /// The last index up to which `log` agrees with the committed log, given that it does so up to
+    /// `known_committed`.
+    #[must_use]
+    pub fn committed_log_end<P: Payload>(&self, log: &Log<P>, known_committed: Index) -> Index {
+        let mut index = log.last().index.min(self.committed.last());
         // Skip a divergent suffix.
-        while index > snapshot
-            && disk.log.term(index).is_some_and(|term| {
+        while index > known_committed
+            && log.term(index).is_some_and(|term| {
                 self.committed.term_at(index).is_some_and(|committed_term| committed_term != term)
             })
         {
             index = index.prev();
         }
-        index.max(snapshot)
+        index.max(known_committed)
     }
 
     /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tells whether
@@ -351,7 +362,8 @@ impl RaftChecker {
                 if self.leaders.len() >= MAX_TERMS {
                     self.leaders.remove(0);
                 }
-                self.leaders.push(ObservedLeader { term, node, seq });
+                let log = Rc::new(self.nodes[node.index()].log.clone());
+                self.leaders.push(ObservedLeader { term, node, seq, log });
             }
         }
     }
@@ -365,34 +377,9 @@ impl RaftChecker {
     fn check_election_safety(&mut self, origin: EventOrigin, term: Term) {
         let node = origin.node;
         let other = self.leaders.iter().find(|leader| leader.term == term && leader.node != node);
-        if let Some(ObservedLeader { node: other, seq, .. }) = other.copied() {
+        if let Some(&ObservedLeader { node: other, seq, .. }) = other {
             let message = format!("{node} and {other} are both leaders in term {}", term.0);
             self.report(RaftInvariant::ElectionSafety, origin, Some(seq), message);
-        }
-    }
-
-    /// A new leader must hold all entries committed in terms up to and including its own. Its own
-    /// term can already have commits if a voter lost its disk and voted twice in that term. A stale
-    /// leader elected by delayed votes may lack entries committed in later terms.
-    fn check_leader_completeness(&mut self, origin: EventOrigin, term: Term) {
-        let node = origin.node;
-        self.coverage.leaders_after_commit += u32::from(self.committed.last() > Index(0));
-        let position = self.first_commits.partition_point(|commit| commit.term <= term);
-        let upto = match self.first_commits.get(position) {
-            Some(commit) => commit.index.prev(),
-            None => self.committed.last(),
-        };
-        let log = &self.nodes[node.index()].log;
-        let missing = log
-            .first_conflict(&self.committed, Index(0), upto)
-            .or_else(|| (log.last() < upto).then(|| log.last().next()));
-        if let Some(index) = missing {
-            let message = format!(
-                "{node} becomes leader in term {} without committed entry {}",
-                term.0, index.0
-            );
-            let conflicting_seq = self.commit_event_seq(index);
-            self.report(RaftInvariant::LeaderCompleteness, origin, conflicting_seq, message);
         }
     }
 
@@ -607,6 +594,7 @@ impl RaftChecker {
             let conflicting_seq = self.commit_event_seq(index);
             self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
         }
+        self.check_later_leaders(origin, previous, upto);
         self.extend_committed(origin, term, upto);
     }
 

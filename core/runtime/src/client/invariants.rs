@@ -95,7 +95,8 @@ impl ClientInvariant {
                 ("a client crashed while it was waiting for an answer", false)
             }
             Self::Available
-                if client.answered_count() > 0 && client.has_stalled_op(cluster.input.now) =>
+                if client.answered_count() > 0
+                    && client.has_stalled_op(cluster.input.now, cluster.input.attempt_timeout) =>
             {
                 ("the run ended while an operation had long been waiting for its answer", false)
             }

@@ -7,7 +7,7 @@ use super::pending_deletes::PendingDeletes;
 use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
 use crate::metric::ledger::LatestAck;
 use crate::metric::write_history::WriteHistory;
-use crate::metric::{CommonMetrics, Histogram};
+use crate::metric::{CommonMetrics, Histogram, ReplicaLedger};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -202,18 +202,21 @@ impl ClientMetrics {
         match outcome {
             Outcome::Written(item) => {
                 self.record_acked_write(item, (pending.started_at, now), common);
+                // The rest of a batch may store another value under the same version.
+                let mut rest = self.pending.range((node, 0)..=(node, u32::MAX));
+                if rest.all(|(_, other)| other.key != item.key) {
+                    common.ledger.record_acked_value(item);
+                }
             }
             Outcome::Found(item) => {
-                missed_write_at = self.stale_since(
-                    &pending.key,
-                    Some(item),
-                    pending.latest_ack,
-                    pending.started_at,
-                );
+                let (key, at) = (&pending.key, pending.started_at);
+                missed_write_at =
+                    self.stale_since(key, Some(item), pending.latest_ack, at, &common.ledger);
             }
             Outcome::Absent if pending.kind == OpKind::Get => {
+                let (key, at) = (&pending.key, pending.started_at);
                 missed_write_at =
-                    self.stale_since(&pending.key, None, pending.latest_ack, pending.started_at);
+                    self.stale_since(key, None, pending.latest_ack, at, &common.ledger);
             }
             Outcome::Rows(rows) => missed_write_at = self.scan_stale_since(&pending, rows, common),
             Outcome::Absent
@@ -253,9 +256,18 @@ impl ClientMetrics {
         found: Option<&Item>,
         latest_ack: Option<LatestAck>,
         at: Time,
+        ledger: &ReplicaLedger,
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
         match found {
+            // The read returned the right version, but not the value that was written.
+            Some(item)
+                if ledger.is_altered(item)
+                    && ledger.latest_ack(key) == Some(latest_ack)
+                    && !self.may_be_unacknowledged(item) =>
+            {
+                Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
+            }
             Some(item) if item.version > latest_ack.version => self.replay_stale_since(item, at),
             Some(item) => write_history.stale_since(key, item.version, latest_ack, at),
             // Absence is correct if an unfinished or acknowledged delete may be the last write.
@@ -280,14 +292,35 @@ impl ClientMetrics {
     /// A duplicate request can store an old value under a new version, which would pass for a
     /// recent write. It is told apart by its value, unless an unacknowledged write has that too.
     fn replay_stale_since(&self, item: &Item, at: Time) -> Option<Time> {
-        let overwritten_at = self.write_history.value_overwritten_at(item, at)?;
+        if self.may_be_unacknowledged(item) {
+            return None;
+        }
+        self.write_history.value_overwritten_at(item, at)
+    }
+
+    /// Whether a write that is pending or indeterminate could have stored the value of `item`.
+    fn may_be_unacknowledged(&self, item: &Item) -> bool {
+        if item.value == Value::Tombstone {
+            return self.pending_deletes.may_be_absent(&item.key);
+        }
         let is_unacknowledged = |value: Option<&Value>| {
             let fingerprint = WriteFingerprint::new(&item.key, value);
             self.indeterminate_writes.contains(&fingerprint)
                 || self.pending.values().any(|pending| pending.fingerprint == Some(fingerprint))
         };
-        (!is_unacknowledged(Some(&item.value)) && !is_unacknowledged(None))
-            .then_some(overwritten_at)
+        is_unacknowledged(Some(&item.value)) || is_unacknowledged(None)
+    }
+
+    /// Tells the ledger which of `common.stored_writes` undo an acknowledged write by repeating an
+    /// earlier one. Their high versions would otherwise hide the loss.
+    pub fn check_stored_writes(&self, now: Time, common: &mut CommonMetrics) {
+        for item in common.stored_writes.drain(..) {
+            let latest_ack = common.ledger.latest_ack(&item.key);
+            let is_above_acked = latest_ack.is_some_and(|ack| item.version > ack.version);
+            if is_above_acked && self.replay_stale_since(&item, now).is_some() {
+                common.ledger.record_replay(&item.key);
+            }
+        }
     }
 
     /// Applies `stale_since` to every key that a scan covers, as if each were read on its own.
@@ -306,7 +339,13 @@ impl ClientMetrics {
             let found = rows.get(&key);
             let is_excused = found.is_none() && self.pending_deletes.may_be_absent(&key);
             is_checked |= latest_ack.is_some() && !is_excused;
-            missed_at.extend(self.stale_since(&key, found, latest_ack, pending.started_at));
+            missed_at.extend(self.stale_since(
+                &key,
+                found,
+                latest_ack,
+                pending.started_at,
+                &common.ledger,
+            ));
         }
         self.staleness_checked_reads += u64::from(is_checked && !pending.is_historical);
         missed_at.into_iter().min()
@@ -381,12 +420,12 @@ impl ClientMetrics {
         !self.abandoned_waits.is_empty()
     }
 
-    /// Whether an operation has waited for longer than any answered one, so that it cannot pass for
-    /// ordinary traffic in flight, although it has not reached its deadline yet.
+    /// Whether an operation has waited for longer than `timeout` or than any answered one, so that
+    /// it cannot pass for ordinary traffic in flight, although it has not reached its deadline yet.
     #[must_use]
-    pub fn has_stalled_op(&self, now: Time) -> bool {
-        let longest_answered = self.latency.quantile(1_000);
-        self.pending.values().any(|pending| now.since(pending.started_at) > longest_answered)
+    pub fn has_stalled_op(&self, now: Time, timeout: Duration) -> bool {
+        let ordinary_wait = self.latency.quantile(1_000).min(timeout);
+        self.pending.values().any(|pending| now.since(pending.started_at) > ordinary_wait)
     }
 
     #[must_use]

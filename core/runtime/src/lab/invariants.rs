@@ -8,7 +8,7 @@ use crate::client;
 use crate::metric::CommonMetrics;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, NodeTable, Time};
+use shardlab_base::{Duration, NodeId, NodeTable, Time};
 use shardlab_sim::{Event, Fault, World};
 
 /// Time, sequence number and node of a trace event.
@@ -79,6 +79,8 @@ pub struct ErasedCheckInput<'p> {
     pub cluster_index: usize,
     /// Target replication factor.
     pub replicas: usize,
+    /// How long a client waits for an answer before it retries.
+    pub attempt_timeout: Duration,
     pub now: Time,
 }
 

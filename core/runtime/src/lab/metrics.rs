@@ -205,6 +205,7 @@ impl ClusterMetrics {
     /// Returns whether a metric other than a message count may have changed.
     fn record_event(&mut self, event: &Event<Process>) -> bool {
         let now = event.at;
+        self.common.ledger.update_peak();
         self.read_cost.record_event(event);
         match &event.kind {
             SimEventKind::Sent { to, bytes, message } => {
@@ -270,6 +271,7 @@ impl ClusterMetrics {
             TraceEvent::Script(script_event) => self.record_script_event(node, at, script_event),
             lab_event => {
                 self.lab.record_event(node, at, seq, lab_event, &mut self.common);
+                self.client.check_stored_writes(at, &mut self.common);
                 // A lab may report a write that counts as acknowledged although no client learns
                 // its version, such as the commit of a transaction's secondary key.
                 if let Some(item) = self.common.implicit_ack.take() {

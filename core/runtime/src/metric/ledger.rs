@@ -13,6 +13,7 @@ mod entry;
 mod memory;
 mod read;
 mod unavailability;
+mod values;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -151,6 +152,7 @@ impl ReplicaLedger {
             key: key.clone(),
             highest_acked_version: Version(0),
             is_tombstone: false,
+            acked_value_digest: None,
             required_tombstone: Version(0),
             last_write_start: Time::ZERO,
             moved_in_epoch: 0,
@@ -190,6 +192,11 @@ impl ReplicaLedger {
             (true, false) => self.unavailability.end(key.position(), now),
             (true, true) | (false, false) => {}
         }
+    }
+
+    /// Includes the present state in the peak. This is called only between events, because the
+    /// ledger is inconsistent until both the metrics and the lab's monitor have seen an event.
+    pub fn update_peak(&mut self) {
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
     }
 
@@ -210,7 +217,6 @@ impl ReplicaLedger {
         }
         self.live_keys = keys;
         (self.lost, self.unavailable) = (lost, unavailable.len() as u64);
-        self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
         self.unavailability.set(&unavailable, now);
     }
 
@@ -248,7 +254,6 @@ impl ReplicaLedger {
         };
         let keys_after = |last_index| logs.keys_after(last_index).min(self.live_keys);
         self.unavailable = max_running_index.map_or(self.live_keys, keys_after);
-        self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
         // Only counts are known here, so track the outage as that of one dummy key with hash 0.
         match self.unavailable {
             0 => self.unavailability.end(0, now),
@@ -356,6 +361,7 @@ impl ReplicaLedger {
             entry.last_write_start = entry.last_write_start.max(started_at);
             if item.version >= entry.highest_acked_version {
                 entry.highest_acked_version = item.version;
+                entry.acked_value_digest = None;
                 entry.is_tombstone = item.value == Value::Tombstone;
             }
         });

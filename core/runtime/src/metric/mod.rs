@@ -13,6 +13,7 @@ pub mod series;
 pub mod write_history;
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 pub use histogram::Histogram;
 pub use ledger::ReplicaLedger;
 pub use peaks::Peaks;
@@ -32,6 +33,9 @@ pub struct CommonMetrics {
     /// client will learn its version. An example is a Percolator-style secondary key, which commits
     /// in the background.
     pub implicit_ack: Option<shardlab_storage::Item>,
+    /// The items that a replica stores in the trace event being processed. They are compared with
+    /// the clients' writes, to notice a duplicate request that undoes a later write.
+    pub stored_writes: Vec<shardlab_storage::Item>,
     /// Sequence number of the trace event for the latest rebalance.
     pub last_rebalance_seq: Option<u32>,
     /// Sequence number of the trace event at which a key was first lost.

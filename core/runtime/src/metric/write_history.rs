@@ -27,8 +27,14 @@ impl AckedWrite {
     /// Orders writes by real time, and concurrent writes by version. Versions alone do not suffice:
     /// clock skew can give an earlier write a higher one.
     fn follows(&self, other: &Self) -> bool {
-        self.started_at > other.acked_at
-            || (self.version > other.version && other.started_at <= self.acked_at)
+        self.starts_after(other.acked_at)
+            || (self.version > other.version && !other.starts_after(self.acked_at))
+    }
+
+    /// Whether this write began after an acknowledgement at `acked_at`. A client starts a queued
+    /// write in the very instant in which the previous one is acknowledged, and that counts too.
+    fn starts_after(&self, acked_at: Time) -> bool {
+        self.started_at >= acked_at && self.acked_at > acked_at
     }
 }
 
@@ -127,7 +133,7 @@ impl WriteHistory {
         };
         // Fast path: no write has a higher version or started after `observed` was acknowledged, so
         // none follows it.
-        if !is_older_version && observed.acked_at >= newest.last_write_start {
+        if !is_older_version && observed.acked_at > newest.last_write_start {
             return None;
         }
         let later_writes =
@@ -143,8 +149,9 @@ impl WriteHistory {
         let writes = &self.0.get(&item.key)?.writes;
         let same_value = writes.iter().filter(|write| write.value_digest == digest);
         let value_acked_at = same_value.map(|write| write.acked_at).max()?;
-        let later_writes =
-            writes.iter().filter(|write| write.started_at > value_acked_at && write.acked_at <= at);
+        let later_writes = writes
+            .iter()
+            .filter(|write| write.starts_after(value_acked_at) && write.acked_at <= at);
         later_writes.map(|write| write.acked_at).min()
     }
 

@@ -8,7 +8,7 @@ use super::ReplicaLedger;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
-use shardlab_storage::{Item, Key, Version};
+use shardlab_storage::{Key, Version};
 
 /// For each node, the versions in its memory by key hash. Empty unless a disk has fallen behind.
 pub(super) type MemoryCopies = BTreeMap<NodeId, Rc<BTreeMap<u64, Version>>>;
@@ -27,15 +27,15 @@ impl ReplicaLedger {
         }
     }
 
-    /// Records that `node` can serve `item`, although its disk may not have it yet.
-    pub fn record_memory_copy(&mut self, node: NodeId, item: &Item, now: Time) {
-        let was_unavailable = self.is_unavailable(&item.key, &self.memory_copies);
+    /// Records that `node` can serve `version` of `key`, although its disk may not have it yet.
+    pub fn record_memory_copy(&mut self, node: NodeId, key: &Key, version: Version, now: Time) {
+        let was_unavailable = self.is_unavailable(key, &self.memory_copies);
         let versions = Rc::make_mut(self.memory_copies.entry(node).or_default());
-        let version = versions.entry(item.key.position()).or_default();
-        *version = item.version.max(*version);
-        if was_unavailable && !self.is_unavailable(&item.key, &self.memory_copies) {
+        let recorded = versions.entry(key.position()).or_default();
+        *recorded = version.max(*recorded);
+        if was_unavailable && !self.is_unavailable(key, &self.memory_copies) {
             self.unavailable -= 1;
-            self.unavailability.end(item.key.position(), now);
+            self.unavailability.end(key.position(), now);
         }
     }
 

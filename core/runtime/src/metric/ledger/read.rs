@@ -61,7 +61,7 @@ impl ReplicaLedger {
 
     #[must_use]
     pub fn peak_unavailable(&self) -> u64 {
-        self.peak_unavailable
+        self.peak_unavailable.max(self.unavailable)
     }
 
     /// The longest time for which one key was unavailable, in microseconds.

@@ -45,12 +45,22 @@ impl ResolvedInvariant {
     ) -> impl Iterator<Item = ErasedCheckInput<'s>> {
         let (monitors, metrics, scenario) = (source.monitors, source.metrics, source.scenario);
         self.cluster_ids.iter().filter_map(move |index| {
-            let replicas =
-                scenario.clusters.get(*index).map_or(1, |spec| spec.common.replicas as usize);
+            let common = &scenario.clusters.get(*index)?.common;
+            let replicas = common.replicas as usize;
+            let (attempt_timeout, _deadline) = common.timeout_and_deadline;
             let monitor = monitors.get(*index)?.as_ref()?;
             let (metrics, now) = (metrics.clusters().get(*index)?, source.now);
             let (world, nodes, cluster_index) = (source.world, source.nodes, *index);
-            Some(ErasedCheckInput { monitor, metrics, world, nodes, cluster_index, replicas, now })
+            Some(ErasedCheckInput {
+                monitor,
+                metrics,
+                world,
+                nodes,
+                cluster_index,
+                replicas,
+                attempt_timeout,
+                now,
+            })
         })
     }
 

@@ -1,0 +1,45 @@
+//! Losses that the versions on record do not show.
+//!
+//! The ledger assumes that a copy with the acknowledged version holds the acknowledged value, and
+//! that a copy with a higher version holds a newer write. Two things break these assumptions:
+//!
+//! - In a forked log, two writes share an index, and therefore a version. For example, x = 1 is
+//!   acknowledged as entry 3, but a damaged message has given the followers x = 9 as entry 3.
+//! - A duplicate request stores an old value under a new version. For example, x = 1 and then x = 2
+//!   are acknowledged, and a delayed copy of the first request sets x = 1 again.
+
+use super::ReplicaLedger;
+use alloc::rc::Rc;
+use shardlab_base::hash::StableHasher;
+use shardlab_storage::{Item, Key};
+
+impl ReplicaLedger {
+    /// Notes the value of an acknowledged write for `is_altered`. This applies only to a replicated
+    /// log, because other stores may give one version to concurrent writes.
+    pub fn record_acked_value(&mut self, item: &Item) {
+        if self.logs.is_some()
+            && let Some(entry) = self.entries.get_mut(&item.key)
+            && entry.highest_acked_version == item.version
+        {
+            entry.acked_value_digest = Some(StableHasher::of(&item.value));
+        }
+    }
+
+    /// Whether `item` has the highest acknowledged version of its key, but another value.
+    #[must_use]
+    pub fn is_altered(&self, item: &Item) -> bool {
+        let Some(entry) = self.entries.get(&item.key) else { return false };
+        entry.highest_acked_version == item.version
+            && entry.acked_value_digest.is_some_and(|acked| acked != StableHasher::of(&item.value))
+    }
+
+    /// Records that a replica has replaced the acknowledged write of `key` with an earlier one. The
+    /// write is lost once no replica has it, or at once if all replicas apply the same log.
+    pub fn record_replay(&mut self, key: &Key) {
+        let Some(entry) = self.entries.get(key) else { return };
+        let mut copies = entry.replicas.iter();
+        if self.logs.is_some() || copies.all(|copy| copy.version != entry.highest_acked_version) {
+            Rc::make_mut(&mut self.reported_lost).insert(key.clone());
+        }
+    }
+}
