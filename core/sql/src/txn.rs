@@ -99,7 +99,8 @@ impl SeqSet {
         self.0.insert(first, merged);
     }
 
-    pub(crate) fn contains(&self, seq: u32) -> bool {
+    #[must_use]
+    pub fn contains(&self, seq: u32) -> bool {
         self.0
             .get(self.0.partition_point(|range| range.end <= seq))
             .is_some_and(|it| it.start <= seq)

@@ -19,7 +19,8 @@ use core::hash::Hash;
 use shardlab_base::description::{EventDescription, TimelineMarker};
 use shardlab_base::machine::Machine;
 use shardlab_base::text::KeywordDoc;
-use shardlab_base::{MessageClass, NodeId, NodeTable};
+use shardlab_base::{MessageClass, NodeId, NodeTable, Time};
+use shardlab_sim::Fault;
 
 /// A kind of system that scenarios can run. Implemented by the lab's node state machine.
 pub trait Lab:
@@ -97,6 +98,9 @@ pub trait Monitor<L: Lab>: Clone + Debug + Default {
 
     /// Learns of a request from the scenario, even if its node is down and never receives it.
     fn observe_request(&mut self, _request: &L::Request) {}
+
+    /// Processes a fault or repair of the network. `observe` omits these, as they belong to no node.
+    fn on_network_fault(&mut self, _at: Time, _fault: Fault) {}
 
     /// Checks the cluster's state at the end of the run.
     fn finish(&mut self, _cluster: &ClusterView<'_, L>) {}

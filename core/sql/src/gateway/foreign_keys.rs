@@ -20,12 +20,12 @@ use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
 use crate::error::{Span, SqlError, SqlResult};
 use crate::executor::KeyInterner;
 use crate::parse::ast::{
-    Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
-    SelectItem, TableRef, TableRefKind, TableWithJoins,
+    Expr, ExprKind, FunctionCall, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm,
+    Select, SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
 use crate::parse::schema::Deferral;
 use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
-use crate::value::{Row, Value};
+use crate::value::{Row, Type, Value};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec;
@@ -50,9 +50,18 @@ impl ForeignKeyAction {
 pub(super) struct ForeignKeyCheck {
     /// The keys that must each have a row. If there are none, the query must return no row.
     keys: Vec<Vec<Value>>,
-    /// The child table and its key columns, unless the keys are certain to be still in use.
-    children: Option<(Rc<Table>, Vec<usize>)>,
+    /// `None` if the keys are certain to be still in use.
+    children: Option<Children>,
     error: SqlError,
+}
+
+/// The referencing side of a foreign key.
+#[derive(Clone, Debug)]
+struct Children {
+    table: Rc<Table>,
+    columns: Vec<usize>,
+    /// The expressions that equal the parent's key, one per column.
+    operands: Vec<Expr>,
 }
 
 impl ForeignKeyCheck {
@@ -65,26 +74,22 @@ impl ForeignKeyCheck {
         if rows.len() == self.keys.len() {
             return Ok(None);
         }
-        let Some((child, columns)) = self.children else { return Err(self.error) };
+        let Some(children) = self.children else { return Err(self.error) };
         let mut found = KeyInterner::default();
         for row in rows {
             found.intern(row);
         }
         self.keys.retain(|key| found.find(key).is_none());
-        Ok(Some(forbid_children(&child, &columns, &self.keys, self.error)))
+        Ok(Some(forbid_children(children, &self.keys, self.error)))
     }
 }
 
-fn forbid_children(
-    child: &Table,
-    columns: &[usize],
-    keys: &[Vec<Value>],
-    error: SqlError,
-) -> ForeignKeyAction {
-    let filter = key_predicate(child, columns, keys);
+fn forbid_children(children: Children, keys: &[Vec<Value>], error: SqlError) -> ForeignKeyAction {
+    let Children { table, columns, operands } = children;
+    let filter = key_predicate(operands, keys);
     ForeignKeyAction {
         check: Some(ForeignKeyCheck { keys: Vec::new(), children: None, error }),
-        ..ForeignKeyAction::run(select_for_key_share(child, columns, filter, Some(1)))
+        ..ForeignKeyAction::run(select_for_key_share(&table, &columns, filter, Some(1)))
     }
 }
 
@@ -113,8 +118,8 @@ fn ident(text: &str) -> Ident {
     Ident { text: text.into(), span: Span::default() }
 }
 
-/// Upper bound on the height of a generated expression: IN, operand.
-const GENERATED_EXPR_HEIGHT: u16 = 2;
+/// Upper bound on the height of a generated expression: IN, `rtrim`, column.
+const GENERATED_EXPR_HEIGHT: u16 = 3;
 
 fn expr(kind: ExprKind) -> Expr {
     Expr { kind, span: Span::default(), height: GENERATED_EXPR_HEIGHT }
@@ -124,9 +129,8 @@ fn column(table: &Table, position: usize) -> Expr {
     expr(ExprKind::Column { table: None, name: ident(&table.columns[position].name) })
 }
 
-/// Builds the predicate `(columns) IN (keys)`.
-fn key_predicate(table: &Table, columns: &[usize], keys: &[Vec<Value>]) -> Expr {
-    let operands = columns.iter().map(|position| column(table, *position)).collect();
+/// Builds the predicate `(operands) IN (keys)`.
+fn key_predicate(operands: Vec<Expr>, keys: &[Vec<Value>]) -> Expr {
     expr(ExprKind::InKeys(operands, keys.concat().into()))
 }
 
@@ -216,14 +220,56 @@ struct Link<'c> {
     /// Another part of the statement may yet restore a removed parent key.
     is_compound: bool,
     is_deferred: bool,
+    /// SQLite's CHAR is ordinary text.
+    is_sqlite: bool,
 }
 
 impl Link<'_> {
+    /// Whether the key's column `index` has trailing spaces in the child, which the parent's CHAR
+    /// ignores.
+    fn needs_trimming(&self, index: usize) -> bool {
+        let parent = self.parent.columns[self.key.referenced_columns[index]].data_type;
+        let child = self.child.columns[self.key.columns[index]].data_type;
+        !self.is_sqlite && matches!((parent, child), (Type::Char(_), Type::Text | Type::Varchar(_)))
+    }
+
+    fn children(&self) -> Children {
+        let operand = |index: usize| {
+            let value = column(self.child, self.key.columns[index]);
+            if self.needs_trimming(index) {
+                expr(ExprKind::Call(FunctionCall::new(ident("rtrim"), vec![value]).into()))
+            } else {
+                value
+            }
+        };
+        Children {
+            table: Rc::clone(self.child),
+            columns: self.key.columns.clone(),
+            operands: (0..self.key.columns.len()).map(operand).collect(),
+        }
+    }
+
+    /// Turns the keys of children into the distinct keys of their parents.
+    fn trim_keys(&self, keys: &mut Vec<Vec<Value>>) {
+        for index in (0..self.key.columns.len()).filter(|index| self.needs_trimming(*index)) {
+            let mut seen = KeyInterner::default();
+            keys.retain_mut(|key| {
+                if let Value::Text(text) = &key[index] {
+                    let trimmed = Value::text(text.trim_end_matches(' '));
+                    key[index] = trimmed;
+                }
+                let (_, is_new) = seen.intern(&key[..]);
+                is_new
+            });
+        }
+    }
+
     fn after_child_write(&self, change: &RowChanges) -> Vec<ForeignKeyAction> {
         // A key that the old rows also had has been checked already.
         let (_, old_keys) = distinct_keys(change.before_update.iter(), &self.key.columns);
         let (mut keys, _) = distinct_keys(change.inserted.iter(), &self.key.columns);
         keys.retain(|key| old_keys.find(key).is_none());
+        self.trim_keys(&mut keys);
         if keys.is_empty() {
             return Vec::new();
         }
@@ -241,8 +287,9 @@ impl Link<'_> {
         error: SqlError,
     ) -> ForeignKeyAction {
         let columns = &self.key.referenced_columns;
-        let filter = key_predicate(self.parent, columns, &keys);
-        let children = may_be_unused.then(|| (Rc::clone(self.child), self.key.columns.clone()));
+        let operands = columns.iter().map(|position| column(self.parent, *position)).collect();
+        let filter = key_predicate(operands, &keys);
+        let children = may_be_unused.then(|| self.children());
         ForeignKeyAction {
             statement: select_for_key_share(self.parent, columns, filter, /* limit */ None),
             check: Some(ForeignKeyCheck { keys, children, error }),
@@ -251,11 +298,11 @@ impl Link<'_> {
     }
 
     fn restrict(&self, keys: &[Vec<Value>]) -> ForeignKeyAction {
-        forbid_children(self.child, &self.key.columns, keys, self.still_referenced_error())
+        forbid_children(self.children(), keys, self.still_referenced_error())
     }
 
     fn children_of(&self, keys: &[Vec<Value>]) -> Expr {
-        key_predicate(self.child, &self.key.columns, keys)
+        key_predicate(self.children().operands, keys)
     }
 
     fn parent_key(&self, row: &Row) -> Vec<Value> {
@@ -417,6 +464,7 @@ impl Gateway {
                 key,
                 is_compound,
                 is_deferred: self.is_deferred(key),
+                is_sqlite: self.settings.dialect.is_sqlite(),
             })
         });
         let children = self.catalog.referencing(&table.name).map(|(child, key)| Link {
@@ -425,6 +473,7 @@ impl Gateway {
             key,
             is_compound,
             is_deferred: self.is_deferred(key),
+            is_sqlite: self.settings.dialect.is_sqlite(),
         });
         let mut children: Vec<_> = children.collect();
         children.sort_by_key(|link| link.key.created_at);

@@ -299,7 +299,8 @@ impl ShardRequest {
     }
 
     /// Whether the command may record write intents, which makes its shard vote on the commit.
-    pub(crate) fn is_write(&self) -> bool {
+    #[must_use]
+    pub fn is_write(&self) -> bool {
         matches!(self, Self::Write { .. } | Self::Modify(_))
     }
 

@@ -51,7 +51,7 @@ pub(super) fn run(txn: &mut Script<'_>, mix: YcsbMix, records: u64, rank: u64) -
     let key = if mix.name == "ycsb-d" { next_key - rank } else { rank };
     match &*txn.request.kind {
         "read" => read(txn, key, records),
-        "scan" => scan(txn, key),
+        "scan" => scan(txn, key, records),
         "insert" => insert(txn, next_key),
         "update" => update(txn, key),
         _ => read_modify_write(txn, key),
@@ -69,12 +69,22 @@ fn read(txn: &mut Script<'_>, key: u64, records: u64) -> Step {
     Ok(())
 }
 
-fn scan(txn: &mut Script<'_>, first: u64) -> Step {
+fn scan(txn: &mut Script<'_>, first: u64, records: u64) -> Step {
     // Keys are dense, so a range selects the same records as LIMIT while scanning fewer.
     let last = first + txn.rng.below(100);
     let sql =
         format!("select * from usertable where ycsb_key between {first} and {last} order by 1");
-    for row in txn.single_read(sql)? {
+    let rows = txn.single_read(sql)?;
+    // The history shows only the rows that were read, so it cannot reveal a missing one.
+    for (position, key) in (first..=last.min(records)).enumerate() {
+        let found = rows.get(position).map(|row| integer(row, 0)).transpose()?;
+        if found != Some(key) && !txn.effects.may_be_stale {
+            return wrong(format!(
+                "a scan from {first} to {last} missed the record with key {key}"
+            ));
+        }
+    }
+    for row in rows {
         txn.record(Access::Read { key: integer(row, 0)?, version: integer(row, 1)? });
     }
     Ok(())

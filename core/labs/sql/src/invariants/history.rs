@@ -16,9 +16,10 @@ use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::{Catalog, Column, ForeignKeyConstraint, Table};
+use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
-use shardlab_sql::value::Row;
+use shardlab_sql::value::{Row, Type};
 
 /// The period between two schema changes.
 #[derive(Clone, Debug, Default)]
@@ -52,14 +53,18 @@ impl Epoch {
         let project = |row: &Row, columns: &[usize]| -> Row {
             columns.iter().map(|position| row[*position].clone()).collect()
         };
-        let parents =
-            self.tables.get(&key.referenced_table).into_iter().flat_map(TableVersions::rows);
+        let parent = self.tables.get(&key.referenced_table);
+        let parents = parent.into_iter().flat_map(TableVersions::rows);
         let parents: BTreeSet<Row> =
             parents.map(|row| project(row, &key.referenced_columns)).collect();
         let references =
             child.rows_by_id().map(|(row_id, row)| (row_id, project(row, &key.columns)));
+        let has_parent = |values: &Row| {
+            let converted = || to_parent_key(&child.table, &parent?.table, key, values);
+            parents.contains(values) || converted().is_some_and(|key| parents.contains(&key))
+        };
         references
-            .filter(|(_, values)| !values.iter().any(Value::is_null) && !parents.contains(values))
+            .filter(|(_, values)| !values.iter().any(Value::is_null) && !has_parent(values))
             .collect()
     }
 }
@@ -194,6 +199,27 @@ impl History {
             earliest <= epoch.began_at && epoch.first_commit.is_none_or(|first| first > snapshot);
         (epoch, epochs.next().filter(|_| is_concurrent))
     }
+}
+
+/// A foreign key compares in the parent's types, so the text 'x ' references the CHAR 'x', and a large
+/// integer references the nearest float. `None` if a value cannot be converted.
+fn to_parent_key(
+    child: &Table,
+    parent: &Table,
+    key: &ForeignKeyConstraint,
+    values: &[Value],
+) -> Option<Row> {
+    let convert = |index: usize| {
+        let (value, position) = (values[index].clone(), key.referenced_columns[index]);
+        let source = child.columns[key.columns[index]].data_type;
+        match parent.columns[position].data_type {
+            target @ (Type::Char(_) | Type::Real) if target != source => {
+                parent.column_value(position, &PhysicalExpr::Literal(value), &[]).ok()
+            }
+            _ => Some(value),
+        }
+    };
+    (0..values.len()).map(convert).collect()
 }
 
 /// Whether `table` with `rows` is the table `old` with at most some more columns.

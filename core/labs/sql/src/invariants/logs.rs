@@ -4,15 +4,24 @@
 //! The index alone does not identify an entry, because a disk that lies about fsync can lose the end of
 //! the log. For example, n1 applies entries 8 to 10, crashes, and recovers only up to 7. Its next
 //! entries reuse those indexes, but have a later term. Any commit among the old ones is lost.
+//!
+//! So is any write intent. The shard then commits what is left of the transaction without complaint,
+//! and its final state matches that commit. The writes of open transactions are therefore followed
+//! too: a transaction must not commit after losing one, unless it has repeated or rolled back the write.
 
+use super::Check;
+use super::commits::CommitChecker;
 use crate::Process;
+use crate::service::AppliedCall;
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::cow_log::CowLog;
 use shardlab_raft::host::GroupId;
 use shardlab_raft::{Index, Term};
 use shardlab_runtime::lab::ClusterView;
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::TxnId;
 
 /// The share of one shard in a transaction's commit.
@@ -36,10 +45,22 @@ struct GroupLog {
     commits: CowLog<(Position, ShardCommit)>,
 }
 
+/// An entry that left write intents on a shard.
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    /// The sequence number within the transaction.
+    seq: u32,
+    group: GroupId,
+    position: Position,
+    is_lost: bool,
+}
+
 /// The entries that the checkers have seen, by group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Logs {
     groups: BTreeMap<GroupId, GroupLog>,
+    /// The writes of open transactions, and all that are lost, by the commit that must include them.
+    writes: BTreeMap<ShardCommit, Vec<Write>>,
 }
 
 impl Logs {
@@ -73,18 +94,60 @@ impl Logs {
         let is_lost = |seen: Position| {
             has_new_term && (seen.index >= index || is_newer(term_at(seen.index), seen))
         };
+        if has_new_term {
+            for write in self.writes.values_mut().flatten().filter(|write| write.group == group) {
+                write.is_lost |= is_lost(write.position);
+            }
+        }
         let lost = log.commits.iter_from(0).rev().take_while(|(seen, _)| is_lost(*seen));
         Some(lost.map(|(_, commit)| *commit).collect())
     }
 
-    /// Notes that the latest entry of `group` committed changes to rows.
-    pub(super) fn on_commit(&mut self, group: GroupId, commit: ShardCommit) {
-        if let Some(log) = self.groups.get_mut(&group) {
+    /// Notes the commit or the write in the latest entry of `group`.
+    pub(super) fn on_call(&mut self, group: GroupId, applied: &AppliedCall) {
+        let Some(log) = self.groups.get_mut(&group) else { return };
+        let AppliedCall { call, effects, .. } = applied;
+        let context = &call.context;
+        let commit = ShardCommit { txn: context.txn.id, shard: call.shard.index() };
+        if !effects.changes.is_empty() {
             log.commits.push((log.last, commit));
         }
+        let mut writes = self.writes.remove(&commit).unwrap_or_default();
+        writes.retain(|write| {
+            let is_repeated = write.is_lost && call.request.is_write() && write.seq == context.seq;
+            let is_needed = write.is_lost || effects.ended.is_none();
+            is_needed && !is_repeated && !context.rolled_back.contains(write.seq)
+        });
+        if leaves_intents(applied) {
+            writes.push(Write { seq: context.seq, group, position: log.last, is_lost: false });
+        }
+        if !writes.is_empty() {
+            self.writes.insert(commit, writes);
+        }
+    }
+
+    /// Checks that no transaction has committed without one of its writes.
+    pub(super) fn check_writes(&self, commits: &CommitChecker) -> Check {
+        for (ShardCommit { txn, shard }, writes) in &self.writes {
+            if writes.iter().any(|write| write.is_lost) && commits.commit_timestamp(*txn).is_some()
+            {
+                return Err(format!(
+                    "transaction {txn} committed without a write that s{shard} lost"
+                ));
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn last_indexes(&self) -> BTreeMap<GroupId, Index> {
         self.groups.iter().map(|(group, log)| (*group, log.last.index)).collect()
     }
+}
+
+/// False for a retransmission, which the shard answers without processing any row.
+fn leaves_intents(applied: &AppliedCall) -> bool {
+    let AppliedCall { call, response, effects } = applied;
+    let ShardResponse::Receipt(receipt) = response else { return false };
+    let has_rows = receipt.modified_rows > 0 || matches!(call.request, ShardRequest::Write { .. });
+    has_rows && effects.rows_processed > 0 && effects.ended.is_none()
 }

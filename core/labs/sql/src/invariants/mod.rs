@@ -52,12 +52,12 @@ use alloc::vec::Vec;
 use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
 use final_state::FinalState;
-use logs::{Logs, ShardCommit};
+use logs::Logs;
 use prepared::PreparedChecker;
 use results::ResultChecker;
 use schema_change::SchemaChange;
-use shardlab_base::Time;
 use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sharding::app::ApplyResult;
@@ -110,6 +110,8 @@ pub struct Checkers {
     progress: CleanupChecker,
     /// Empty until the run ends.
     cleanup: Cleanup,
+    /// The node of the scripted clients, once one has started a statement.
+    client_node: Option<NodeId>,
     /// The latest fault that destroyed data on a disk.
     disk_fault_seq: Option<u32>,
     /// `None` until the run ends.
@@ -164,10 +166,7 @@ impl Checkers {
         match event {
             SqlEvent::Sharding(ShardingEvent::Applied { group, result, .. }) => match result {
                 ApplyResult::Service(LogOutput::Shard(call)) => {
-                    if !call.effects.changes.is_empty() {
-                        let (txn, shard) = (call.call.context.txn.id, call.call.shard.index());
-                        self.logs.on_commit(*group, ShardCommit { txn, shard });
-                    }
+                    self.logs.on_call(*group, call);
                     self.on_staged(call, cluster);
                     self.on_applied(meta, call)?;
                 }
@@ -177,6 +176,7 @@ impl Checkers {
                 _ => {}
             },
             SqlEvent::Started { client, text } => {
+                self.client_node = Some(meta.node);
                 let statement = parse_one(text).map(Rc::new);
                 if let Some(statement) = &statement {
                     self.prepared.on_started(meta.seq, client, statement);
@@ -263,9 +263,13 @@ impl Checkers {
         check
     }
 
-    fn on_fault(&mut self, seq: u32, fault: Fault) {
+    fn on_fault(&mut self, meta: EventMeta, fault: Fault) {
+        if self.client_node == Some(meta.node) && matches!(fault, Fault::Crashed | Fault::Wiped) {
+            self.prepared.on_clients_crashed();
+            self.results.close_sessions();
+        }
         if matches!(fault, Fault::Wiped | Fault::Corrupted | Fault::UnsyncedWritesLost { .. }) {
-            self.disk_fault_seq = Some(seq);
+            self.disk_fault_seq = Some(meta.seq);
             self.workload.invalidate_audits();
         }
     }
@@ -280,7 +284,7 @@ impl Monitor<Process> for Checkers {
         _: &mut CommonMetrics,
     ) -> MonitorResult {
         if let Observation::Fault(fault) = observation {
-            self.on_fault(meta.seq, fault);
+            self.on_fault(meta, fault);
             self.progress.on_disturbance(meta.at);
         }
         let Observation::Lab(event) = observation else { return MonitorResult::default() };
@@ -297,6 +301,13 @@ impl Monitor<Process> for Checkers {
         MonitorResult { violated, metrics_changed: violated }
     }
 
+    fn on_network_fault(&mut self, at: Time, fault: Fault) {
+        // A new rule may be a repair, like `lose 0%`.
+        if matches!(fault, Fault::Healed | Fault::LinkRuleAdded { .. }) {
+            self.progress.on_disturbance(at);
+        }
+    }
+
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
         if self.audit.is_some() {
             return;
@@ -309,7 +320,9 @@ impl Monitor<Process> for Checkers {
         // The parts' observers never see the commits that are settled here, so they keep the original.
         let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());
         settled.settle(&mut copies);
+        let kept_writes = self.logs.check_writes(&settled);
         let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq);
+        settled.violations.record(self.disk_fault_seq, kept_writes);
         self.results.finish(&settled);
         let tables = FinalTables {
             history: &settled.history,

@@ -114,6 +114,11 @@ impl PreparedChecker {
         }
     }
 
+    /// The clients' blocks end with their connections. Their prepared transactions survive.
+    pub(super) fn on_clients_crashed(&mut self) {
+        self.blocks.clear();
+    }
+
     fn awaited_by(&self, client: &Rc<str>) -> Option<usize> {
         self.txns.iter().position(|txn| txn.preparer.as_ref() == Some(client))
     }

@@ -85,9 +85,15 @@ impl ResultChecker {
         now: Time,
     ) {
         let session = self.sessions.entry(Rc::clone(client)).or_default();
-        // The previous statement is still running only if the clients' node crashed.
-        self.interrupted += u64::from(session.running.is_some());
         (session.running, session.started_at) = (statement, Some(now));
+    }
+
+    /// Ends all sessions. A transaction whose COMMIT was running may still commit.
+    pub(super) fn close_sessions(&mut self) {
+        for session in core::mem::take(&mut self.sessions).into_values() {
+            self.interrupted += u64::from(session.running.is_some());
+            self.await_outcome(session);
+        }
     }
 
     pub(super) fn on_completed(
@@ -264,10 +270,7 @@ impl ResultChecker {
     }
 
     pub(super) fn finish(&mut self, commits: &CommitChecker) {
-        for session in core::mem::take(&mut self.sessions).into_values() {
-            self.interrupted += u64::from(session.running.is_some());
-            self.await_outcome(session);
-        }
+        self.close_sessions();
         self.queue_decided(commits);
         self.waiting.extend(core::mem::take(&mut self.undecided).into_values().map(Rc::new));
         while let Some(replay) = self.waiting.pop_front() {

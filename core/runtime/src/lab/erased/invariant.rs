@@ -103,6 +103,9 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         }
         // Network faults belong to no node.
         if event.node == NodeId::WORLD {
+            if let Observation::Fault(fault) = observed {
+                self.0.on_network_fault(event.at, fault);
+            }
             return MonitorResult { violated: false, metrics_changed: true };
         }
         let result = self.0.observe(EventMeta::of(event), observed, &view, common);
