@@ -15,6 +15,7 @@ pub(super) const FORMATS: [(&str, bool); 2] = [("elle-append", true), ("elle-reg
 pub(crate) struct ElleReport {
     name: String,
     transaction_count: usize,
+    has_reads: bool,
     analysis: IsolationReport,
 }
 
@@ -32,6 +33,7 @@ pub(crate) fn check_history(
     Ok(ElleReport {
         name,
         transaction_count: history.transactions.len(),
+        has_reads: history.has_reads(),
         analysis: check(&history),
     })
 }
@@ -39,11 +41,12 @@ pub(crate) fn check_history(
 impl ElleReport {
     /// Whether the history satisfies `level`; `None` if that is unknown.
     pub(crate) fn allows(&self, level: &str) -> Option<bool> {
-        self.analysis.verdict(LEVELS.iter().find(|known| **known == level)?)
+        let level = LEVELS.iter().find(|known| **known == level)?;
+        self.analysis.verdict(level).filter(|_| self.has_reads)
     }
 
     pub(crate) fn render(&self, explain: bool) -> String {
-        let Self { name, transaction_count, analysis } = self;
+        let Self { name, transaction_count, has_reads, analysis } = self;
         let (weakest_violated, also_violated) = analysis.violated_levels();
         // `LEVELS` lists the isolation levels from weakest to strongest.
         let strongest_satisfied = LEVELS.iter().rev().find(|level| analysis.allows(level));
@@ -51,6 +54,9 @@ impl ElleReport {
             _ if analysis.hit_work_limit => format!("{name}: unknown (search budget exhausted)\n"),
             (true, _) if analysis.committed_count == 0 => {
                 format!("{name}: unknown (no transaction committed)\n")
+            }
+            (true, _) if !*has_reads => {
+                format!("{name}: unknown (no committed transaction read anything)\n")
             }
             (true, _) if !analysis.undecided.is_empty() => {
                 format!("{name}: unknown (the order of some writes could not be determined)\n")
@@ -113,6 +119,7 @@ impl ElleReport {
             "file": self.name,
             "transactions": self.transaction_count,
             "committed": self.analysis.committed_count,
+            "has_reads": self.has_reads,
             "not": not, "also-not": also_not,
             "unknown": self.analysis.undecided, "anomalies": anomalies.collect::<Vec<_>>(),
             "hit_work_limit": self.analysis.hit_work_limit,

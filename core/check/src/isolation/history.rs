@@ -83,3 +83,13 @@ pub struct TxnHistory {
     /// Interned keys, values and client names.
     pub symbols: SymbolTable,
 }
+
+impl TxnHistory {
+    /// Whether any committed transaction read something. A history without such a read satisfies
+    /// every level, whatever the database did with the writes.
+    #[must_use]
+    pub fn has_reads(&self) -> bool {
+        let committed = self.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed);
+        committed.flat_map(|txn| &txn.accesses).any(|access| access.written_value().is_none())
+    }
+}

@@ -109,6 +109,9 @@ impl OperationReader {
         let lacks_key = function != Function::Transaction
             && event.key.is_none()
             && key_value_pair(function, event.value).is_none();
+        if lacks_key && self.survey.has_key_fields {
+            return Err("missing event field `key`, which other events of this history have".into());
+        }
         if lacks_key && self.survey.has_keyed_reads {
             return Err(
                 "expected `[key value]`, because the reads of this history name keys".into()
@@ -212,10 +215,10 @@ impl OperationReader {
             (Input::Get, Function::Get)
                 | (Input::Put(_), Function::Put)
                 | (Input::Append(_), Function::Append)
-                | (Input::Delete, Function::Delete)
                 | (Input::Cas { .. }, Function::Cas)
                 | (Input::Transaction(_), Function::Transaction)
-        );
+        ) || access.function == Function::Delete
+            && self.input(key, access) == Ok(input);
         // The value of an unsuccessful completion may be an error, which repeats nothing.
         if event.kind != EventType::Ok {
             return has_same_function;
@@ -233,6 +236,10 @@ impl OperationReader {
             Function::Get => Input::Get,
             Function::Put => Input::Put(self.value(key, access.value)?),
             Function::Append => Input::Append(self.value(key, access.value)?),
+            // Porcupine's model does not tell an absent key from an empty one.
+            Function::Delete if self.format == Format::PorcupineKv => {
+                Input::Put(self.recorder.intern(""))
+            }
             Function::Delete => Input::Delete,
             Function::Cas => {
                 let [from, to] = access.value.elements() else {

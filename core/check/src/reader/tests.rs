@@ -209,6 +209,14 @@ fn an_operation_without_a_key_is_refused_among_keyed_ones() {
 }
 
 #[test]
+fn an_operation_without_a_key_field_is_refused_among_keyed_ones() {
+    let text = r#"{:process 0, :type :invoke, :f :put, :key "a", :value 1}
+{:process 1, :type :invoke, :f :get, :value nil}"#;
+    let result = Format::Jepsen.read(text.as_bytes());
+    assert_eq!(result.map(drop).map_err(|error| error.line), Err(2));
+}
+
+#[test]
 fn a_failed_write_has_no_effect_whatever_its_value() {
     for value in ["1", "true", ":a"] {
         let text = sequential_edn(&[["write", value, "fail", value], ["read", "nil", "ok", value]]);

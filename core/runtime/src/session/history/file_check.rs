@@ -19,7 +19,14 @@ pub struct HistoryFileCheck {
     checker: LinearizabilityChecker,
     /// The result for a transactional history, which `open` checks all at once. `checker` then
     /// checks nothing and only holds the operations for display.
-    isolation: Option<IsolationReport>,
+    isolation: Option<IsolationResult>,
+}
+
+/// The anomalies of a transactional history, and whether it could have shown any.
+#[derive(Clone, Debug)]
+struct IsolationResult {
+    report: IsolationReport,
+    has_reads: bool,
 }
 
 /// Two billion operation visits and 96 MiB of 32-bit words.
@@ -29,18 +36,20 @@ pub fn format_names() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(name, _)| name)
 }
 
-fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, HistoryParseError> {
+fn check_transactions(bytes: &[u8]) -> Result<IsolationResult, HistoryParseError> {
     let history = reader::parse_transactions(bytes, reader::is_list_append(bytes)?)?;
-    Ok(isolation::check(&history))
+    Ok(IsolationResult { report: isolation::check(&history), has_reads: history.has_reads() })
 }
 
 /// Returns the verdict, whether the history passes (`None` if undecided) and an explanation.
-fn summarize(report: &IsolationReport) -> (String, Option<bool>, String) {
+fn summarize(result: &IsolationResult) -> (String, Option<bool>, String) {
+    let report = &result.report;
     let (verdict, holds, reason) = match report.anomalies.is_empty() {
         true if report.hit_work_limit => {
             ("unknown", None, "The cycle search exhausted its budget.")
         }
         true if report.committed_count == 0 => ("unknown", None, "No transaction was committed."),
+        true if !result.has_reads => ("unknown", None, "No committed transaction read anything."),
         true if !report.undecided.is_empty() => {
             ("unknown", None, "The order of some writes could not be determined.")
         }
