@@ -278,6 +278,9 @@ impl MetricHooks for Spec {
         if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
             metrics.on_crash(node);
         }
+        if let Some(Config::Replica(config)) = cluster.config(node) {
+            metrics.acknowledges_early = config.db_config.early_ack;
+        }
         if let Some(Config::Clients(config)) = cluster.config(node) {
             metrics.has_workload = true;
             let (latency, now) = (&mut metrics.workload.latency, cluster.now());

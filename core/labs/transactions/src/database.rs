@@ -75,6 +75,8 @@ pub struct Database {
     has_restarted: bool,
     /// Timestamps come from a hybrid logical clock instead of a commit counter.
     hybrid_clock: bool,
+    /// The number of commit groups issued to the disk of an unreplicated database.
+    pub(super) group_count: u64,
 }
 
 pub(super) type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
@@ -126,6 +128,7 @@ impl Database {
             log_read_only_commits: replicate_read_only,
             has_restarted,
             hybrid_clock: db_config.hybrid_clock,
+            group_count: durable.group_count,
         };
         let versions = database.engine.latest_committed_versions().into_iter();
         let written = versions.map(|(key, version, value)| WrittenVersion {

@@ -11,7 +11,6 @@
 //! started step at that moment. Lost updates are detected by summing all rows and comparing the
 //! sum with the changes that the workload intended.
 
-use super::in_doubt::PendingCommit;
 use super::message::{DatabaseEvent, SavepointRollback, StepOutcome, StepResult, WrittenVersion};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -19,7 +18,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::Time;
-use shardlab_isolation::{IsolationLevel, VersionId};
+use shardlab_isolation::VersionId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum TransactionStatus {
@@ -34,8 +33,7 @@ pub struct TxnRecord {
     /// One-based position among the session's transactions.
     pub ordinal: u32,
     /// Epoch and engine transaction ID.
-    epoch_and_id: (u32, u32),
-    pub level: IsolationLevel,
+    pub(super) epoch_and_id: (u32, u32),
     /// Index of the first step.
     pub start_step: u32,
     /// Index of the latest step when the transaction ended.
@@ -82,6 +80,8 @@ pub struct History {
     pub versions: Vec<VersionRecord>,
     /// Rows whose committed value did not survive recovery.
     pub lost_rows: Vec<Arc<str>>,
+    /// Scripted commits that survived a crash without having been acknowledged.
+    pub(super) surviving_commit_count: usize,
     /// Epoch and version index of each row that was already deleted when that epoch began.
     tombstones: Vec<(u32, usize)>,
     /// Number of times the database has been opened: at boot, restart or failover.
@@ -127,17 +127,8 @@ impl History {
         }
     }
 
-    /// Records a commit that survived a crash without having been acknowledged.
-    pub(super) fn record_surviving_commit(&mut self, at: Time, seq: u32, commit: &PendingCommit) {
-        if let Some(outcome) = &commit.step {
-            self.record_step(at, seq, outcome);
-        }
-        // The crash may also have lost the events of a session's writes.
-        self.apply_recovered_rows(&commit.rows);
-    }
-
     /// A recovered commit's intended change to the total is unknown, so the actual one is assumed.
-    fn apply_recovered_rows(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
+    pub(super) fn apply_recovered_rows(&mut self, rows: &[(Arc<str>, Option<i64>)]) {
         let previous_total = self.total;
         self.apply_workload_commit(rows);
         self.expected_total += self.total - previous_total;
@@ -316,7 +307,12 @@ impl History {
         self.versions.iter().rposition(is_committed_version)
     }
 
-    fn add_version(&mut self, write_step: u32, written: &WrittenVersion, writer: Option<u32>) {
+    pub(super) fn add_version(
+        &mut self,
+        write_step: u32,
+        written: &WrittenVersion,
+        writer: Option<u32>,
+    ) {
         let WrittenVersion { row, version, value } = written.clone();
         let ids = Vec::from([(self.epoch, version)]);
         self.versions.push(VersionRecord {
@@ -329,12 +325,31 @@ impl History {
         });
     }
 
-    fn last_step(&self) -> u32 {
+    pub(super) fn last_step(&self) -> u32 {
         self.steps.len().saturating_sub(1) as u32
     }
 
+    /// Adds an open transaction with the engine's `id`, and returns its index.
+    pub(super) fn begin_transaction(
+        &mut self,
+        session: &Arc<str>,
+        id: u32,
+        start_step: u32,
+    ) -> usize {
+        let earlier_count = self.transactions.iter().filter(|txn| txn.session == *session).count();
+        self.transactions.push(TxnRecord {
+            session: session.clone(),
+            ordinal: earlier_count as u32 + 1,
+            epoch_and_id: (self.epoch, id),
+            start_step,
+            end_step: None,
+            status: TransactionStatus::Open,
+        });
+        self.transactions.len() - 1
+    }
+
     /// Returns true if the step ended its transaction.
-    fn record_step(&mut self, at: Time, seq: u32, outcome: &Rc<StepOutcome>) -> bool {
+    pub(super) fn record_step(&mut self, at: Time, seq: u32, outcome: &Rc<StepOutcome>) -> bool {
         // A resumed step updates its existing record.
         let in_epoch =
             |txn_index: u32| self.transactions[txn_index as usize].epoch_and_id.0 == self.epoch;
@@ -347,15 +362,8 @@ impl History {
         let current_step =
             if blocked_index.is_some() { self.last_step() } else { self.steps.len() as u32 };
         // `begin_level` is set only on the step that begins a transaction.
-        if let (Some(id), Some(level)) = (outcome.transaction, outcome.begin_level) {
-            let session = outcome.session.clone();
-            let earlier_txn_count =
-                self.transactions.iter().filter(|it| it.session == session).count();
-            let (ordinal, epoch_and_id) = (earlier_txn_count as u32 + 1, (self.epoch, id));
-            let (start_step, end_step, status) = (current_step, None, TransactionStatus::Open);
-            let txn =
-                TxnRecord { session, ordinal, epoch_and_id, level, start_step, end_step, status };
-            self.transactions.push(txn);
+        if let (Some(id), Some(_)) = (outcome.transaction, outcome.begin_level) {
+            self.begin_transaction(&outcome.session, id, current_step);
         }
         let id = outcome.transaction.map(|id| (self.epoch, id));
         let txn_index = self.transactions.iter().rposition(|it| Some(it.epoch_and_id) == id);

@@ -1,10 +1,22 @@
-//! Commits of an unreplicated database that were issued to the disk but not yet acknowledged.
-//! A crash may keep or lose each of them, as a whole, without violating durability.
+//! Commits whose acknowledgment and durability may disagree.
+//!
+//! An unreplicated database acknowledges a commit once its write is durable. Until then the commit
+//! is *in doubt*: a crash may keep or lose it, as a whole, without violating durability. A later
+//! commit may have read an earlier one, so the survivors must be a prefix of the commit order. The
+//! checker takes the longest prefix that agrees with the recovered rows. If the disk kept anything
+//! else, some row differs from the history, and `recovered` fails.
+//!
+//! Responses wait for earlier writes too, so a crash can keep a commit and lose the events of its
+//! statements. The history then learns the transaction's writes from the commit itself.
 
+use super::history::History;
 use super::log::RowWrites;
-use super::message::{DatabaseEvent, StepOutcome, WrittenVersion};
+use super::message::{DatabaseEvent, StepOutcome, StepResult, WrittenVersion};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use shardlab_base::Time;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PendingCommit {
@@ -45,23 +57,75 @@ impl InDoubtCommits {
         }
     }
 
-    /// Resolves all commits and returns the survivors in commit order. A commit survived if one of
-    /// its writes was recovered, and each other was recovered or overwritten by a later survivor.
+    /// Resolves all commits and returns the survivors in commit order.
     pub(super) fn take_survivors(
         &mut self,
         recovered: &[WrittenVersion],
     ) -> Vec<Rc<PendingCommit>> {
-        let value_of = |row: &str| recovered.iter().find(|it| *it.row == *row)?.value;
-        let mut survivors: Vec<Rc<PendingCommit>> = Vec::new();
-        while let Some(commit) = self.0.pop() {
-            let is_overwritten =
-                |row: &str| survivors.iter().flat_map(|it| &it.rows).any(|(it, _)| **it == *row);
-            let mut visible = commit.rows.iter().filter(|(row, _)| !is_overwritten(row)).peekable();
-            if visible.peek().is_some() && visible.all(|(row, value)| value_of(row) == *value) {
-                survivors.push(commit);
+        let value_of = |row: &str| recovered.iter().find(|version| *version.row == *row)?.value;
+        let mut final_values: BTreeMap<Arc<str>, Option<i64>> = BTreeMap::new();
+        let mut survivor_count = 0;
+        for (index, commit) in self.0.iter().enumerate() {
+            final_values.extend(commit.rows.iter().cloned());
+            if final_values.iter().all(|(row, value)| value_of(row) == *value) {
+                survivor_count = index + 1;
             }
         }
-        survivors.reverse();
-        survivors
+        self.0.truncate(survivor_count);
+        core::mem::take(&mut self.0)
+    }
+}
+
+impl History {
+    /// Records a commit that survived a crash without having been acknowledged.
+    pub(super) fn record_surviving_commit(&mut self, at: Time, seq: u32, commit: &PendingCommit) {
+        let Some(outcome) = &commit.step else { return self.apply_recovered_rows(&commit.rows) };
+        let Some(id) = outcome.transaction else { return };
+        let current_step = self.last_step();
+        let position = self
+            .transaction_position(id)
+            .unwrap_or_else(|| self.begin_transaction(&outcome.session, id, current_step));
+        let writer = Some(position as u32);
+        // A write that the commit lacks was rolled back to a savepoint.
+        for version in self.versions.iter_mut().filter(|version| version.writer == writer) {
+            if commit.rows.iter().all(|(row, _)| *row != version.row) {
+                version.rollback_step = version.rollback_step.or(Some(current_step));
+            }
+        }
+        for (row, value) in &commit.rows {
+            let last_recorded = self.versions.iter().rfind(|version| {
+                version.writer == writer && version.row == *row && version.rollback_step.is_none()
+            });
+            if last_recorded.is_none_or(|version| version.value != *value) {
+                // No recorded read has seen this version, so its ID is a placeholder.
+                let written = WrittenVersion { row: row.clone(), version: 0, value: *value };
+                self.add_version(current_step, &written, writer);
+            }
+        }
+        self.record_step(at, seq, outcome);
+        self.surviving_commit_count += 1;
+    }
+
+    /// The rows of the commit that `event` acknowledges, if it does. `epoch` is the one in which the
+    /// acknowledging node opened the database.
+    pub(super) fn acknowledged_rows(&self, epoch: u32, event: &DatabaseEvent) -> Vec<Arc<str>> {
+        match event {
+            DatabaseEvent::WorkloadCommitted(commit) => {
+                commit.rows.iter().map(|(row, _)| row.clone()).collect()
+            }
+            DatabaseEvent::StepExecuted(outcome)
+                if outcome.result == (StepResult::Ended { committed: true }) =>
+            {
+                let epoch_and_id = outcome.transaction.map(|id| (epoch, id));
+                let is_writer =
+                    |txn: u32| Some(self.transactions[txn as usize].epoch_and_id) == epoch_and_id;
+                let retained = self.versions.iter().filter(|version| {
+                    version.writer.is_some_and(is_writer) && version.rollback_step.is_none()
+                });
+                let rows = retained.map(|version| &version.row);
+                rows.chain(outcome.writes.iter().map(|written| &written.row)).cloned().collect()
+            }
+            _ => Vec::new(),
+        }
     }
 }

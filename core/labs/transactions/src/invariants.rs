@@ -77,8 +77,10 @@ fn isolation_untested_reason(
     } else if level == STRICT_SERIALIZABLE && !committed.clone().any(begins_after_commit) {
         Some("no transaction began after another had committed")
     } else {
-        (!has_conflict(&metrics.history))
-            .then_some("no committed transaction shared a row with another, with either writing it")
+        (!has_conflict(&metrics.history)).then_some(
+            "no committed transaction shared a row with another, with either writing it; an open \
+             transaction counts only if it waited or wrote first",
+        )
     }
 }
 
@@ -96,12 +98,18 @@ fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     // between versions.
     let failed_inserts =
         count_steps(|outcome| outcome.result == StepResult::Failed(StepError::DuplicateKey));
+    let surviving_commits: usize =
+        clusters.iter().map(|observed| observed.metrics.history.surviving_commit_count).sum();
     let mut parts = Vec::new();
     if open_count > 0 {
         parts.push(pluralize(open_count, "open transaction"));
     }
     if failed_inserts > 0 {
         parts.push(pluralize(failed_inserts, "duplicate-key error"));
+    }
+    if surviving_commits > 0 {
+        let commits = pluralize(surviving_commits, "commit");
+        parts.push(format!("any unanswered statements of {commits} that survived a crash"));
     }
     if skipping_reads > 0 {
         parts.push(String::from("any rows that `skip locked` passed over"));

@@ -79,6 +79,8 @@ pub struct DatabaseDisk {
     /// Set by the first write, so that a restart does not load the initial rows again. A wiped disk
     /// has it set too, so that the database comes back empty.
     pub initialized: bool,
+    /// The number of commit groups in `rows`, which is also the number of the next one.
+    pub(super) group_count: u64,
     /// Raft state of a replica, which leaves `rows` empty.
     pub log: raft::Durable<TableApp>,
 }
@@ -89,7 +91,13 @@ pub struct CommitBatch(pub(super) Vec<(Arc<str>, Option<i64>)>);
 
 #[derive(Clone, Debug)]
 pub enum DatabaseWrite {
+    /// The initial rows, or a commit that has yet to join a group or the Raft log.
     Rows(CommitBatch),
+    /// The commits of one step of an unreplicated database. Groups are numbered from zero.
+    Group {
+        number: u64,
+        batch: CommitBatch,
+    },
     Log(raft::Write<TableApp>),
 }
 
@@ -98,11 +106,15 @@ pub enum DatabaseWrite {
 /// One step can commit several transactions by unblocking sessions. A write defers the step's
 /// remaining effects, so a second write would be issued late. A later step's write could then reach
 /// the disk first and be overwritten with older values.
-fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Context<'_, Process>)) {
+fn with_group_commit(
+    database: &mut Database,
+    ctx: &mut Context<'_, Process>,
+    run: impl FnOnce(&mut Database, &mut Context<'_, Process>),
+) {
     let mut effects = Vec::new();
     let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
     inner.wall = ctx.wall;
-    run(&mut inner);
+    run(database, &mut inner);
     trace_started_commits(&effects, ctx);
     // A fence defers later effects until pending writes are durable, so those effects must follow
     // the combined write. `persist` implies a fence. `replica::emit` passes an effect to `ctx`.
@@ -119,7 +131,11 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
         }
     }
     match rows {
-        Some(rows) => ctx.persist(DatabaseWrite::Rows(CommitBatch(rows))),
+        Some(rows) => {
+            let number = database.group_count;
+            database.group_count += 1;
+            ctx.persist(DatabaseWrite::Group { number, batch: CommitBatch(rows) });
+        }
         None if after_fence.is_some() => ctx.fence(),
         None => {}
     }
@@ -168,6 +184,15 @@ impl Machine for Process {
     fn apply_write(durable: &mut DatabaseDisk, write: DatabaseWrite) {
         let CommitBatch(rows) = match write {
             DatabaseWrite::Rows(rows) => rows,
+            // A crash can keep a write and lose an earlier one, whose commits the later ones may have
+            // read. Recovery therefore stops at the first gap, as it does in a write-ahead log.
+            DatabaseWrite::Group { number, batch } => {
+                if !durable.initialized || number != durable.group_count {
+                    return;
+                }
+                durable.group_count += 1;
+                batch
+            }
             DatabaseWrite::Log(write) => return write.apply(&mut durable.log),
         };
         durable.initialized = true;
@@ -185,13 +210,17 @@ impl Machine for Process {
                 Self::Database(database),
                 Input::Request { request: Request::Execute(command), .. },
             ) => {
-                with_group_commit(ctx, |ctx| database.on_command(&command, ctx));
+                with_group_commit(database, ctx, |database, ctx| {
+                    database.on_command(&command, ctx)
+                });
             }
             (
                 Self::Database(database),
                 Input::Message { from, message: Message::Request(request) },
             ) => {
-                with_group_commit(ctx, |ctx| database.serve(from, &request, ctx));
+                with_group_commit(database, ctx, |database, ctx| {
+                    database.serve(from, &request, ctx)
+                });
             }
             (Self::Database(_), Input::WriteFailed(_)) => ctx.halt(),
             (
@@ -230,7 +259,7 @@ impl Machine for Process {
     /// A commit is a single record, discarded if torn.
     fn tear_write(write: DatabaseWrite, rng: &mut Rng) -> Option<DatabaseWrite> {
         match write {
-            DatabaseWrite::Rows(_) => None,
+            DatabaseWrite::Rows(_) | DatabaseWrite::Group { .. } => None,
             DatabaseWrite::Log(write) => write.tear(rng).map(DatabaseWrite::Log),
         }
     }
@@ -268,8 +297,8 @@ impl Machine for Process {
 
     fn write_bytes(write: &DatabaseWrite) -> u64 {
         match write {
-            DatabaseWrite::Rows(CommitBatch(rows)) => {
-                rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum()
+            DatabaseWrite::Rows(batch) | DatabaseWrite::Group { batch, .. } => {
+                batch.0.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum()
             }
             DatabaseWrite::Log(write) => write.bytes(),
         }

@@ -46,6 +46,8 @@ pub struct DatabaseMetrics {
     pub(super) commits_since_open: u64,
     /// With workload clients, `checker` examines the scripted transactions too.
     pub(super) has_workload: bool,
+    /// Under the planted bug `early-commit`, a leader acknowledges each commit before it logs it.
+    pub(super) acknowledges_early: bool,
     /// Commits up to this Raft log index are already recorded here. A new leader emits
     /// `CommitRecovered` for commits that it finds in its log, which must not count twice.
     reported_index: Index,
@@ -63,6 +65,22 @@ impl DatabaseMetrics {
         let surviving_rows = [];
         self.history.detect_lost_rows(&surviving_rows);
         self.record_data_loss(self.last_seq.unwrap_or(0));
+    }
+
+    /// An early acknowledgment by a leader whose successor has already opened the database is a lost
+    /// commit, because its log entry can never be replicated.
+    fn detect_commit_by_deposed_leader(&mut self, node: NodeId, seq: u32, event: &DatabaseEvent) {
+        if self.acknowledges_early
+            && let Some(&(term, epoch)) = self.node_epochs.get(&node)
+            && term < self.term
+        {
+            for row in self.history.acknowledged_rows(epoch, event) {
+                if !self.history.lost_rows.contains(&row) {
+                    self.history.lost_rows.push(row);
+                }
+            }
+            self.record_data_loss(seq);
+        }
     }
 
     fn record_data_loss(&mut self, seq: u32) {
@@ -149,6 +167,7 @@ impl MetricsCollector for DatabaseMetrics {
         common: &mut CommonMetrics,
     ) {
         self.last_seq = Some(seq);
+        self.detect_commit_by_deposed_leader(node, seq, event);
         let (term, epoch) = self.node_epochs.entry(node).or_default();
         let is_primary = self.primary == Some(node);
         match event {
@@ -163,8 +182,10 @@ impl MetricsCollector for DatabaseMetrics {
                     self.workload.committed += u64::from(commit.step.is_none());
                     self.checker.has_lost_session_commit |= commit.step.is_some();
                 }
+                let history = &self.history;
+                let mut written_rows = history.versions.iter().map(|version| &version.row);
                 self.has_recovered_rows |=
-                    self.history.epoch_count > 0 && !self.history.versions.is_empty();
+                    written_rows.any(|row| history.latest_committed(row).is_some());
                 self.commits_since_open = 0;
                 (self.primary, self.term, self.is_down) = (Some(node), *term, false);
                 // `history.record` below starts this epoch.
@@ -181,6 +202,9 @@ impl MetricsCollector for DatabaseMetrics {
             DatabaseEvent::Raft(raft::RaftEvent::Committed { upto, .. }) if is_primary => {
                 self.reported_index = self.reported_index.max(*upto);
             }
+            // The commit was recorded when it was acknowledged. Recording it again would replace the
+            // values of later commits, and so hide their loss.
+            DatabaseEvent::CommitRecovered(..) if self.acknowledges_early => return,
             DatabaseEvent::CommitRecovered(index, _) if *index <= self.reported_index => return,
             DatabaseEvent::CommitRecovered(index, _) => self.reported_index = *index,
             // A deposed leader may belatedly report what its successor already found in the log.

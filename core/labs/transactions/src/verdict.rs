@@ -219,18 +219,35 @@ fn attempts_write(record: &StepRecord) -> bool {
     !has_no_target && !matches!(record.outcome.step, SessionStep::Read(..))
 }
 
+/// A statement that read or wrote rows, or tried to.
+struct RowAccess {
+    /// Index of the step.
+    step: usize,
+    txn: u32,
+    status: TransactionStatus,
+    rows: RowPredicate,
+    is_write: bool,
+    has_waited: bool,
+}
+
 /// Whether a committed transaction and another have statements on a common row, of which at least one
 /// writes. Without such a conflict, every isolation level behaves alike.
+///
+/// What an open transaction has seen is not judged yet. Its statement therefore counts only if the
+/// database made it wait, or if it is a write that the committed transaction could have seen.
 pub(super) fn has_conflict(history: &History) -> bool {
-    let statements: Vec<(u32, RowPredicate, bool)> = history
-        .steps
-        .iter()
-        .filter_map(|record| {
-            Some((record.transaction?, predicate_of(&record.outcome.step)?, attempts_write(record)))
+    let to_access = |(step, record): (usize, &StepRecord)| {
+        let txn = record.transaction?;
+        Some(RowAccess {
+            step,
+            txn,
+            status: history.transactions[txn as usize].status,
+            rows: predicate_of(&record.outcome.step)?,
+            is_write: attempts_write(record),
+            has_waited: !record.blocked_by.is_empty(),
         })
-        .collect();
-    let is_committed =
-        |txn: u32| history.transactions[txn as usize].status == TransactionStatus::Committed;
+    };
+    let accesses: Vec<RowAccess> = history.steps.iter().enumerate().filter_map(to_access).collect();
     let overlap = |one: &RowPredicate, other: &RowPredicate| match (one, other) {
         (RowPredicate::Named(one), RowPredicate::Named(other)) => {
             one.iter().any(|row| other.contains(row))
@@ -238,10 +255,16 @@ pub(super) fn has_conflict(history: &History) -> bool {
         // Any other predicate examines all rows.
         _ => true,
     };
-    let mut writes = statements.iter().filter(|(.., is_write)| *is_write);
-    writes.any(|(writer, written, _)| {
-        statements.iter().any(|(txn, rows, _)| {
-            txn != writer && (is_committed(*txn) || is_committed(*writer)) && overlap(written, rows)
+    let mut committed = accesses.iter().filter(|own| own.status == TransactionStatus::Committed);
+    committed.any(|own| {
+        accesses.iter().any(|other| {
+            let is_evidence = other.status != TransactionStatus::Open
+                || other.has_waited
+                || other.is_write && other.step < own.step;
+            other.txn != own.txn
+                && is_evidence
+                && (own.is_write || other.is_write)
+                && overlap(&own.rows, &other.rows)
         })
     })
 }
