@@ -12,15 +12,18 @@
 use super::Check;
 use super::commits::CommitChecker;
 use crate::Process;
-use crate::service::AppliedCall;
+use crate::message::ShardCall;
+use crate::service::{AppliedCall, LogCommand, SqlService};
 use alloc::collections::BTreeMap;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::cow_log::CowLog;
 use shardlab_raft::host::GroupId;
-use shardlab_raft::{Index, Term};
+use shardlab_raft::{EntryData, Index, Term};
 use shardlab_runtime::lab::ClusterView;
+use shardlab_sharding::app::ShardCommand;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::TxnId;
 
@@ -139,8 +142,32 @@ impl Logs {
         Ok(())
     }
 
+    /// The calls in the running replicas' logs that no replica has applied yet.
+    pub(super) fn unapplied_calls(&self, cluster: &ClusterView<'_, Process>) -> Vec<Rc<ShardCall>> {
+        let mut calls = Vec::new();
+        for node in cluster.nodes() {
+            let Some(Process::Server(server)) = cluster.machine(node) else { continue };
+            for (group, replica) in server.replicas() {
+                let Some(seen) = self.groups.get(&group) else { continue };
+                for (_, entry) in replica.node().log().iter_from(Index(seen.last.index.0 + 1)) {
+                    if let EntryData::Command(command) = &entry.data {
+                        calls.extend(shard_call(command));
+                    }
+                }
+            }
+        }
+        calls
+    }
+
     pub(super) fn last_indexes(&self) -> BTreeMap<GroupId, Index> {
         self.groups.iter().map(|(group, log)| (*group, log.last.index)).collect()
+    }
+}
+
+fn shard_call(command: &ShardCommand<SqlService>) -> Option<Rc<ShardCall>> {
+    match command {
+        ShardCommand::Service(LogCommand::Shard { call, .. }) => Some(Rc::clone(call)),
+        _ => None,
     }
 }
 

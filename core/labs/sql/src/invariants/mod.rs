@@ -41,6 +41,7 @@ pub use tables::Tables;
 pub use verdicts::SqlInvariant;
 
 use crate::clients::ClientId;
+use crate::message::ShardCall;
 use crate::parts::Redirected;
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
@@ -167,11 +168,11 @@ impl Checkers {
             SqlEvent::Sharding(ShardingEvent::Applied { group, result, .. }) => match result {
                 ApplyResult::Service(LogOutput::Shard(call)) => {
                     self.logs.on_call(*group, call);
-                    self.on_staged(call, cluster);
+                    self.on_staged(&call.call, cluster);
                     self.on_applied(meta, call)?;
                 }
                 ApplyResult::Service(LogOutput::Metadata(metadata)) => {
-                    self.on_catalog(meta, &metadata.catalog)?;
+                    self.on_catalog(meta, &metadata.catalog, cluster)?;
                 }
                 _ => {}
             },
@@ -214,9 +215,9 @@ impl Checkers {
         Ok(())
     }
 
-    fn on_staged(&mut self, applied: &AppliedCall, cluster: &ClusterView<'_, Process>) {
-        let ShardRequest::StageSchema { version, ops } = &applied.call.request else { return };
-        let (context, history) = (&applied.call.context, &mut self.commits.history);
+    fn on_staged(&mut self, call: &ShardCall, cluster: &ClusterView<'_, Process>) {
+        let ShardRequest::StageSchema { version, ops } = &call.request else { return };
+        let (context, history) = (&call.context, &mut self.commits.history);
         if *version > history.pending.version.max(history.current.catalog.version) {
             history.pending = Rc::new(SchemaChange {
                 txn: context.txn.id,
@@ -249,9 +250,21 @@ impl Checkers {
         self.commits.on_applied(applied).and(decision)
     }
 
-    fn on_catalog(&mut self, meta: EventMeta, catalog: &Rc<Catalog>) -> Check {
+    fn on_catalog(
+        &mut self,
+        meta: EventMeta,
+        catalog: &Rc<Catalog>,
+        cluster: &ClusterView<'_, Process>,
+    ) -> Check {
         if catalog.version <= self.commits.history.current.catalog.version {
             return Ok(());
+        }
+        // A shard that acknowledges too early may still have its part of the change in its log.
+        for call in self.logs.unapplied_calls(cluster) {
+            if matches!(call.request, ShardRequest::StageSchema { version, .. } if version == catalog.version)
+            {
+                self.on_staged(&call, cluster);
+            }
         }
         let check = self.commits.history.set_catalog(catalog, meta.at);
         let epoch = &self.commits.history.current;

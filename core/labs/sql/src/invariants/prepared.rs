@@ -178,7 +178,10 @@ impl PreparedChecker {
         }
         let Some(request) = self.running.remove(client) else { return Ok(()) };
         let check = match &outcome.result {
-            StatementResult::Done(_) => self.on_decided(seq, &request, commits),
+            StatementResult::Done(_) => {
+                let committed = outcome.trace.txn.filter(|_| outcome.trace.commit.is_some());
+                self.on_decided(seq, &request, committed, commits)
+            }
             StatementResult::Error(error) if error.state == SqlState::UndefinedObject => {
                 self.check_absent(&request)
             }
@@ -221,10 +224,20 @@ impl PreparedChecker {
     }
 
     /// Several transactions can explain a success if earlier outcomes under the identifier are unknown.
-    fn on_decided(&mut self, seq: u32, request: &Request, commits: &mut CommitChecker) -> Check {
+    /// `committed` is the transaction whose commit the gateway reports. The shards may lag behind that
+    /// report, and `commits` holds them to it.
+    fn on_decided(
+        &mut self,
+        seq: u32,
+        request: &Request,
+        committed: Option<TxnId>,
+        commits: &mut CommitChecker,
+    ) -> Check {
         let Request { gid, decision, start_seq } = request;
         let can_explain = |txn: &&mut PreparedTxn| {
-            let needs_commit = *decision == Decision::Commit && txn.block.has_writes;
+            let is_reported = committed.is_some() && committed == txn.block.txn;
+            let needs_commit =
+                *decision == Decision::Commit && txn.block.has_writes && !is_reported;
             txn.gid == *gid
                 && txn.finished_seq.is_none_or(|finished| finished > *start_seq)
                 && txn.outcome.map_or(!needs_commit, |outcome| outcome == *decision)
