@@ -12,7 +12,7 @@ use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::metrics::QuorumMetrics;
 use super::record::Record;
 use super::router::{ClientConfig, QuorumRouterConfig};
-use super::{Config, Durable, Process, Request, Spec, inspect, keywords};
+use super::{Config, Durable, Message, Process, Request, Spec, inspect, keywords};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -27,7 +27,7 @@ use shardlab_placement::{Owners, Strategy, explain};
 use shardlab_quorum::{self as quorum, ConsistencyLevel};
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::hooks::{
-    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks,
+    ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks, Transmission,
 };
 use shardlab_runtime::lab::setup::{
     Builder, ClientOperation, CommonConfig, ScenarioActivity, Setup,
@@ -327,12 +327,20 @@ impl MetricHooks for Spec {
     fn record_fault(
         metrics: &mut QuorumMetrics,
         cluster: &ClusterView<'_, Process>,
-        _: NodeId,
+        node: NodeId,
         fault: Fault,
     ) {
-        if matches!(fault, Fault::Healed | Fault::LinkRuleAdded { .. }) {
-            metrics.links_changed_at = cluster.now();
+        match (fault, cluster.config(node)) {
+            (Fault::Healed, _) => metrics.healed_at = cluster.now(),
+            (Fault::Crashed | Fault::Halted, Some(Config::Node(config))) => {
+                metrics.detection_time = config.spec.detection_time().unwrap_or_default();
+            }
+            _ => {}
         }
+    }
+
+    fn record_sent(metrics: &mut QuorumMetrics, _: &Message, transmission: Transmission) {
+        metrics.last_sent_at = transmission.sent.at;
     }
 
     fn sync_metrics(

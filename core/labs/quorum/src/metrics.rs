@@ -12,7 +12,7 @@ use super::record::Record;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_storage::{Item, Key};
@@ -24,9 +24,13 @@ pub struct QuorumMetrics {
     pub divergent_keys: u64,
     pub(crate) first_missed_read: Option<u32>,
     pub(crate) gossip: Option<GossipMetrics>,
-    /// When the network last healed or a link's settings last changed, or else the start of the run.
-    /// Monitors do not see network faults.
-    pub(crate) links_changed_at: Time,
+    /// When the network last healed, or else the start of the run. Monitors do not see network
+    /// faults.
+    pub(crate) healed_at: Time,
+    /// The time that gossip needs to spread a crash. Set at the first crash.
+    pub(crate) detection_time: Duration,
+    /// Gossip sends messages all the time, so this shows how far the run has advanced.
+    pub(crate) last_sent_at: Time,
     /// Most siblings returned by one read.
     pub max_siblings: u64,
     pub read_repairs: u64,
@@ -157,7 +161,9 @@ impl MetricsCollector for QuorumMetrics {
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "missed-reads" => (self.coverage.checked_reads == 0).then_some(NO_INTERSECTING_READS),
-            "convergence-time" if self.gossip?.is_spreading() => {
+            "convergence-time"
+                if self.gossip?.is_undecided(self.last_sent_at, self.detection_time) =>
+            {
                 Some("the run ended before every node had learned of a crash or restart")
             }
             "convergence-time" => {

@@ -89,6 +89,13 @@ impl Spec {
         self.suspect_rounds.unwrap_or(DEFAULT_SUSPECT_ROUNDS)
     }
 
+    /// The time within which all nodes should notice a change: `suspect-rounds` for a node's last
+    /// heartbeat to spread, and as many again for the silence. `None` without gossip.
+    pub(crate) fn detection_time(&self) -> Option<Duration> {
+        let rounds = 2 * u64::from(self.suspect_rounds());
+        Some(Duration(self.gossip_interval?.0.saturating_mul(rounds)))
+    }
+
     /// Infinite with sloppy quorums: a hint may have counted toward W, so dropping it could lose an
     /// acknowledged write.
     #[must_use]

@@ -4,7 +4,7 @@
 //! that have crashed or are paused. Gossip needs several rounds to notice a change, so a wrong view
 //! proves nothing while the change of the viewer or of its peer is recent.
 //!
-//! The same is true shortly after a partition heals, a link changes or any node resumes, because
+//! The same is true shortly after a partition heals or any node resumes, because
 //! heartbeats that were held up then begin to spread. A running peer may still be marked down, and
 //! a crashed one may be marked up again when its last heartbeat finally arrives. This does not
 //! excuse a view of a running peer whose heartbeats still cannot reach the viewer.
@@ -28,9 +28,9 @@ pub(crate) struct GossipMetrics {
 }
 
 impl GossipMetrics {
-    /// Whether some node has yet to learn of a crash or restart.
-    pub(crate) fn is_spreading(&self) -> bool {
-        self.spreading_since.is_some()
+    /// Whether a change is still spreading and is not overdue, so that its age says little.
+    pub(crate) fn is_undecided(&self, now: Time, detection_time: Duration) -> bool {
+        self.spreading_since.is_some_and(|since| now.since(since) < detection_time)
     }
 
     /// A change that is still spreading counts with its age.
@@ -59,6 +59,9 @@ pub(super) struct MembershipChecker {
     changed_at: BTreeMap<NodeId, Time>,
     /// When any node last resumed.
     resumed_at: Time,
+    /// The pairs of a viewer and a peer that it marked down while their link lost every message.
+    /// No event tells the checker when such a link recovers, so it may have only just done so.
+    dead_link_marks: BTreeSet<(NodeId, NodeId)>,
     /// The time of each crash or restart that some running node has yet to learn of.
     spreading: BTreeMap<NodeId, Time>,
     longest_spread: Duration,
@@ -112,6 +115,15 @@ impl MembershipChecker {
         self.settle(at);
     }
 
+    /// Notes whether a dead link is the reason for the latest mark that `viewer` gave to `peer`.
+    pub(super) fn blame_link(&mut self, viewer: NodeId, peer: NodeId, is_to_blame: bool) {
+        if is_to_blame {
+            self.dead_link_marks.insert((viewer, peer));
+        } else {
+            self.dead_link_marks.remove(&(viewer, peer));
+        }
+    }
+
     fn on_change(&mut self, node: NodeId, at: Time) {
         self.longest_spread = self.convergence_time(at);
         self.spreading.insert(node, at);
@@ -161,15 +173,16 @@ impl MembershipChecker {
         &self,
         now: Time,
         network: &FinalNetwork,
-        links_changed_at: Time,
+        healed_at: Time,
     ) -> bool {
         let is_old = |at: Time| now.since(at) >= network.detection_time;
         let is_settled = |node: NodeId| self.changed_at.get(&node).is_none_or(|at| is_old(*at));
-        let is_gossip_settled = is_old(links_changed_at) && is_old(self.resumed_at);
+        let is_gossip_settled = is_old(healed_at) && is_old(self.resumed_at);
         let is_overdue = |viewer: NodeId, peer: NodeId| {
+            let has_had_time = is_gossip_settled && !self.dead_link_marks.contains(&(viewer, peer));
             is_settled(viewer)
                 && is_settled(peer)
-                && (is_gossip_settled
+                && (has_had_time
                     || self.is_running(peer) && !self.can_gossip_reach(peer, viewer, network))
         };
         self.wrong_views_among(is_overdue) > 0

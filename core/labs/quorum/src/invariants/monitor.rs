@@ -45,7 +45,14 @@ impl Monitor<Process> for QuorumMonitor {
     ) -> MonitorResult {
         self.checker.last_seq = meta.seq;
         match observation {
-            Observation::Lab(event) => self.checker.observe(meta.node, meta.at, meta.seq, event),
+            Observation::Lab(event) => {
+                self.checker.observe(meta.node, meta.at, meta.seq, event);
+                if let QuorumEvent::PeerMarked { peer, is_down } = *event {
+                    let is_link_dead = cluster.are_disconnected(meta.node, peer)
+                        && !cluster.are_partitioned(meta.node, peer);
+                    self.checker.membership.blame_link(meta.node, peer, is_down && is_link_dead);
+                }
+            }
             Observation::Client(ClientEvent::Completed {
                 outcome: Outcome::Written(item), ..
             }) => common.ledger.revive_purged_key(item, meta.at),
@@ -102,7 +109,7 @@ impl QuorumMonitor {
         let membership = &self.checker.membership;
         let is_still_detecting = |network: &FinalNetwork| {
             membership.wrong_views() > 0
-                && !membership.has_overdue_view(now, network, metrics.links_changed_at)
+                && !membership.has_overdue_view(now, network, metrics.healed_at)
         };
         match invariant {
             QuorumInvariant::Converged if self.ended_while_converging => {
@@ -196,7 +203,7 @@ fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
         Config::Node(config) => Some(config),
         Config::Client(_) => None,
     })?;
-    let interval = config.spec.gossip_interval?;
+    let time_for_rounds = config.spec.detection_time()?;
     let (mut slowest_link, mut cut_links) = (Duration::ZERO, BTreeSet::new());
     for from in config.layout.nodes() {
         for to in config.layout.nodes().filter(|to| *to != from) {
@@ -207,10 +214,9 @@ fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
             }
         }
     }
-    // A node's last heartbeat gets `suspect-rounds` to spread, and its silence as many again. The
-    // heartbeat may also spend two round trips on the network, if another node relays it.
-    let rounds = interval.0.saturating_mul(2 * u64::from(config.spec.suspect_rounds()));
-    let detection_time = Duration(rounds.saturating_add(slowest_link.0.saturating_mul(4)));
+    // A heartbeat may also spend two round trips on the network, if another node relays it.
+    let detection_time =
+        Duration(time_for_rounds.0.saturating_add(slowest_link.0.saturating_mul(4)));
     Some(FinalNetwork { detection_time, cut_links })
 }
 
