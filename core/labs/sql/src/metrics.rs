@@ -333,8 +333,16 @@ impl MetricsCollector for SqlMetrics {
             "latency" | "p50" | "p99" => has_no_samples().then_some("no request succeeded"),
             "failed" => (self.first_failure_seq.is_none() && has_no_samples())
                 .then_some("no request was sent"),
-            "longest-commit-gap" | "abort-rate" => {
-                (self.workload.active_time(now) == Duration::ZERO).then_some("no workload ran")
+            "longest-commit-gap" | "abort-rate"
+                if self.workload.active_time(now) == Duration::ZERO =>
+            {
+                Some("no workload ran")
+            }
+            "abort-rate" => {
+                let counts = self.workload.totals();
+                let aborted = counts.retries + counts.failed;
+                (aborted + counts.committed + counts.rolled_back + counts.unknown == 0)
+                    .then_some("no request has ended")
             }
             _ => None,
         }

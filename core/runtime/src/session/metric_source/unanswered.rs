@@ -14,7 +14,8 @@ impl MetricSource<'_> {
         let keyword = name.keyword.as_str();
         matches!(keyword, "failed" | "abort-rate" | "throughput" | "retries" | "redirects")
             && self.value_for_subject(keyword, name) == Some(0)
-            && self.has_no_success(name)
+            // A commit that is not acknowledged yet, or that set up the tables, is no throughput.
+            && (keyword == "throughput" || self.has_no_success(name))
             && self.value_for_subject("failed", name).unwrap_or(0) == 0
             && !self.has_overdue_ops(name)
     }
