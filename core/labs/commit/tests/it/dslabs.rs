@@ -15,8 +15,8 @@ const RELIABLE: &str = "network latency 1ms..3ms\n";
 /// The unreliable network of DSLabs drops a fifth of all messages.
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
 const UNORDERED: &str = "network latency 1ms..40ms, duplicate 20%, reorder 50%\n";
-/// The lossy network defeats most audits, so it takes many for one to follow the last commit.
-const FINAL_AUDITS: &str = "every 20ms from 5s until 5500ms audit\n";
+/// The lossy network defeats most audits, so the loss ends before the one that follows the last commit.
+const FINAL_AUDIT: &str = "at 5s lose 0%\nat 5500ms audit\n";
 
 fn run_bank(seed: u64, network: &str, topology: &str, script: &str) -> Session {
     let session = run(
@@ -68,7 +68,7 @@ fn transactions_test04_to_test06_put_get_isolation() {
     for network in [RELIABLE, LOSSY] {
         let script = "expect consistent-audits\nexpect transferred > 0\nexpect audits > 0";
         let topology = "3 shards, 3 replicas, 5 clients, 1 auditor, until 4s";
-        run_bank(1, network, topology, &format!("{FINAL_AUDITS}{script}"));
+        run_bank(1, network, topology, &format!("{FINAL_AUDIT}{script}"));
     }
 }
 
@@ -80,7 +80,7 @@ fn transactions_test07_constant_movement() {
         let topology =
             "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
         // On the lossy network, about a third of all seeds complete no migration.
-        let session = run_bank(9, network, topology, &format!("{FINAL_AUDITS}{script}"));
+        let session = run_bank(9, network, topology, &format!("{FINAL_AUDIT}{script}"));
         let balances: Vec<i64> =
             final_accounts(&session).iter().map(|(_account, _shard, balance)| *balance).collect();
         let (account_count, initial_balance) = (12, 100);
