@@ -24,7 +24,7 @@ use shardlab_raft::host::GroupId;
 use shardlab_raft::{EntryData, Index, Term};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::ShardCommand;
-use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::shard::{ShardRequest, ShardResponse, ShardStore};
 use shardlab_sql::txn::TxnId;
 
 /// The share of one shard in a transaction's commit.
@@ -129,6 +129,34 @@ impl Logs {
         }
     }
 
+    /// Notes the writes of `txn` that a shard has acknowledged before applying them. A copy of the
+    /// shard tells whether they affect any row.
+    pub(super) fn on_acknowledged(&mut self, txn: TxnId, cluster: &ClusterView<'_, Process>) {
+        for node in cluster.nodes() {
+            let Some(Process::Server(server)) = cluster.machine(node) else { continue };
+            for (group, replica) in server.replicas() {
+                let (log, last) = (replica.node().log(), replica.node().applied_index());
+                if self.groups.get(&group).is_none_or(|seen| last < seen.last.index) {
+                    continue;
+                }
+                for (index, entry) in log.iter_from(Index(last.0 + 1)) {
+                    let EntryData::Command(command) = &entry.data else { continue };
+                    let Some(call) = shard_call(command) else { continue };
+                    let store = replica.state().store.served_shard(call.shard);
+                    if call.context.txn.id == txn
+                        && store.is_some_and(|store| would_leave_intents(store, &call))
+                    {
+                        let commit = ShardCommit { txn, shard: call.shard.index() };
+                        let position = Position { index, term: log.term(index) };
+                        let write =
+                            Write { seq: call.context.seq, group, position, is_lost: false };
+                        self.writes.entry(commit).or_default().push(write);
+                    }
+                }
+            }
+        }
+    }
+
     /// Checks that no transaction has committed without one of its writes.
     pub(super) fn check_writes(&self, commits: &CommitChecker) -> Check {
         for (ShardCommit { txn, shard }, writes) in &self.writes {
@@ -169,6 +197,14 @@ fn shard_call(command: &ShardCommand<SqlService>) -> Option<Rc<ShardCall>> {
         ShardCommand::Service(LogCommand::Shard { call, .. }) => Some(Rc::clone(call)),
         _ => None,
     }
+}
+
+fn would_leave_intents(store: &ShardStore, call: &Rc<ShardCall>) -> bool {
+    if !call.request.is_write() || store.must_wait(&call.context, &call.request) {
+        return false;
+    }
+    let (response, effects) = store.clone().apply(&call.context, &call.request);
+    leaves_intents(&AppliedCall { call: Rc::clone(call), response, effects })
 }
 
 /// False for a retransmission, which the shard answers without processing any row.

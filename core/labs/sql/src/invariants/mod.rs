@@ -191,6 +191,9 @@ impl Checkers {
                 self.results.on_started(client, statement, meta.at);
             }
             SqlEvent::Completed(outcome) => {
+                if let Some(txn) = outcome.trace.txn.filter(|_| outcome.result.reply().is_some()) {
+                    self.logs.on_acknowledged(txn, cluster);
+                }
                 self.results.on_completed(meta.seq, outcome, &self.commits);
                 let decision = self.prepared.on_completed(meta.seq, outcome, &mut self.commits);
                 decision.and(match outcome.rolled_back_txn() {
