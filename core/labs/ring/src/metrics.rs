@@ -45,6 +45,7 @@ impl MetricsCollector for RingMetrics {
                 let is_migration = self.latest_task != Some(TopologyTask::CatchUp);
                 for item in &batch.items {
                     common.ledger.record_transfer(batch.from, node, item, is_migration, at);
+                    common.stored_writes.push(Item::clone(item));
                 }
                 *Rc::make_mut(&mut self.streamed_keys).entry((batch.from, node)).or_default() +=
                     batch.items.len() as u32;
