@@ -4,9 +4,11 @@
 //! same random numbers and the results so far, and is interrupted at the first new statement.
 
 use crate::{Access, Effects, Isolation};
+use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::{format, rc::Rc, vec::Vec};
 use core::fmt::Display;
+use core::ops::RangeInclusive;
 use shardlab_base::{Rng, Time};
 use shardlab_sql::{Dialect, Value};
 
@@ -113,6 +115,25 @@ impl<'a> Script<'a> {
 
     pub(crate) fn record(&mut self, access: Access) {
         self.effects.accesses.push(access);
+    }
+
+    /// Records a read of all `keys`. Each of `rows` begins with its key and its version.
+    ///
+    /// A key without a row counts as a read of the initial version, so that the history reveals a
+    /// missed insert. Returns the first such key, unless the read may be stale.
+    pub(crate) fn record_scan(
+        &mut self,
+        keys: RangeInclusive<u64>,
+        rows: &[Row],
+    ) -> Step<Option<u64>> {
+        let mut absent: BTreeSet<u64> = keys.collect();
+        for row in rows {
+            let key: u64 = integer(row, 0)?;
+            absent.remove(&key);
+            self.record(Access::Read { key, version: integer(row, 1)? });
+        }
+        self.effects.accesses.extend(absent.iter().map(|&key| Access::Read { key, version: 0 }));
+        Ok(absent.first().copied().filter(|_| !self.effects.may_be_stale))
     }
 
     pub(crate) fn add_to_total(&mut self, total: &'static str, delta: i64) {

@@ -62,9 +62,12 @@ fn read_drift(txn: &mut Script<'_>, accounts: u64) -> Step<i128> {
         let sql = format!("select coalesce(sum(balance - {INITIAL_BALANCE}), 0) from bank");
         return integer(first_row(txn.single_read(sql)?)?, 0);
     }
+    let rows = txn.single_read("select id, version, balance from bank")?;
+    if let Some(id) = txn.record_scan(1..=accounts, rows)? {
+        return wrong(format!("the bank total lacks account {id}"));
+    }
     let mut drift = 0;
-    for row in txn.single_read("select id, version, balance from bank")? {
-        txn.record(Access::Read { key: integer(row, 0)?, version: integer(row, 1)? });
+    for row in rows {
         drift += i128::from(integer::<i64>(row, 2)?) - i128::from(INITIAL_BALANCE);
     }
     Ok(drift)

@@ -59,13 +59,12 @@ pub(super) fn run(txn: &mut Script<'_>, mix: YcsbMix, records: u64, rank: u64) -
 }
 
 fn read(txn: &mut Script<'_>, key: u64, records: u64) -> Step {
-    let version =
-        match txn.single_read(format_args!("select * from usertable where ycsb_key = {key}"))? {
-            [row] => integer(row, 1)?,
-            [] if key > records || txn.effects.may_be_stale => 0,
-            rows => return wrong(format!("found {} records with key {key}", rows.len())),
-        };
+    let rows = txn.single_read(format_args!("select * from usertable where ycsb_key = {key}"))?;
+    let version = rows.first().map_or(Ok(0), |row| integer(row, 1))?;
     txn.record(Access::Read { key, version });
+    if rows.len() > 1 || rows.is_empty() && key <= records && !txn.effects.may_be_stale {
+        return wrong(format!("found {} records with key {key}", rows.len()));
+    }
     Ok(())
 }
 
@@ -75,19 +74,12 @@ fn scan(txn: &mut Script<'_>, first: u64, records: u64) -> Step {
     let sql =
         format!("select * from usertable where ycsb_key between {first} and {last} order by 1");
     let rows = txn.single_read(sql)?;
-    // The history shows only the rows that were read, so it cannot reveal a missing one.
-    for (position, key) in (first..=last.min(records)).enumerate() {
-        let found = rows.get(position).map(|row| integer(row, 0)).transpose()?;
-        if found != Some(key) && !txn.effects.may_be_stale {
-            return wrong(format!(
-                "a scan from {first} to {last} missed the record with key {key}"
-            ));
+    match txn.record_scan(first..=last, rows)? {
+        Some(key) if key <= records => {
+            wrong(format!("a scan from {first} to {last} missed the record with key {key}"))
         }
+        _ => Ok(()),
     }
-    for row in rows {
-        txn.record(Access::Read { key: integer(row, 0)?, version: integer(row, 1)? });
-    }
-    Ok(())
 }
 
 fn insert(txn: &mut Script<'_>, key: u64) -> Step {

@@ -57,7 +57,7 @@ pub(super) fn run(
 
 fn check_catalog(history: &History, metadata: Option<&Metadata>) -> Check {
     let committed = history.current.catalog.version;
-    if metadata.map_or(Timestamp::ZERO, |metadata| metadata.catalog.version) >= committed {
+    if metadata.map_or(Timestamp::ZERO, |metadata| metadata.catalog.version) == committed {
         return Ok(());
     }
     Err(format!("no controller's disk has the catalog that was committed at {committed}"))

@@ -39,8 +39,8 @@ pub(super) struct CommitChecker {
     records: Rc<BTreeMap<(u32, u32), RecordPage>>,
     /// The shards that have yet to end a prepared or acknowledged transaction.
     in_flight: BTreeSet<(TxnId, usize)>,
-    /// The commits that a shard applied and then lost with the end of its log. A shard that still has
-    /// the intents can repeat such a commit.
+    /// The commits that the history has and a shard lacks, because the shard lost them with the end of
+    /// its log or because they were anticipated. A shard that still has the intents can apply them.
     pub(super) lost: BTreeSet<ShardCommit>,
     /// Each increase of the highest commit timestamp that a client has been told.
     acknowledged: CowLog<(Time, Timestamp)>,
@@ -121,6 +121,18 @@ impl CommitChecker {
             self.in_flight.insert((txn, shard));
         }
         self.on_effects(txn, shard, effects)
+    }
+
+    /// Adds a commit that a shard has yet to apply to the history, if it precedes the catalog `version`.
+    pub(super) fn anticipate(&mut self, applied: &AppliedCall, version: Timestamp) -> Check {
+        let (txn, shard) = (applied.call.context.txn.id, applied.call.shard.index());
+        let is_earlier = applied.effects.changes.iter().any(|change| change.timestamp < version);
+        if !is_earlier || self.has_applied(txn, shard) {
+            return Ok(());
+        }
+        let check = self.on_effects(txn, shard, &applied.effects);
+        self.lost.insert(ShardCommit { txn, shard });
+        check
     }
 
     fn on_effects(&mut self, txn: TxnId, shard: usize, effects: &Effects) -> Check {

@@ -2,6 +2,9 @@
 //!
 //! ALTER TABLE and resharding log no row changes, so `schema_change` derives their effects. All
 //! earlier transactions have ended on every shard by the time that a schema change commits.
+//!
+//! Controllers that lose the end of their log go back to an older catalog. A schema change that starts
+//! from that catalog undoes committed ones, and must not be mistaken for a DROP of their tables.
 
 use super::Check;
 use super::compare::format_row;
@@ -75,6 +78,8 @@ pub(super) struct History {
     pub(super) current: Epoch,
     /// The latest schema change that a shard has staged, until it commits.
     pub(super) pending: Rc<SchemaChange>,
+    /// The controllers have stored an older catalog since they committed the current one.
+    pub(super) is_catalog_lost: bool,
     /// By table name, the latest schema change after which its rows were not the same values.
     pub(super) rewritten_at: BTreeMap<String, Timestamp>,
     pub(super) column_renames: Vec<ColumnRename>,
@@ -109,7 +114,12 @@ impl History {
             Epoch { catalog: Rc::clone(catalog), author, began_at: now, ..Epoch::default() };
         let before = Rc::new(core::mem::replace(&mut self.current, epoch));
         self.past.push(Rc::clone(&before));
-        let mut check = Ok(());
+        let (mut check, previous) = (Ok(()), before.catalog.version);
+        // A gateway that has cached the lost catalog restores it with its next schema change.
+        if core::mem::take(&mut self.is_catalog_lost) && change.base_version < previous {
+            check =
+                Err(format!("the controllers lost the catalog that was committed at {previous}"));
+        }
         for table in catalog.tables.values() {
             check = check.and(self.carry_over(&before, table, &change));
         }

@@ -4,6 +4,7 @@
 //! rely neither on the order in which gateways work nor on the shards' version storage.
 //!
 //! - `logs` skips the entries that a replica applies again, and notices those that a disk has lost.
+//! - `early_acks` looks ahead in the logs of shards that acknowledge entries before applying them.
 //! - `commits` matches the outcomes of each transaction, and feeds its writes to `history`, a
 //!   multi-version copy of the tables, which `schema_change` carries over each ALTER TABLE.
 //! - `prepared` matches the outcomes of prepared transactions with their clients' decisions.
@@ -20,6 +21,7 @@ mod client_state;
 mod commits;
 mod compare;
 mod determinism;
+mod early_acks;
 mod final_state;
 mod history;
 mod logs;
@@ -49,9 +51,11 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
 use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
+use early_acks::EarlyAcks;
 use final_state::FinalState;
 use logs::Logs;
 use prepared::PreparedChecker;
@@ -226,6 +230,7 @@ impl Checkers {
                 txn: context.txn.id,
                 client: Rc::clone(&context.txn.client),
                 version: *version,
+                base_version: context.schema_version,
                 settings: context.settings,
                 statement: running_ddl(cluster, &context.txn.client).map(Rc::new),
                 staged: BTreeMap::new(),
@@ -259,7 +264,9 @@ impl Checkers {
         catalog: &Rc<Catalog>,
         cluster: &ClusterView<'_, Process>,
     ) -> Check {
-        if catalog.version <= self.commits.history.current.catalog.version {
+        let committed = self.commits.history.current.catalog.version;
+        if catalog.version <= committed {
+            self.commits.history.is_catalog_lost |= catalog.version < committed;
             return Ok(());
         }
         // A shard that acknowledges too early may still have its part of the change in its log.
@@ -269,7 +276,11 @@ impl Checkers {
                 self.on_staged(&call, cluster);
             }
         }
-        let check = self.commits.history.set_catalog(catalog, meta.at);
+        let mut check = Ok(());
+        for applied in EarlyAcks::predict(&self.logs, cluster).calls {
+            check = check.and(self.commits.anticipate(&applied, catalog.version));
+        }
+        let check = check.and(self.commits.history.set_catalog(catalog, meta.at));
         let epoch = &self.commits.history.current;
         let author = epoch.author.as_ref().map_or("a schema change", |(_, client)| client);
         self.workload.invalidate_audits();
@@ -335,6 +346,12 @@ impl Monitor<Process> for Checkers {
         self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
         // The parts' observers never see the commits that are settled here, so they keep the original.
         let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());
+        let early_acks = EarlyAcks::predict(&self.logs, cluster);
+        copies.extend(early_acks.shards.into_iter().map(|(shard, store)| (shard, vec![store])));
+        for applied in early_acks.calls {
+            let check = settled.on_applied(&applied);
+            settled.violations.record(None, check);
+        }
         settled.settle(&mut copies);
         let kept_writes = self.logs.check_writes(&settled);
         let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq);

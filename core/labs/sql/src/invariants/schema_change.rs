@@ -36,6 +36,8 @@ pub(super) struct SchemaChange {
     pub(super) txn: TxnId,
     pub(super) client: Rc<str>,
     pub(super) version: Timestamp,
+    /// The version of the catalog from which the gateway started.
+    pub(super) base_version: Timestamp,
     /// Determines `now()` in defaults.
     pub(super) settings: Settings,
     /// `None` if no client sent the statement.

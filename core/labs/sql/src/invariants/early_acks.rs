@@ -1,0 +1,65 @@
+//! Predicts the effects of the log entries that a shard has acknowledged but not yet applied.
+//!
+//! The checkers normally learn of a commit when a shard applies it. Under `shard-ack-before-sync`
+//! the client moves on earlier, so a schema change or the end of the run can overtake the commit.
+//! That alone loses nothing, because the entry is still in the log. At those two moments the
+//! checkers therefore run the rest of each log on a copy of the replica.
+//!
+//! For example, an INSERT waits for a slow disk while the following ALTER TABLE commits its catalog.
+//! The shard will apply both in order, so the history must add the row before it adds the column.
+
+use super::logs::Logs;
+use crate::Process;
+use crate::bugs::Bug;
+use crate::service::{AppliedCall, LogOutput, SqlService};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_raft::{App, EntryData, Index};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_sharding::app::{ApplyResult, ShardsApp};
+use shardlab_sql::shard::ShardStore;
+
+/// What the shards will do unless they lose the ends of their logs.
+#[derive(Debug, Default)]
+pub(super) struct EarlyAcks {
+    /// The calls of each group are in the order of its log.
+    pub(super) calls: Vec<Rc<AppliedCall>>,
+    /// The state of each affected shard after its last call.
+    pub(super) shards: BTreeMap<usize, ShardStore>,
+}
+
+impl EarlyAcks {
+    /// Empty without the planted bug, because an entry that is not applied has then promised nothing.
+    pub(super) fn predict(logs: &Logs, cluster: &ClusterView<'_, Process>) -> Self {
+        let mut prediction = Self::default();
+        let config = cluster.nodes().find_map(|node| cluster.config(node));
+        if !config.is_some_and(|config| config.has_bug(Bug::EarlyAck)) {
+            return prediction;
+        }
+        for (group, last_seen) in logs.last_indexes() {
+            let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+                Process::Server(server) => server.replica(group),
+                _ => None,
+            });
+            // The most up-to-date log is the one that would win an election.
+            let Some(replica) = replicas.max_by_key(|replica| replica.node().log().last()) else {
+                continue;
+            };
+            let mut state = Rc::clone(replica.state());
+            let next = Index(replica.node().applied_index().0 + 1);
+            for (index, entry) in replica.node().log().iter_from(next) {
+                let EntryData::Command(command) = &entry.data else { continue };
+                let result = ShardsApp::<SqlService>::apply(&mut state, index, command, &());
+                if let ApplyResult::Service(LogOutput::Shard(applied)) = result
+                    && index > last_seen
+                    && let Some(store) = state.store.served_shard(applied.call.shard)
+                {
+                    prediction.shards.insert(applied.call.shard.index(), store.clone());
+                    prediction.calls.push(applied);
+                }
+            }
+        }
+        prediction
+    }
+}
