@@ -3,11 +3,13 @@
 //! A new or restarted leader applies old entries again, and the checkers must count each only once.
 //! The index alone does not identify an entry, because a disk that lies about fsync can lose the end of
 //! the log. For example, n1 applies entries 8 to 10, crashes, and recovers only up to 7. Its next
-//! entries reuse those indexes, but have a later term. Any commit among the old ones is lost.
+//! entries reuse those indexes, but have a later term. Any commit among the old ones is lost. If the
+//! disk has lost the term too, the sign is a leader whose log lacks entries of its own term.
 //!
 //! So is any write intent. The shard then commits what is left of the transaction without complaint,
 //! and its final state matches that commit. The writes of open transactions are therefore followed
 //! too: a transaction must not commit after losing one, unless it has repeated or rolled back the write.
+//! A staged schema change counts as a write, and is followed beyond its commit, which changes no row.
 
 use super::Check;
 use super::commits::CommitChecker;
@@ -55,6 +57,7 @@ struct Write {
     seq: u32,
     group: GroupId,
     position: Position,
+    is_schema_change: bool,
     is_lost: bool,
 }
 
@@ -89,7 +92,13 @@ impl Logs {
         let is_newer = |term: Option<Term>, seen: Position| {
             term.zip(seen.term).is_some_and(|(new, old)| new > old)
         };
-        let has_new_term = is_newer(position.term, log.last);
+        let has_reused_term = replica.is_some_and(|replica| {
+            let raft = replica.node();
+            raft.leader() == Some(node)
+                && log.last.term == Some(raft.term())
+                && raft.log().last().index < log.last.index
+        });
+        let has_new_term = has_reused_term || is_newer(position.term, log.last);
         if index <= log.last.index && !has_new_term {
             return None;
         }
@@ -116,13 +125,18 @@ impl Logs {
             log.commits.push((log.last, commit));
         }
         let mut writes = self.writes.remove(&commit).unwrap_or_default();
+        let is_schema_change = matches!(call.request, ShardRequest::StageSchema { .. });
+        let is_write = is_schema_change || call.request.is_write();
         writes.retain(|write| {
-            let is_repeated = write.is_lost && call.request.is_write() && write.seq == context.seq;
-            let is_needed = write.is_lost || effects.ended.is_none();
+            let is_repeated = write.is_lost && is_write && write.seq == context.seq;
+            let is_needed = write.is_lost || write.is_schema_change || effects.ended.is_none();
             is_needed && !is_repeated && !context.rolled_back.contains(write.seq)
         });
-        if leaves_intents(applied) {
-            writes.push(Write { seq: context.seq, group, position: log.last, is_lost: false });
+        // A retransmission must not stand in for the first entry, which may outlive it.
+        let is_staged = writes.iter().any(|write| write.is_schema_change);
+        if is_schema_change && !is_staged || leaves_intents(applied) {
+            let (seq, position) = (context.seq, log.last);
+            writes.push(Write { seq, group, position, is_schema_change, is_lost: false });
         }
         if !writes.is_empty() {
             self.writes.insert(commit, writes);
@@ -148,8 +162,13 @@ impl Logs {
                     {
                         let commit = ShardCommit { txn, shard: call.shard.index() };
                         let position = Position { index, term: log.term(index) };
-                        let write =
-                            Write { seq: call.context.seq, group, position, is_lost: false };
+                        let write = Write {
+                            seq: call.context.seq,
+                            group,
+                            position,
+                            is_schema_change: false,
+                            is_lost: false,
+                        };
                         self.writes.entry(commit).or_default().push(write);
                     }
                 }
