@@ -207,6 +207,12 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         &self.config
     }
 
+    /// Whether this node has learned that an operator paused the shard's migration.
+    #[must_use]
+    pub fn is_migration_paused(&self, shard: ShardId) -> bool {
+        self.migration_control.is_paused(shard)
+    }
+
     pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<ShardsApp<S>>)> {
         self.host.replicas()
     }

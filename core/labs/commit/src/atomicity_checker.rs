@@ -7,7 +7,8 @@
 //! committed. For example, if n1 and n2 commit a transfer and n2 is then wiped, no shard has
 //! aborted, but half of the transfer is gone. A crash can also swallow the event of a commit or abort
 //! that is nonetheless durable, so the outcomes that are still missing at the end are read from the
-//! shards' state.
+//! shards' state. A transfer that no node is still working on must then be on all of its shards or on
+//! none, because a shard that never heard of it reports no abort either.
 //!
 //! Each *attempt* at a transfer is a separate transaction. A saga runs each leg as a separate *step*.
 //! A replicated shard is identified by its `group_address`, the ID of its first replica.
@@ -60,6 +61,7 @@ impl TransferRecord {
         let protocol = ledger.settings.protocol;
         let is_repeatable =
             (is_saga(protocol) || protocol == Protocol::Calvin) && ledger.is_in_flight(txn);
+        self.has_lost_commit |= ledger.has_discarded_write(txn);
         self.has_lost_commit |= !is_repeatable
             && self.applied_shards.iter().any(|shard| ledger.has_lost_write(*shard, txn));
     }
@@ -68,9 +70,11 @@ impl TransferRecord {
     fn detect_silent_outcomes(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
         for shard in self.prepared_shards.clone() {
             let state = ledger.state_of(shard).filter(|state| !state.prepared.contains_key(&txn));
-            let Some(state) = state else { continue };
+            if state.is_none() {
+                continue;
+            }
             self.forget_prepare(shard);
-            if state.applied_legs.iter_from(0).rev().any(|leg| leg.txn == txn) {
+            if ledger.has_applied(shard, txn) {
                 self.applied_shards.push(shard);
             } else {
                 self.has_aborted_shard = true;
@@ -87,6 +91,18 @@ impl TransferRecord {
     fn is_partly_applied_saga(&self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
         let applied_legs = ledger.applied_saga_legs(txn, &self.legs);
         applied_legs.is_some_and(|count| (1..self.legs.len()).contains(&count))
+    }
+
+    /// Whether a shard or the client knows of a commit that some shard has not performed. A saga's
+    /// steps can be compensated, so `is_partly_applied_saga` judges those instead.
+    fn has_missing_commit(&self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
+        let is_committed = !self.applied_shards.is_empty() || self.reported_committed == Some(true);
+        let lacks_write = |shard: &NodeId| {
+            !self.applied_shards.contains(shard) && !ledger.has_applied(*shard, txn)
+        };
+        is_committed
+            && !is_saga(ledger.settings.protocol)
+            && ledger.settings.shards_of(&self.legs).iter().any(lacks_write)
     }
 
     fn is_cross_shard_commit(&self, ledger: &GlobalLedger<'_>) -> bool {
@@ -138,6 +154,8 @@ pub(super) struct AtomicityChecker {
     pub(super) has_confirmed_commit: bool,
     /// Some shard has committed or aborted a transfer for which it held locks.
     pub(super) has_released_lock: bool,
+    /// Some transfer was reported as committed, but a shard has lost or aborted it for good.
+    pub(super) has_lost_acknowledged_transfer: bool,
     /// Set at the end: the attempts whose outcome some shard has yet to apply.
     pub(super) unfinished_count: u64,
     pub(super) partial_commit: FirstViolation,
@@ -158,16 +176,22 @@ impl AtomicityChecker {
         })
     }
 
+    /// Whether the shard has prepared a transfer and has not reported its outcome.
+    pub(super) fn awaits_outcome_from(&self, shard: NodeId) -> bool {
+        self.transfers.values().flatten().any(|(_, record)| record.prepared_shards.contains(&shard))
+    }
+
     /// Whether a shard has forgotten a transfer for which it held locks.
     pub(super) fn has_lost_prepare(&self) -> bool {
         self.transfers.values().flatten().any(|(_, record)| !record.lost_prepares.is_empty())
     }
 
     fn record_mut(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
+        let has_partial_commit = self.partial_commit.is_some();
         let attempts = self.transfers.entry(txn.client).or_default();
         let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
         let index = existing.unwrap_or_else(|| {
-            // A forced commit and a partly applied saga are judged only at the end of the run.
+            // A partly applied transfer is judged only at the end of the run.
             let is_evictable = |index: &usize| {
                 let (attempt, record) = &attempts[*index];
                 let later = attempts.range(index + 1..).map(|(_, record)| record);
@@ -176,6 +200,7 @@ impl AtomicityChecker {
                     && !ledger.is_in_flight(old_txn)
                     && !record.is_partly_applied_saga(old_txn, ledger)
                     && record.is_superseded_by(&later)
+                    && (has_partial_commit || !record.has_missing_commit(old_txn, ledger))
             };
             // The newest records stay, because events about them may still arrive.
             let old_count = (attempts.len() + 1).saturating_sub(MAX_TRACKED_ATTEMPTS);
@@ -226,6 +251,7 @@ impl AtomicityChecker {
             _ => {}
         }
         record.detect_lost_prepares(event.txn, ledger);
+        record.has_lost_commit |= ledger.has_discarded_write(event.txn);
         let record = record.clone();
         let is_commit = matches!(event.kind, BankEventKind::Applied { .. });
         let is_abort = matches!(event.kind, BankEventKind::Aborted);
@@ -267,15 +293,26 @@ impl AtomicityChecker {
                     report(&mut checker.false_response, record.last_seq, txn, description);
                 }
             }
-            if record.is_forced
-                && !record.applied_shards.is_empty()
-                && !record.is_applied_everywhere(ledger)
-            {
-                // A shard that voted no, or was never asked, has nothing to abort and so is silent.
-                let description = "was forced to commit on one shard, but another never applied it";
-                report(&mut checker.partial_commit, seq, txn, description);
+            if record.has_missing_commit(txn, ledger) {
+                checker.report_missing_commit(seq, txn, record);
             }
         });
+    }
+
+    /// A shard that voted no, or was never asked, has nothing to abort and so emits no event.
+    fn report_missing_commit(&mut self, seq: u32, txn: AttemptId, record: &TransferRecord) {
+        if !record.applied_shards.is_empty() {
+            let description = if record.is_forced {
+                "was forced to commit on one shard, but another never applied it"
+            } else {
+                "committed on one shard, but another never applied it"
+            };
+            report(&mut self.partial_commit, seq, txn, description);
+        }
+        if record.reported_committed == Some(true) {
+            let description = "was reported as committed, but a shard never applied it";
+            report(&mut self.false_response, seq, txn, description);
+        }
     }
 
     fn for_each_record(
@@ -338,6 +375,7 @@ impl AtomicityChecker {
             _ => None,
         };
         if let Some(description) = false_response {
+            self.has_lost_acknowledged_transfer |= was_told_committed;
             report(&mut self.false_response, seq, txn, description);
         }
     }

@@ -9,7 +9,8 @@
 //! (`snapshot::weighted_change`).
 //!
 //! An audit is *stale* if a shard lacks a transfer that had been acknowledged when the audit began,
-//! or reports fewer writes than clients had observed by then.
+//! or reports fewer writes than clients had observed by then. Later writes can make up for a lost one
+//! in these counts, so every audit that follows the loss of an acknowledged transfer is stale too.
 //!
 //! An audit is *misordered* if it saw a transfer without an earlier one on the same account. It may
 //! then see only whole transfers, and yet a state that no serial execution passes through.
@@ -42,6 +43,8 @@ struct Knowledge {
     /// Acknowledged sagas with credits still to come. A client's later transfers can overtake these
     /// credits, so the counters above do not reveal that one is missing.
     unfinished_sagas: Vec<Rc<Transfer>>,
+    /// An acknowledged transfer is gone from a shard, so no audit can see it.
+    has_lost_transfer: bool,
 }
 
 fn is_unfinished_saga(transfer: &Transfer, ledger: &GlobalLedger<'_>) -> bool {
@@ -71,12 +74,13 @@ fn has_missed_leg(audit: &AuditResult, saga: &Transfer, ledger: &GlobalLedger<'_
 impl Knowledge {
     fn is_missed_by(&self, audit: &AuditResult) -> bool {
         let per_shard = self.min_writes.iter().zip(&self.acked_attempts);
-        per_shard.zip(&audit.subtotals).any(|((min_writes, acked_attempts), subtotal)| {
-            let is_missing = |(client, acked): (&u32, &u32)| {
-                subtotal.latest_attempts.get(client).is_none_or(|seen| seen < acked)
-            };
-            subtotal.write_count < *min_writes || acked_attempts.iter().any(is_missing)
-        })
+        self.has_lost_transfer
+            || per_shard.zip(&audit.subtotals).any(|((min_writes, acked_attempts), subtotal)| {
+                let is_missing = |(client, acked): (&u32, &u32)| {
+                    subtotal.latest_attempts.get(client).is_none_or(|seen| seen < acked)
+                };
+                subtotal.write_count < *min_writes || acked_attempts.iter().any(is_missing)
+            })
     }
 }
 
@@ -123,6 +127,11 @@ pub(super) struct AuditChecker {
 }
 
 impl AuditChecker {
+    /// Records that a shard has lost a transfer whose client was told that it committed.
+    pub(super) fn record_lost_transfer(&mut self) {
+        self.known.has_lost_transfer = true;
+    }
+
     pub(super) fn observe(
         &mut self,
         meta: EventMeta,

@@ -19,6 +19,7 @@ use super::settings::BankSettings;
 use super::spec::Protocol;
 use super::wal::{DurableState, SagaStepStatus};
 use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_raft::{self as raft, EntryData};
@@ -162,14 +163,7 @@ impl<'w> GlobalLedger<'w> {
     pub(super) fn eventual_total(&self) -> i64 {
         match self.settings.protocol {
             Protocol::Calvin => return self.total_excluding_sequenced(),
-            Protocol::Escrow => {
-                // `net_granted` is the escrow that a shard sent minus what it received, so the sum
-                // over all shards is the amount in transit.
-                return self
-                    .states()
-                    .map(|it| it.total_balance + it.share_summary().net_granted)
-                    .sum();
-            }
+            Protocol::Escrow => return self.observed_total() + self.escrow_in_transit(),
             _ => {}
         }
         let mut total = self.observed_total();
@@ -186,6 +180,22 @@ impl<'w> GlobalLedger<'w> {
         total
     }
 
+    /// The funds that shards have granted and their peers have yet to receive. A shard that has
+    /// forgotten a grant has less on record than its peer received. That difference is no debt, but
+    /// money that now exists twice.
+    fn escrow_in_transit(&self) -> i64 {
+        let mut in_transit = 0;
+        for sender in &self.nodes {
+            for (peer, sent) in &sender.state.peer_counters {
+                let receipts =
+                    self.state_of(*peer).and_then(|state| state.peer_counters.get(&sender.address));
+                in_transit +=
+                    (sent.granted - receipts.map_or(0, |counters| counters.received)).max(0);
+            }
+        }
+        in_transit
+    }
+
     /// The number of accounts once all committed moves of accounts between shards are applied.
     pub(super) fn eventual_account_count(&self) -> i64 {
         self.states()
@@ -198,7 +208,13 @@ impl<'w> GlobalLedger<'w> {
     /// The sum without the effects of Calvin transfers that some participant has yet to acknowledge.
     fn total_excluding_sequenced(&self) -> i64 {
         let mut total: i64 = self.states().map(|state| state.total_balance).sum();
-        for (txn, sequenced) in self.states().flat_map(|state| state.unacked_sequenced.iter()) {
+        // A shard's queue still has the transfer if the sequencer has lost its log.
+        let unfinished: BTreeMap<_, _> = self
+            .states()
+            .flat_map(|state| state.unacked_sequenced.values().chain(&state.execution_queue))
+            .map(|sequenced| (sequenced.transfer.txn, sequenced))
+            .collect();
+        for (txn, sequenced) in &unfinished {
             for leg in &*sequenced.transfer.legs {
                 let shard = self.settings.initial_shard(leg.account);
                 if self.nodes.iter().any(|it| it.address == shard && it.state.has_committed(*txn)) {
@@ -219,7 +235,19 @@ impl<'w> GlobalLedger<'w> {
             state.prepared.contains_key(&txn)
                 || state.sagas.contains_key(&txn)
                 || state.unacked_sequenced.contains_key(&txn)
+                || state.execution_queue.iter().any(|queued| queued.transfer.txn == txn)
         })
+    }
+
+    /// Whether the shard's state includes a write of `txn`. This searches the shard's whole history.
+    pub(super) fn has_applied(&self, shard: NodeId, txn: AttemptId) -> bool {
+        self.state_of(shard)
+            .is_some_and(|state| state.applied_legs.iter_from(0).rev().any(|leg| leg.txn == txn))
+    }
+
+    /// Whether a migration has discarded a write of `txn`.
+    pub(super) fn has_discarded_write(&self, txn: AttemptId) -> bool {
+        self.states().any(|state| state.discarded_writes.contains(&txn))
     }
 
     /// For a shard known to have prepared `txn`: whether it has lost all record of it.

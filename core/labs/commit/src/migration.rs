@@ -119,6 +119,20 @@ impl DurableState {
         }
     }
 
+    /// The transfer whose write is lost if `txn` applies `leg` now. That is `txn` itself if the
+    /// account has left this shard. If the account leaves with an outdated balance, it is the
+    /// account's last writer.
+    pub(super) fn write_discarded_by(&self, txn: AttemptId, leg: &Leg) -> Option<AttemptId> {
+        let Some(account) = self.accounts.get(&leg.account) else {
+            return (!txn.is_migration() && leg.delta != 0).then_some(txn);
+        };
+        if leg.destination().is_none() || account.balance + leg.delta == 0 {
+            return None;
+        }
+        let mut newest_first = self.applied_legs.iter_from(0).rev();
+        newest_first.find(|applied| applied.account == leg.account).map(|applied| applied.txn)
+    }
+
     /// Makes an outgoing leg debit the account's entire balance.
     pub(super) fn with_migrated_balance(&self, branch: &Rc<TxnBranch>) -> Rc<TxnBranch> {
         let outgoing = branch.legs.first().filter(|leg| leg.destination().is_some());

@@ -89,6 +89,9 @@ impl BankMonitor {
     }
 
     fn track_event(&mut self, meta: EventMeta, event: &BankEvent, ledger: &GlobalLedger<'_>) {
+        if self.atomicity.has_lost_acknowledged_transfer {
+            self.audits.record_lost_transfer();
+        }
         self.audits.observe(meta, event, ledger);
         if let BankEventKind::BecameLeader(_) = event.kind {
             // If disks have lied about syncing, the new leader may lack committed entries.
@@ -98,6 +101,12 @@ impl BankMonitor {
             return;
         }
         self.atomicity.observe(meta.seq, ledger.settings.group_address(meta.node), event, ledger);
+        if event.txn.is_migration()
+            && ledger.nodes.iter().any(|node| !node.state.discarded_writes.is_empty())
+        {
+            // A migration can discard the write of a transfer that has no more events to come.
+            self.atomicity.recheck_all(meta.seq, ledger);
+        }
         // A transfer can commit without its client ever being told.
         let is_commit = matches!(
             event.kind,
@@ -278,12 +287,18 @@ impl Monitor<Process> for BankMonitor {
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
         let Some(ledger) = &GlobalLedger::from_cluster(cluster) else { return };
+        // A leader steps down without an event, so a shard may have stopped since the last one.
+        self.update_lock_ages(cluster.now(), cluster, ledger);
+        // The log of a group without a leader may end in a release that was never committed.
+        let is_replicated = !ledger.settings.groups.is_empty();
+        let holds_lock = |node: &NodeState<'_>| {
+            !node.state.prepared.is_empty()
+                || is_replicated && self.atomicity.awaits_outcome_from(node.address)
+        };
+        self.has_lock_on_down_shard =
+            ledger.nodes.iter().any(|node| !is_running(node, cluster) && holds_lock(node));
         self.atomicity.finish(self.last_event, ledger);
         self.check_final_state(cluster, ledger);
-        self.has_lock_on_down_shard = ledger
-            .nodes
-            .iter()
-            .any(|node| !is_running(node, cluster) && !node.state.prepared.is_empty());
         // A crash can lose the event of a write that is nonetheless durable.
         if self.overdrawn.is_none() && ledger.has_overdraft() {
             self.overdrawn = Some((self.last_event, String::from("an account is overdrawn")));

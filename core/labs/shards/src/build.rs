@@ -359,7 +359,16 @@ impl MetricHooks for Spec {
     }
 
     fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
-        super::replication::under_replicated(cluster, ledger)
+        super::replication::under_replicated(cluster, ledger).map(|keys| keys.len() as u64)
+    }
+
+    fn ended_while_replicating(
+        monitor: &super::invariants::ShardCheckers,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+        _: usize,
+    ) -> bool {
+        monitor.ended_while_replicating(cluster, ledger)
     }
 
     fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {

@@ -92,6 +92,13 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
     Some(format!("the disks of g{} hold an unfinished migration", group.0))
 }
 
+/// Whether a current group has lost committed entries. A former group deletes its log on purpose.
+fn has_truncated_member(input: CheckerInput<'_>) -> bool {
+    input.metrics.latest_config().is_some_and(|config| {
+        config.groups.iter().any(|group| input.monitor.truncated_groups.contains(&group.id))
+    })
+}
+
 fn lock_violation(input: CheckerInput<'_>) -> Option<String> {
     // A skipped log entry may have released the lock.
     input.monitor.locks.violation(input.now).filter(|_| !input.monitor.has_skipped_entries)
@@ -200,9 +207,13 @@ impl Invariant<Process> for ShardInvariant {
             Self::TxnAtomicity if metrics.locks.committed() == 0 => {
                 Some("no transaction committed")
             }
-            Self::TxnAtomicity => monitor
-                .has_lost_keys
-                .then_some("keys were lost, and may have been half of a transaction"),
+            Self::TxnAtomicity if monitor.has_lost_keys => {
+                Some("keys were lost, and may have been half of a transaction")
+            }
+            // The ledger counts only acknowledged writes as lost, but any commit must be atomic.
+            Self::TxnAtomicity => has_truncated_member(input).then_some(
+                "a group lost committed log entries, which may have held half of a transaction",
+            ),
             Self::LocksReleased if metrics.locks.acquired == 0 => Some("no key was locked"),
             Self::LocksReleased if monitor.final_state.has_doubtful_lock => {
                 Some("a group lost committed log entries, and its disks still hold a lock")

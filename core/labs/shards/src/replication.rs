@@ -6,6 +6,10 @@
 //! on the disks. The disk of a crashed node still keeps a write from being lost, but it does not
 //! count as a running replica. A member that has yet to log the preloaded keys counts with its
 //! initial copy of them (`preload.rs`).
+//!
+//! Raft acknowledges a write once a majority has it, so a run that ends under load usually catches
+//! some follower a few entries behind. That is no failure to replicate if the write is recent and all
+//! members of its group are running and connected.
 
 use super::configuration::CONTROLLER;
 use super::data::ShardData;
@@ -14,18 +18,39 @@ use super::{Config, Process, ReplicaState, ShardsApp};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_raft::{App, Durable, EntryData, Index, Log};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_storage::{Item, Key, Value, Version};
 
-/// The number of keys whose acknowledged version no group stores on enough running nodes. A deleted
-/// key counts only while some replica still has an older value.
+/// A key whose acknowledged version no group stores on enough running nodes.
+pub(super) struct UnderReplicatedKey {
+    /// When the key's latest acknowledged write began.
+    pub(super) written_at: Time,
+    /// The groups that have the version, and whose missing copies nothing prevents from arriving.
+    pub(super) replicating_groups: Vec<GroupId>,
+}
+
+/// Whether `replicas` running nodes host the group and can all reach each other.
+fn is_fully_connected(cluster: ClusterView<'_, Process>, group: GroupId, replicas: usize) -> bool {
+    let is_member = |node: &NodeId| match cluster.running_machine(*node) {
+        Some(Process::Server(server)) => server.replica(group).is_some(),
+        Some(Process::Client(_)) | None => false,
+    };
+    let members: Vec<NodeId> = cluster.nodes().filter(is_member).collect();
+    let reaches_all = |from: &NodeId| {
+        members.iter().all(|to| to == from || !cluster.are_disconnected(*from, *to))
+    };
+    members.len() >= replicas && members.iter().all(reaches_all)
+}
+
+/// A deleted key is under-replicated only while some replica still has an older value.
 pub(super) fn under_replicated(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
-) -> Option<u64> {
+) -> Option<Vec<UnderReplicatedKey>> {
     let initial_groups = cluster.nodes().find_map(|node| match cluster.config(node)? {
         Config::Server(config) => Some(&config.sharding.layout.initial_config.groups),
         Config::Client(_) => None,
@@ -52,7 +77,20 @@ pub(super) fn under_replicated(
         let is_deleted = ledger.latest_ack(key).is_some_and(|ack| ack.is_tombstone);
         !has_enough && (!is_deleted || has_value(key))
     };
-    Some(ledger.acked_versions().filter(lacks_copies).count() as u64)
+    let connected: Vec<GroupId> = groups
+        .keys()
+        .copied()
+        .filter(|group| is_fully_connected(cluster, *group, replicas))
+        .collect();
+    let describe = |(key, version): (&Key, Version)| {
+        let has_version =
+            |group: &GroupId| groups[group].iter().any(|state| stores(state, key, version));
+        UnderReplicatedKey {
+            written_at: ledger.latest_ack(key).map_or(Time::ZERO, |ack| ack.last_write_start),
+            replicating_groups: connected.iter().copied().filter(has_version).collect(),
+        }
+    };
+    Some(ledger.acked_versions().filter(lacks_copies).map(describe).collect())
 }
 
 /// The persistent state of each running data replica, without its corrupt records.

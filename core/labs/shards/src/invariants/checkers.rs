@@ -14,20 +14,26 @@ use crate::controller::ControllerCommand;
 use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
 use crate::preload::{initial_copy, record_holders};
-use crate::replication::{LostDelete, SurvivingLogs, lost_deletes, lost_keys, shard_contents};
+use crate::replication::{
+    LostDelete, SurvivingLogs, lost_deletes, lost_keys, shard_contents, under_replicated,
+};
 use crate::{Config, Process, ReplicaState, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
+use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sim::Fault;
 use shardlab_storage::{Item, Version};
+
+/// A healthy follower has stored an entry within this time.
+const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
 
 /// Two groups that served one shard at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,13 +73,16 @@ pub struct ShardCheckers {
     /// Leaders elected since such a loss that have not yet written their first entry.
     new_leaders: BTreeSet<NodeId>,
     /// Groups whose most up-to-date log has lost entries that were already applied.
-    truncated_groups: BTreeSet<GroupId>,
+    pub(super) truncated_groups: BTreeSet<GroupId>,
     /// Such a group has carried on. Its new entries reuse indexes, so the checkers have taken them
     /// for repetitions and skipped them.
     pub(super) has_skipped_entries: bool,
     /// The controllers have lost committed entries, so the latest configuration is in doubt.
     pub(super) has_lost_configurations: bool,
     pub(super) has_lost_keys: bool,
+    /// When each group last received a shard, whose keys its followers must store like new writes.
+    installed_at: BTreeMap<GroupId, Time>,
+    has_ended: bool,
     pub(super) final_state: FinalState,
 }
 
@@ -90,6 +99,26 @@ impl ShardCheckers {
 
     pub(super) fn snapshot_read_count(&self) -> usize {
         self.snapshot_checker.as_ref().map_or(0, |it| it.reads.len())
+    }
+
+    /// Whether some keys lack copies, but only because the end of the run interrupted replication.
+    pub(crate) fn ended_while_replicating(
+        &self,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) -> bool {
+        if !self.has_ended {
+            return false;
+        }
+        let is_recent = |time: &Time| cluster.now().since(*time) <= MAX_REPLICATION_DELAY;
+        let keys = under_replicated(cluster, ledger).unwrap_or_default();
+        !keys.is_empty()
+            && keys.iter().all(|key| {
+                key.replicating_groups.iter().any(|group| {
+                    is_recent(&key.written_at)
+                        || self.installed_at.get(group).is_some_and(is_recent)
+                })
+            })
     }
 
     fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
@@ -284,6 +313,7 @@ impl ShardCheckers {
             // In a migration, the target installs the shard and the source releases (deletes) its
             // copy. If the migration is aborted, the source keeps the shard.
             ApplyResult::Installed(installed) => {
+                self.installed_at.insert(group, meta.at);
                 self.locks.on_migration(group, installed.data.locks(), meta.at);
                 if installed.starts_serving {
                     self.start_serving(installed.chunk.shard, group, seq);
@@ -394,6 +424,7 @@ impl Monitor<Process> for ShardCheckers {
     }
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+        self.has_ended = true;
         let logs = SurvivingLogs::read(cluster);
         let down = self.group_nodes.iter().filter(|(_, machines)| !is_up(machines, cluster));
         self.final_state.down_groups = down.map(|(group, _)| *group).collect();
