@@ -122,6 +122,12 @@ impl Invariant<Process> for BankInvariant {
             Self::TotalConserved => {
                 (monitor.shard_commit_count == 0).then_some("no money was moved")
             }
+            Self::NoOverdraft
+                if monitor.has_shared_account
+                    && monitor.atomicity.has_lost_acknowledged_transfer =>
+            {
+                Some("a shard lost withdrawals, so the balance of the shared account is unknown")
+            }
             Self::NoOverdraft => (!monitor.has_applied_payment).then_some("no money was moved"),
             Self::Atomic if !monitor.atomicity.has_cross_shard_commit => {
                 Some("no shard committed a transfer that spans shards")

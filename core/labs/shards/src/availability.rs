@@ -4,16 +4,20 @@
 //! receive it. For example, if g1 has frozen a shard for g2 and g2 is down, the shard's keys are
 //! unavailable although g1 has them all. Conversely, once g2 serves them, it does not matter that g1
 //! is down and cannot delete its copy. A partition between the two groups blocks a handoff too, as does
-//! a pause, or a target that cannot learn of the handoff because it reaches no controller.
+//! a pause, or a target that cannot learn of the handoff because it reaches no controller. A group
+//! adopts configurations in order, so one blocked migration also blocks the later ones to its target.
 //!
 //! The invariant asks after every event, so keys are examined only while some group lacks a quorum
 //! or some handoff is blocked.
 
 use super::configuration::{CONTROLLER, ShardId};
 use super::metrics::ledger_id;
+use super::server::Server;
+use super::store::GroupStore;
 use super::{KvService, Process, ReplicaState};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
 use shardlab_raft::invariants::has_reachable_quorum;
 use shardlab_runtime::lab::ClusterView;
@@ -27,6 +31,96 @@ fn serves(state: &ReplicaState, key: &Key) -> bool {
     let store = &state.store;
     let data = store.configuration().and_then(|config| store.served_shard(config.shard(key)));
     data.is_some_and(|data| data.item(key).is_some())
+}
+
+/// The running members of all groups, from which the fate of a handoff can be told.
+struct RunningGroups<'w, 's> {
+    cluster: ClusterView<'w, Process>,
+    members: BTreeMap<GroupId, Vec<NodeId>>,
+    /// The groups that have a quorum.
+    healthy: &'s [GroupId],
+    /// The state of each running replica of those groups.
+    states: &'s [(GroupId, &'w ReplicaState)],
+}
+
+impl RunningGroups<'_, '_> {
+    fn nodes(&self, group: GroupId) -> &[NodeId] {
+        self.members.get(&group).map_or(&[], Vec::as_slice)
+    }
+
+    fn servers(&self, group: GroupId) -> Vec<&Server> {
+        let mut servers: Vec<&Server> = Vec::new();
+        for node in self.nodes(group) {
+            if let Some(Process::Server(server)) = self.cluster.machine(*node) {
+                servers.push(server);
+            }
+        }
+        servers
+    }
+
+    fn stores(&self, group: GroupId) -> Vec<&GroupStore> {
+        let replicas = self.states.iter().filter(|(other, _)| *other == group);
+        replicas.map(|(_, state)| &state.store).collect()
+    }
+
+    fn can_reach(&self, source: GroupId, target: GroupId) -> bool {
+        let reaches_target = |from: &NodeId| {
+            self.nodes(target).iter().any(|to| !self.cluster.are_disconnected(*from, *to))
+        };
+        self.nodes(source).iter().any(reaches_target)
+    }
+
+    /// Whether the group has the configuration of `epoch`, or can ask a controller for it.
+    fn can_learn(&self, group: GroupId, epoch: u32) -> bool {
+        self.servers(group).iter().any(|server| server.latest_config().epoch >= epoch)
+            || self.can_reach(group, CONTROLLER)
+    }
+
+    fn is_paused(&self, shard: ShardId, source: GroupId) -> bool {
+        self.servers(source).iter().all(|server| server.is_migration_paused(shard))
+    }
+
+    /// Whether `target` cannot advance to `epoch`, because it awaits a shard that cannot arrive.
+    fn is_stalled_before(&self, target: GroupId, epoch: u32) -> bool {
+        let (mut stores, servers) = (self.stores(target), self.servers(target));
+        let current_epoch = stores.iter().map(|store| store.epoch()).max().unwrap_or(epoch);
+        if current_epoch >= epoch {
+            return false;
+        }
+        stores.retain(|store| store.epoch() == current_epoch);
+        let mut history = servers.iter().flat_map(|server| server.configurations());
+        let Some(previous) = history.find(|config| config.epoch + 1 == current_epoch) else {
+            return false;
+        };
+        let is_blocked = |shard: ShardId, source: GroupId| {
+            !self.healthy.contains(&source)
+                || !self.can_reach(source, target)
+                || !self.can_learn(source, current_epoch)
+                || self.is_paused(shard, source)
+        };
+        previous.shards().any(|shard| {
+            stores.iter().all(|store| store.awaits(shard))
+                && previous.owner(shard).is_some_and(|source| is_blocked(shard, source))
+        })
+    }
+
+    /// The reason why the frozen shard cannot reach its target; `None` if it is on its way.
+    fn obstacle(&self, handoff: &OutgoingShard<KvService>) -> Option<&'static str> {
+        if !self.healthy.contains(&handoff.to) {
+            Some(NO_QUORUM)
+        } else if !self.can_reach(handoff.from, handoff.to) {
+            Some("a shard is frozen for a migration, but its source cannot reach its target")
+        } else if !self.can_learn(handoff.to, handoff.epoch) {
+            Some("a shard is frozen for a migration, but its target cannot reach a controller")
+        } else if self.is_stalled_before(handoff.to, handoff.epoch) {
+            Some("a shard is frozen for a migration, but an earlier one to its target is blocked")
+        } else {
+            // A target that already serves the shard fetches keys on demand, even during a pause.
+            let is_served = self.stores(handoff.to).iter().any(|store| store.serves(handoff.shard));
+            (!is_served && self.is_paused(handoff.shard, handoff.from))
+                .then_some("a shard is frozen for a migration that is paused")
+        }
+    }
 }
 
 pub(super) fn outage(
@@ -57,43 +151,15 @@ pub(super) fn outage(
     }
     states.retain(|(group, _)| healthy_groups.contains(group));
     let handoffs = || states.iter().flat_map(|(_, state)| state.store.outgoing_shards());
-    let nodes_of = |group: GroupId| {
-        running_by_group.get(&group).into_iter().flat_map(|running| running.keys().copied())
-    };
-    let can_reach = |source: GroupId, target: GroupId| {
-        let reaches_target = |from| nodes_of(target).any(|to| !cluster.are_disconnected(from, to));
-        nodes_of(source).any(reaches_target)
-    };
-    let servers_of = |group: GroupId| {
-        nodes_of(group).filter_map(|node| match cluster.machine(node)? {
-            Process::Server(server) => Some(server),
-            Process::Client(_) => None,
-        })
-    };
-    let can_learn = |target: GroupId, epoch: u32| {
-        let reaches_controller =
-            |from| nodes_of(CONTROLLER).any(|to| !cluster.are_disconnected(from, to));
-        servers_of(target).any(|server| server.latest_config().epoch >= epoch)
-            || nodes_of(target).any(reaches_controller)
-    };
-    // A target that already serves the shard fetches missing keys on demand, even during a pause.
-    let is_paused = |shard: ShardId, source: GroupId, target: GroupId| {
-        servers_of(source).all(|server| server.is_migration_paused(shard))
-            && !states.iter().any(|(group, state)| *group == target && state.store.serves(shard))
-    };
-    let obstacle = |handoff: &OutgoingShard<KvService>| {
-        if !healthy_groups.contains(&handoff.to) {
-            Some(NO_QUORUM)
-        } else if !can_reach(handoff.from, handoff.to) {
-            Some("a shard is frozen for a migration, but its source cannot reach its target")
-        } else if !can_learn(handoff.to, handoff.epoch) {
-            Some("a shard is frozen for a migration, but its target cannot reach a controller")
-        } else {
-            is_paused(handoff.shard, handoff.from, handoff.to)
-                .then_some("a shard is frozen for a migration that is paused")
-        }
-    };
-    if !is_holder_down && handoffs().all(|handoff| obstacle(handoff).is_none()) {
+    if !is_holder_down && handoffs().next().is_none() {
+        return None;
+    }
+    let members = running_by_group
+        .iter()
+        .map(|(group, running)| (*group, running.keys().copied().collect()))
+        .collect();
+    let groups = RunningGroups { cluster, members, healthy: &healthy_groups, states: &states };
+    if !is_holder_down && handoffs().all(|handoff| groups.obstacle(handoff).is_none()) {
         return None;
     }
 
@@ -112,7 +178,7 @@ pub(super) fn outage(
         }
         let with_key = handoffs().filter(|handoff| handoff.data.item(key).is_some());
         match with_key.max_by_key(|handoff| handoff.epoch) {
-            Some(handoff) => obstacle(handoff),
+            Some(handoff) => groups.obstacle(handoff),
             None => is_holder_down.then_some(NO_QUORUM),
         }
     };

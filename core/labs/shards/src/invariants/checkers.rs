@@ -384,7 +384,8 @@ impl Monitor<Process> for ShardCheckers {
                 let metrics_changed =
                     self.report_misplaced_writes(common) || !self.atomicity.lost_writes.is_empty();
                 self.record_lost_writes(meta.at, common);
-                self.has_lost_keys |= common.ledger.lost() > 0;
+                self.has_lost_keys |=
+                    common.ledger.lost() > 0 || self.misplaced_writes.has_discarded_write();
                 MonitorResult { violated: before != violations(self), metrics_changed }
             }
             Observation::Lab(ShardEvent::Sharding(ShardingEvent::RoleChanged {

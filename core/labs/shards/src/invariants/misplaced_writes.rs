@@ -64,7 +64,12 @@ impl MisplacedWrites {
             }) => self.on_write(ShardCopy { group, shard: *shard }, item),
             ApplyResult::Service(KvOutput::TxnStep(step)) => {
                 if let Some((item, _)) = step.written() {
-                    self.writes.retain(|write| write.item.key != item.key);
+                    let item = Rc::new(item);
+                    self.on_write(ShardCopy { group, shard: step.shard }, &item);
+                    // The acknowledgement of a transaction's primary key covers its secondary too.
+                    if step.lock.as_ref().is_some_and(|lock| !lock.is_primary()) {
+                        self.on_acknowledged(&item);
+                    }
                 }
             }
             ApplyResult::Installed(installed) => {
@@ -106,6 +111,11 @@ impl MisplacedWrites {
         for write in &mut self.writes {
             write.is_acknowledged |= *write.item == *item;
         }
+    }
+
+    /// Whether some write was discarded, even if it was never acknowledged.
+    pub(super) fn has_discarded_write(&self) -> bool {
+        self.writes.iter().any(|write| write.is_discarded)
     }
 
     pub(super) fn lost_keys(&self) -> BTreeSet<Key> {
