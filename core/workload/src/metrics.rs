@@ -9,7 +9,7 @@ use alloc::rc::Rc;
 use requests::RequestStats;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, Time};
-use shardlab_runtime::metric::Histogram;
+use shardlab_runtime::metric::{Backlog, Histogram};
 
 const STARVATION_THRESHOLD: Duration = Duration::seconds(1);
 
@@ -168,6 +168,21 @@ impl TrafficMetrics {
     #[must_use]
     pub fn latencies(&self, now: Time) -> Histogram {
         self.with_unfinished(self.totals.latencies.clone(), None, now)
+    }
+
+    /// The stalled requests of one type, or of all.
+    #[must_use]
+    pub fn backlog(&self, kind: Option<&str>, now: Time) -> Backlog {
+        let stats = kind.map_or(Some(&self.totals), |kind| self.by_kind.get(kind));
+        let no_samples = Histogram::default();
+        let answered = stats.map_or(&no_samples, |stats| &stats.latencies);
+        Backlog::new(answered, self.unfinished(kind).map(|arrival| now.since(arrival)))
+    }
+
+    /// Whether requests of this type are open, and none has ended an attempt yet.
+    #[must_use]
+    pub fn awaits_first_attempt(&self, kind: &str) -> bool {
+        !self.by_kind.contains_key(kind) && self.unfinished(Some(kind)).next().is_some()
     }
 
     /// The arrival times of the open requests of one type, or of all.

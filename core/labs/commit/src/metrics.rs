@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{AttemptOutcome, ClusterView, MetricsCollector};
-use shardlab_runtime::metric::{CommonMetrics, Histogram};
+use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
 
 const MAX_TIMELINES: usize = 12;
 
@@ -513,6 +513,10 @@ impl MetricsCollector for BankMetrics {
         }
     }
 
+    fn backlog(&self, _: &str, _: Option<&str>, now: Time) -> Backlog {
+        self.requests.latency.backlog(now)
+    }
+
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
         let is_duration = matches!(metric, "latency" | "p50" | "p99" | "inconsistent-time");
         let is_lock_time = matches!(metric, "lock-time" | "longest-lock" | "in-doubt-time");
@@ -520,8 +524,21 @@ impl MetricsCollector for BankMetrics {
         let ended = self.committed() + requests.failed() + requests.refused;
         let is_idle = ended + requests.latency.unfinished() + self.audits_begun == 0
             && !self.has_migrations();
-        (is_idle && (is_duration || is_lock_time || metric == "failed"))
-            .then_some("no transfer was requested")
+        if is_idle && (is_duration || is_lock_time || metric == "failed") {
+            return Some("no transfer was requested");
+        }
+        match metric {
+            "latency"
+            | "p50"
+            | "p99"
+            | "transfer-messages"
+            | "replication-messages"
+            | "transfer-writes" => (self.committed() == 0).then_some("no transfer committed"),
+            "audit-time" => {
+                (self.audit_latency.sample_count() == 0).then_some("no audit completed")
+            }
+            _ => None,
+        }
     }
 
     /// The trace position of the event that explains the metric's value.

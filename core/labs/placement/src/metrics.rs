@@ -57,7 +57,7 @@ impl MetricsCollector for PlacementMetrics {
 
     // A metric of the single node called `name`. The lab only computes where keys would go, so its
     // nodes exist in the report and not in the simulator.
-    fn object_metric(&self, metric: &str, name: &str) -> Option<Number> {
+    fn object_metric(&self, metric: &str, name: &str, _: Time) -> Option<Number> {
         let report = self.report.as_deref()?;
         let load = report.nodes.iter().find(|load| *load.name == *name)?;
         let keys = u64::from(load.keys);

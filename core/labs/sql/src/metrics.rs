@@ -7,6 +7,7 @@ mod errors;
 mod feeds;
 mod hedges;
 mod migration;
+mod samples;
 mod shard_load;
 mod statements;
 mod transactions;
@@ -26,7 +27,7 @@ use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::metrics::Alert;
 use shardlab_runtime::lab::{AttemptOutcome, MetricHooks, MetricsCollector};
 use shardlab_runtime::lab::{ClusterView, EventMeta};
-use shardlab_runtime::metric::{CommonMetrics, Histogram};
+use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::message::ShardingEvent;
@@ -251,7 +252,7 @@ impl MetricsCollector for SqlMetrics {
         }
         match event {
             SqlEvent::Sharding(event) => self.on_sharding(event, meta, common),
-            SqlEvent::Started { client, .. } => self.statements.start(client, at),
+            SqlEvent::Started { client, text } => self.statements.start(client, text, at),
             SqlEvent::Completed(outcome) => {
                 self.on_completed(CompletedStatement { at, seq, outcome: Rc::clone(outcome) });
             }
@@ -344,13 +345,42 @@ impl MetricsCollector for SqlMetrics {
                 (aborted + counts.committed + counts.rolled_back + counts.unknown == 0)
                     .then_some("no request has ended")
             }
-            _ => None,
+            "unfinished-requests" | "starved-clients"
+                if self.workload.has_started()
+                    && self.workload.active_time(now) == Duration::ZERO =>
+            {
+                let count = self.get(keyword, now)?;
+                (count.millionths == 0).then_some("the workload never began")
+            }
+            _ => samples::missing_reason(keyword, &|other| self.get(other, now)),
         }
     }
 
+    fn backlog(&self, _: &str, name: Option<&str>, now: Time) -> Backlog {
+        self.workload.backlog(name, now).merge(self.statements.backlog(name, now))
+    }
+
+    fn unknown_value_reason(
+        &self,
+        keyword: &str,
+        name: Option<&str>,
+        now: Time,
+    ) -> Option<&'static str> {
+        if name.is_some_and(|template| self.workload.awaits_first_attempt(template)) {
+            return Some("no request has ended");
+        }
+        self.statements.unknown_value_reason(keyword, name, now).or_else(|| {
+            // `vacuous_reason` covers the whole cluster. The name may belong to another cluster.
+            let name = name?;
+            let is_part = self.parts.iter().any(|(part, _)| *part.name == *name);
+            let is_template = self.workload.by_kind().any(|(template, _)| template == name);
+            samples::missing_reason(keyword, &|other| self.object_metric(other, name, now))
+                .filter(|_| is_part || is_template)
+        })
+    }
+
     /// The metric for the template, scripted client or part called `name`, as in `result(ann)`.
-    fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
-        let now = self.last_event_at;
+    fn object_metric(&self, keyword: &str, name: &str, now: Time) -> Option<Number> {
         self.workload_metric(keyword, Some(name), now)
             .or_else(|| self.statements.client_metric(keyword, name, now))
             .or_else(|| self.parts.metric(keyword, Some(name), now))

@@ -140,6 +140,8 @@ impl MetricHooks for Spec {
         match fault {
             Fault::Crashed | Fault::Halted => metrics.on_crash(cluster.now()),
             Fault::Wiped => metrics.on_wipe(),
+            Fault::Paused => metrics.paused_since = Some(cluster.now()),
+            Fault::Resumed => metrics.paused_since = None,
             _ => {}
         }
     }

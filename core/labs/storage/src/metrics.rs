@@ -8,7 +8,7 @@ use super::reference_model::{ReadCheck, ReferenceModel};
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
-use shardlab_runtime::metric::{CommonMetrics, Histogram};
+use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
 use shardlab_storage::disk::{BackgroundEvent, Entry, StorageResponse};
 
 #[derive(Clone, Debug, Default)]
@@ -52,6 +52,8 @@ pub struct EngineMetrics {
     pub past_stall_time: Duration,
     /// Start of the current write stall.
     pub stalled_since: Option<Time>,
+    /// Start of the current pause of the engine's node.
+    pub(super) paused_since: Option<Time>,
     /// Bytes by which the LSM tree's levels exceed their target sizes.
     pub compaction_debt: u64,
     /// Acknowledged writes that were missing after a recovery.
@@ -126,6 +128,7 @@ impl EngineMetrics {
     /// A crash ends a write stall, since the stalled writes are gone.
     pub(super) fn on_crash(&mut self, at: Time) {
         self.is_down = true;
+        self.paused_since = None;
         self.end_stall(at);
     }
 
@@ -261,22 +264,39 @@ impl MetricsCollector for EngineMetrics {
         }
     }
 
-    /// The maximum across engines.
+    /// Adds up the totals of the engines, and takes the maximum of any other metric.
     fn aggregate<'m>(
         name: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         now: Time,
     ) -> Option<Number> {
         let values = clusters.clone().filter_map(|metrics| metrics.metric(name, now));
-        values.reduce(
-            |largest, other| if other.millionths > largest.millionths { other } else { largest },
-        )
+        values.reduce(Number::combine)
+    }
+
+    /// At least one worker is waiting while writes are stalled or the engine is paused.
+    fn backlog(&self, name: &str, _: Option<&str>, now: Time) -> Backlog {
+        let (answered, stalled_since) = match name {
+            "read-p99" => (&self.read_latency, None),
+            "write-p99" | "slowest-write" => (&self.write_latency, self.stalled_since),
+            _ => (&self.latency, self.stalled_since),
+        };
+        let waiting_since = Time::earlier(stalled_since, self.paused_since);
+        Backlog::new(answered, waiting_since.map(|start| now.since(start)).into_iter())
     }
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "lost-writes" => self.durability_untested_reason(),
             "wrong-reads" => self.reads_untested_reason(),
+            // The time matters only for a value, and not for whether there is one.
+            _ if self.metric(name, Time::ZERO).is_some() => None,
+            "write-amplification" | "write-p99" | "slowest-write" => Some("no write completed"),
+            "read-amplification" => Some("no point read completed"),
+            "read-p99" => Some("no read completed"),
+            "space-amplification" => Some("the engine holds no live data"),
+            "cache-hits" => Some("no block was accessed"),
+            "latency" | "p50" | "p99" => Some("no operation completed"),
             _ => None,
         }
     }

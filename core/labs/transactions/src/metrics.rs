@@ -20,7 +20,7 @@ use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
 use shardlab_raft::{self as raft, Index, Term};
 use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
-use shardlab_runtime::metric::CommonMetrics;
+use shardlab_runtime::metric::{Backlog, CommonMetrics};
 
 #[derive(Clone, Debug, Default)]
 pub struct DatabaseMetrics {
@@ -301,10 +301,34 @@ impl MetricsCollector for DatabaseMetrics {
                 Some("no transaction was committed")
             };
         }
+        let needs_attempt = matches!(
+            keyword,
+            "abort-rate"
+                | "wasted"
+                | "retries"
+                | "failed"
+                | "throughput"
+                | "unknown-commits"
+                | "tracked-reads"
+                | "unfinished-transactions"
+                | "starved-transactions"
+        );
+        if needs_attempt && self.workload.attempts() == 0 {
+            return Some("no request has ended");
+        }
         let needs_commit = matches!(keyword, "latency" | "p50" | "p99")
             || keyword == "drift" && self.history.total == self.history.expected_total;
-        let lacks_samples = needs_commit && self.workload.committed == 0;
+        // A latency needs an acknowledgement, whereas any commit can cause drift.
+        let commits = match keyword {
+            "drift" => self.workload.committed,
+            _ => self.workload.latency.succeeded(),
+        };
+        let lacks_samples = needs_commit && commits == 0;
         lacks_samples.then_some("no client transaction committed")
+    }
+
+    fn backlog(&self, _: &str, _: Option<&str>, now: Time) -> Backlog {
+        self.workload.latency.backlog(now)
     }
 
     fn attempt_outcome(event: &DatabaseEvent) -> Option<AttemptOutcome> {
@@ -336,7 +360,7 @@ impl MetricsCollector for DatabaseMetrics {
     }
 
     /// A metric of the row or session called `name`.
-    fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
+    fn object_metric(&self, keyword: &str, name: &str, _: Time) -> Option<Number> {
         match keyword {
             "value" => {
                 let last = self.history.latest_committed(name)?;

@@ -86,7 +86,7 @@ impl WorkloadMetrics {
         self.committed > 0 || self.attempts() > 0
     }
 
-    fn attempts(&self) -> u64 {
+    pub(super) fn attempts(&self) -> u64 {
         self.latency.succeeded() + self.aborted + self.timed_out + self.unknown_outcomes
     }
 }

@@ -7,7 +7,7 @@ use super::pending_deletes::PendingDeletes;
 use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
 use crate::metric::ledger::LatestAck;
 use crate::metric::write_history::WriteHistory;
-use crate::metric::{CommonMetrics, Histogram, ReplicaLedger};
+use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -412,6 +412,21 @@ impl ClientMetrics {
             }
         }
         count + self.abandoned_waits.iter().filter(|wait| **wait > timeout).count() as u64
+    }
+
+    /// The stalled operations, including those queued behind them.
+    #[must_use]
+    pub fn backlog(&self, now: Time, queued_count: &dyn Fn(NodeId) -> u64) -> Backlog {
+        let threshold = Backlog::stall_threshold(&self.latency);
+        let stalled = self.overdue_op_count(now, threshold, queued_count);
+        Backlog { answered: self.answered_count(), stalled }
+    }
+
+    /// The stalled reads. Like `read_latency`, this leaves out the client's queue.
+    #[must_use]
+    pub fn read_backlog(&self, now: Time) -> Backlog {
+        let reads = self.pending.values().filter(|pending| pending.kind.is_read());
+        Backlog::new(&self.read_latency, reads.map(|read| now.since(read.started_at)))
     }
 
     /// Whether a client crashed with an operation pending, which might never have been answered.

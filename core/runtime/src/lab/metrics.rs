@@ -11,7 +11,7 @@ use super::read_cost::ReadCost;
 use super::{ClusterMonitor, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
 use crate::client;
 use crate::client::metrics::CompletedOp;
-use crate::metric::{CommonMetrics, Peaks, Series};
+use crate::metric::{Backlog, CommonMetrics, Peaks, Series};
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, NodeTable, Time};
@@ -72,7 +72,24 @@ pub trait MetricsCollector: Default {
     }
 
     /// A metric of a named object other than a simulated node, such as a row or a SQL client.
-    fn object_metric(&self, _metric: &str, _object: &str) -> Option<Number> {
+    fn object_metric(&self, _metric: &str, _object: &str, _: Time) -> Option<Number> {
+        None
+    }
+
+    /// The requests of the lab's own clients on which the metric depends, for the whole cluster or
+    /// for one object.
+    fn backlog(&self, _metric: &str, _object: Option<&str>, _: Time) -> Backlog {
+        Backlog::default()
+    }
+
+    /// Explains why the present value of a metric is unknown, as when it describes a statement that
+    /// is still running. Unlike `vacuous_reason`, this casts no doubt on its earlier values.
+    fn unknown_value_reason(
+        &self,
+        _metric: &str,
+        _object: Option<&str>,
+        _: Time,
+    ) -> Option<&'static str> {
         None
     }
 }

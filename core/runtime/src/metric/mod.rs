@@ -5,6 +5,7 @@
 //!
 //! Invariant: metrics never influence a run, and every value is measured from the trace.
 
+pub mod backlog;
 pub mod histogram;
 pub mod ledger;
 pub mod peaks;
@@ -14,6 +15,7 @@ pub mod write_history;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+pub use backlog::Backlog;
 pub use histogram::Histogram;
 pub use ledger::ReplicaLedger;
 pub use peaks::Peaks;

@@ -4,7 +4,7 @@
 //! nothing. The wait of an unfinished request is a lower bound on its latency. It counts as a
 //! sample if it exceeds the mean, so that a request that has just begun cannot lower the mean.
 
-use super::Histogram;
+use super::{Backlog, Histogram};
 use alloc::collections::BTreeMap;
 use shardlab_base::{Duration, Time};
 
@@ -80,6 +80,11 @@ impl RequestLatency {
     pub fn starved(&self, now: Time) -> u64 {
         self.starved
             + self.open_waits(now).filter(|wait| *wait >= STARVATION_THRESHOLD).count() as u64
+    }
+
+    #[must_use]
+    pub fn backlog(&self, now: Time) -> Backlog {
+        Backlog::new(&self.samples, self.open_waits(now))
     }
 
     #[must_use]

@@ -298,7 +298,9 @@ fn is_evidence(
     resolved: Option<&ResolvedInvariant>,
     holds: bool,
 ) -> bool {
-    if assertion::awaits_first_latency(source, assertion, holds) {
+    if assertion::awaits_first_latency(source, assertion, holds)
+        || operands(assertion).any(|metric| source.is_starting_up(metric))
+    {
         return false;
     }
     match (operator, resolved) {

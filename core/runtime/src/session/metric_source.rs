@@ -5,6 +5,7 @@
 //! of its own. A *placement analysis* (`precomputes_placement`) is a lab that assigns keys to nodes
 //! without simulating machines. A cluster's `ledger` tracks which nodes hold each key.
 
+mod stalled;
 mod unanswered;
 
 use super::view_model::Role;
@@ -22,6 +23,9 @@ use shardlab_base::{NodeId, Time};
 use shardlab_sim::{CpuLoad, World};
 
 pub use shardlab_base::number::{DisplayUnit, Number};
+
+/// The time that clients and timers are given to produce a first message.
+const START_UP: Time = Time(100_000);
 
 const NO_KEYS: &str = "no key was loaded or written";
 
@@ -107,6 +111,7 @@ impl MetricSource<'_> {
                     | "unavailable"
                     | "unavailable-now"
                     | "unavailable-time"
+                    | "keys-affected"
             );
             let is_analysis = |index: &usize| {
                 self.scenario
@@ -144,6 +149,14 @@ impl MetricSource<'_> {
     pub(super) fn is_placeholder(&self, name: &MetricName) -> bool {
         self.vacuous_reason(name).is_some()
             && self.evaluate(name).is_none_or(|number| number.unit != DisplayUnit::Count)
+    }
+
+    /// Whether the metric is a utilization that is zero only because the run has just begun. It is
+    /// an average since time zero, so even an overloaded cluster starts there.
+    pub(super) fn is_starting_up(&self, name: &MetricName) -> bool {
+        name.keyword == "busy"
+            && self.now < START_UP
+            && self.evaluate(name).is_some_and(|number| number.millionths == 0)
     }
 
     /// For a metric of all clusters, a cluster that is missing from it because all its operations
@@ -345,7 +358,7 @@ impl MetricSource<'_> {
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let (clusters, short_name) = super::name::resolve_prefix(self.scenario, name);
         let metric_in_cluster = |index: usize| {
-            self.metrics.clusters().get(index)?.lab.object_metric(keyword, short_name)
+            self.metrics.clusters().get(index)?.lab.object_metric(keyword, short_name, self.now)
         };
         clusters.into_iter().find_map(metric_in_cluster)
     }

@@ -1,15 +1,22 @@
 //! Counts, latencies and costs of scripted statements, in total and per client.
 //!
 //! A timeout counts towards latency. An error does not, so that fast refusals cannot improve it.
+//!
+//! Metrics such as `result` describe the last statement that ended. They are unknown while a later
+//! one is running, so that a query that hangs cannot pass with the result of its predecessor.
 
 use super::{latency_metric, rate};
 use crate::event::{StatementOutcome, StatementResult};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::Time;
-use shardlab_base::number::Number;
-use shardlab_runtime::metric::{Histogram, RequestLatency};
+use shardlab_base::number::{DisplayUnit, Number};
+use shardlab_runtime::metric::{Backlog, Histogram, RequestLatency};
 use shardlab_sql::Value;
+
+/// The metrics that describe a single statement.
+const LAST_STATEMENT_METRICS: [&str; 6] =
+    ["shards-touched", "rows-moved", "bytes-moved", "rows-read", "query-time", "result"];
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatementMetrics {
@@ -19,11 +26,13 @@ pub(super) struct StatementMetrics {
 }
 
 impl StatementMetrics {
-    pub(super) fn start(&mut self, client: &Rc<str>, at: Time) {
+    pub(super) fn start(&mut self, client: &Rc<str>, text: &Rc<str>, at: Time) {
         self.update(client, |stats, number| {
             // An earlier statement is still open only if the clients' node crashed.
             stats.requests.abandon(number, at);
             stats.requests.begin(number, at);
+            stats.running =
+                Some(RunningStatement { client: number, text: Rc::clone(text), started_at: at });
         });
     }
 
@@ -57,11 +66,53 @@ impl StatementMetrics {
     pub(super) fn client_metric(&self, keyword: &str, client: &str, now: Time) -> Option<Number> {
         self.clients.get(client)?.1.get(keyword, now)
     }
+
+    /// The stalled statements of one client, or of all.
+    pub(super) fn backlog(&self, client: Option<&str>, now: Time) -> Backlog {
+        self.stats(client).map(|stats| stats.requests.backlog(now)).unwrap_or_default()
+    }
+
+    pub(super) fn unknown_value_reason(
+        &self,
+        keyword: &str,
+        client: Option<&str>,
+        now: Time,
+    ) -> Option<&'static str> {
+        let stats = self.stats(client)?;
+        let lacks_value = client.is_some() && stats.get(keyword, now).is_none();
+        if LAST_STATEMENT_METRICS.contains(&keyword) && stats.awaits_last_statement(now) {
+            Some("the last statement has not been answered")
+        } else if lacks_value && matches!(keyword, "latency" | "p50" | "p99") {
+            Some("no request succeeded")
+        } else {
+            let is_saturated = keyword == "result"
+                && stats
+                    .get(keyword, now)
+                    .is_some_and(|result| matches!(result.millionths, i64::MIN | i64::MAX));
+            is_saturated.then_some("the result is too large to compare")
+        }
+    }
+
+    fn stats(&self, client: Option<&str>) -> Option<&Stats> {
+        match client {
+            Some(client) => self.clients.get(client).map(|(_, stats)| stats),
+            None => Some(&self.total),
+        }
+    }
+}
+
+/// The statement that started last, for as long as it has no outcome.
+#[derive(Clone, Debug)]
+struct RunningStatement {
+    client: u32,
+    text: Rc<str>,
+    started_at: Time,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Stats {
     last: Option<Rc<StatementOutcome>>,
+    running: Option<RunningStatement>,
     requests: RequestLatency,
     errors: u64,
     timeouts: u64,
@@ -95,6 +146,16 @@ impl Stats {
         self.hedges += hedge_stats.hedges.len() as u64;
         self.hedges_won += hedge_stats.hedges.iter().filter(|(_, won)| *won).count() as u64;
         self.last = Some(Rc::clone(outcome));
+        self.running.take_if(|running| running.client == client);
+    }
+
+    /// Whether `last` is out of date. A statement that repeats may be in flight at any time, so its
+    /// previous outcome stands until the repetition has taken twice as long.
+    fn awaits_last_statement(&self, now: Time) -> bool {
+        let Some(running) = &self.running else { return false };
+        self.last.as_ref().is_none_or(|last| {
+            last.text != running.text || now.since(running.started_at).0 > 2 * last.latency.0
+        })
     }
 
     fn get(&self, keyword: &str, now: Time) -> Option<Number> {
@@ -119,6 +180,12 @@ impl Stats {
     }
 }
 
+/// Rounds instead of truncating, because 2.01 is slightly less than that in binary floating point.
+fn nearest_millionths(number: f64) -> Option<i64> {
+    let half = if number < 0.0 { -0.5 } else { 0.5 };
+    (!number.is_nan()).then_some((number * 1e6 + half) as i64)
+}
+
 fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number> {
     let cost = &outcome.cost;
     Some(match keyword {
@@ -129,14 +196,16 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
         "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
         "query-time" => Number::time(outcome.latency.0),
         "result" => {
-            // The first value of the first row, in fixed point and with the unit of a plain count.
+            // The first value of the first row, in fixed point. Only a ratio shows its decimals.
             let millionths = match outcome.result.reply()?.rows.first()?.first()? {
                 Value::Integer(number) => number.saturating_mul(1_000_000),
-                Value::Real(number) => (number * 1e6) as i64,
-                Value::Numeric(number) => (number.to_f64() * 1e6) as i64,
+                Value::Real(number) => nearest_millionths(*number)?,
+                Value::Numeric(number) => nearest_millionths(number.to_f64())?,
                 _ => return None,
             };
-            Number { millionths, ..Number::count(0) }
+            let is_whole = millionths % 1_000_000 == 0;
+            let unit = if is_whole { DisplayUnit::Count } else { DisplayUnit::Ratio };
+            Number { millionths, unit }
         }
         _ => return None,
     })

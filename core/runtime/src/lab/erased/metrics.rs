@@ -7,7 +7,7 @@ use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
 use crate::lab::hooks::Transmission;
 use crate::lab::{Alert, Lab, MetricHooks, MetricsCollector};
-use crate::metric::CommonMetrics;
+use crate::metric::{Backlog, CommonMetrics};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::any::Any;
@@ -52,7 +52,16 @@ pub trait DynMetrics: Any + Debug + DynClone {
     fn alerts(&self, now: Time) -> Vec<Alert>;
     fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number>;
     /// A metric of a named object other than a simulated node, such as a SQL session.
-    fn object_metric(&self, metric: &str, name: &str) -> Option<Number>;
+    fn object_metric(&self, metric: &str, name: &str, now: Time) -> Option<Number>;
+    /// The requests of the lab's own clients on which the metric depends.
+    fn backlog(&self, metric: &str, object: Option<&str>, now: Time) -> Backlog;
+    /// The reason why the metric's present value is unknown, if it is.
+    fn unknown_value_reason(
+        &self,
+        metric: &str,
+        object: Option<&str>,
+        now: Time,
+    ) -> Option<&'static str>;
     /// The reason why the metric has no samples, if it has none.
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str>;
     /// Sequence number of the trace event that best explains the metric.
@@ -103,8 +112,21 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
         self.0.node_metric(metric, node)
     }
 
-    fn object_metric(&self, metric: &str, name: &str) -> Option<Number> {
-        self.0.object_metric(metric, name)
+    fn object_metric(&self, metric: &str, name: &str, now: Time) -> Option<Number> {
+        self.0.object_metric(metric, name, now)
+    }
+
+    fn backlog(&self, metric: &str, object: Option<&str>, now: Time) -> Backlog {
+        self.0.backlog(metric, object, now)
+    }
+
+    fn unknown_value_reason(
+        &self,
+        metric: &str,
+        object: Option<&str>,
+        now: Time,
+    ) -> Option<&'static str> {
+        self.0.unknown_value_reason(metric, object, now)
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {

@@ -119,25 +119,46 @@ pub(super) fn evaluate(
 ) -> Option<bool> {
     match assertion {
         Assertion::Invariant(..) => resolved?.holds(source),
-        Assertion::Metric { metric, comparison, expected } => {
-            let number = source.evaluate(metric)?.millionths;
-            let compare_with = |other: i64| match comparison {
-                Comparison::Less => number < other,
-                Comparison::AtMost => number <= other,
-                Comparison::Equal => number == other,
-                Comparison::NotEqual => number != other,
-                Comparison::AtLeast => number >= other,
-                Comparison::Greater => number > other,
-                // Always paired with `Expected::Range`, which is handled below.
-                Comparison::InRange => false,
-            };
-            Some(match expected {
-                Expected::Number(other) => compare_with(*other),
-                Expected::Metric(other) => compare_with(source.evaluate(other)?.millionths),
-                Expected::Range(low, high) => (*low..=*high).contains(&number),
-            })
+        Assertion::Metric { .. } => {
+            compare(assertion, &|name| source.evaluate(name).map(|number| number.millionths))
         }
     }
+}
+
+/// Evaluates a metric assertion on the values, in millionths, that `value_of` gives its operands.
+fn compare(assertion: &Assertion, value_of: &dyn Fn(&MetricName) -> Option<i64>) -> Option<bool> {
+    let Assertion::Metric { metric, comparison, expected } = assertion else { return None };
+    let number = value_of(metric)?;
+    let compare_with = |other: i64| match comparison {
+        Comparison::Less => number < other,
+        Comparison::AtMost => number <= other,
+        Comparison::Equal => number == other,
+        Comparison::NotEqual => number != other,
+        Comparison::AtLeast => number >= other,
+        Comparison::Greater => number > other,
+        // Always paired with `Expected::Range`, which is handled below.
+        Comparison::InRange => false,
+    };
+    Some(match expected {
+        Expected::Number(other) => compare_with(*other),
+        Expected::Metric(other) => compare_with(value_of(other)?),
+        Expected::Range(low, high) => (*low..=*high).contains(&number),
+    })
+}
+
+/// An operand whose stalled requests could still overturn the present result `holds`.
+pub(super) fn stalled_operand<'a>(
+    source: &MetricSource<'_>,
+    assertion: &'a Assertion,
+    holds: bool,
+) -> Option<&'a MetricName> {
+    operands(assertion).find(|stalled| {
+        let value_of = |name: &MetricName| match name == *stalled {
+            true => source.worst_case(name),
+            false => source.evaluate(name).map(|number| number.millionths),
+        };
+        compare(assertion, &value_of) == Some(!holds)
+    })
 }
 
 /// The reason a metric assertion is vacuous, if either operand has no samples.

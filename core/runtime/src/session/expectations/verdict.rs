@@ -14,6 +14,7 @@ use crate::session::view_model::{Verdict, VerdictBasis};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
 use shardlab_check::{Decision, PropertyMonitor, TemporalOperator};
 
@@ -83,7 +84,6 @@ impl VerdictInput<'_> {
 
     fn reading(&self) -> Reading {
         let holds = assertion::evaluate(self.source, self.assertion(), self.resolved);
-        let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion());
         // A subject may disappear, as a node does that leaves. `always` and `sometimes` can still
         // be decided from the time in which it existed.
         let is_decided_by_past = self.monitor.has_samples()
@@ -91,6 +91,8 @@ impl VerdictInput<'_> {
                 self.monitor.operator(),
                 TemporalOperator::Always | TemporalOperator::Sometimes
             );
+        let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion())
+            .or_else(|| self.unknown_value_reason().filter(|_| !is_decided_by_past));
         let measured = match (holds, no_samples_reason) {
             (None, Some(_)) => String::from("no samples"),
             _ => assertion::format_measurement(self.source, self.assertion(), self.resolved),
@@ -99,15 +101,25 @@ impl VerdictInput<'_> {
         Reading { holds, is_undefined, no_samples_reason, measured }
     }
 
+    fn unknown_value_reason(&self) -> Option<&'static str> {
+        assertion::operands(self.assertion())
+            .find_map(|metric| self.source.unknown_value_reason(metric))
+    }
+
     /// The result before negation, if it is already certain.
     fn decision(&self, reading: &Reading) -> Option<Decision> {
         let at = self.source.now;
-        match self.monitor.operator() {
-            TemporalOperator::AtEnd => {
-                self.end_seq.map(|seq| Decision { holds: reading.holds == Some(true), at, seq })
-            }
-            _ => self.monitor.decision(self.end_seq.map(|seq| (at, seq))),
+        // If every state was withheld from the monitor, as in a very short run, the last one decides.
+        let is_unobserved =
+            self.resolved.is_none() && reading.holds.is_some() && !self.monitor.has_samples();
+        if self.monitor.operator() == TemporalOperator::AtEnd || is_unobserved {
+            return self.end_seq.map(|seq| Decision {
+                holds: reading.holds == Some(true),
+                at,
+                seq,
+            });
         }
+        self.monitor.decision(self.end_seq.map(|seq| (at, seq)))
     }
 
     /// Explains why a finished run neither confirms nor refutes the expectation.
@@ -130,7 +142,24 @@ impl VerdictInput<'_> {
             (_, false) => None,
         };
         gap.or_else(|| self.unanswered_cluster(decision))
+            .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unaudited_past(reading, decision))
+    }
+
+    /// A verdict that rests on the final state is unproven if stalled requests could overturn it.
+    fn stalled_requests(&self, reading: &Reading, decision: Decision) -> Option<String> {
+        let is_decided_by_past = self.monitor.decision(/* ended */ None).is_some();
+        if is_decided_by_past || reading.holds != Some(decision.holds) {
+            return None;
+        }
+        let metric = assertion::stalled_operand(self.source, self.assertion(), decision.holds)?;
+        if self.source.omits_most_operations(metric) {
+            return Some(String::from("Most operations failed, and the metric leaves them out"));
+        }
+        let requests = pluralize(self.source.stalled_count(metric), "request");
+        Some(format!(
+            "The run ended with {requests} stalled, whose outcome could change the result"
+        ))
     }
 
     /// Whether the verdict would rest on the latency of requests of which none has succeeded.
@@ -188,7 +217,7 @@ impl VerdictInput<'_> {
         if self.monitor.is_first_sample_late() {
             Some(format!("The metric had no samples yet at {deadline}"))
         } else if self.source.now < self.monitor.last_fault() + within {
-            Some(format!("Measured {measured}, but the run ended before {deadline}"))
+            Some(format!("The value was {measured}, but the run ended before {deadline}"))
         } else {
             None
         }
@@ -288,6 +317,10 @@ fn default_reason(
             "nic-queue" => String::from(
                 "`nic-queue` is undefined because no network card has a rate limit. Set one, \
                  such as `node nic 10MB/s`.",
+            ),
+            "result" => String::from(
+                "`result` is undefined because the client ran no statement, or its last one failed \
+                 or returned no number.",
             ),
             invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
                 format!("No cluster of that name defines the invariant `{invariant}`.")

@@ -1,0 +1,50 @@
+//! Recognizes the metrics of parts and workloads that have no samples.
+//!
+//! A cache that was never hit has no stale hits, and a backup that never ended has no duration.
+//! An expectation on either is untested: it neither passes on the zero nor fails on the absence.
+
+use shardlab_base::number::Number;
+
+/// Explains why `keyword` has no samples, given the values of the metrics of the same subject.
+pub(super) fn missing_reason(
+    keyword: &str,
+    value_of: &dyn Fn(&str) -> Option<Number>,
+) -> Option<&'static str> {
+    let if_absent = |reason: &'static str| value_of(keyword).is_none().then_some(reason);
+    let if_zero = |keywords: &[&str], reason: &'static str| {
+        let is_zero = |other: &&str| value_of(other).is_some_and(|value| value.millionths == 0);
+        keywords.iter().all(is_zero).then_some(reason)
+    };
+    match keyword {
+        "shards-per-request" | "rows-read-per-request" | "rows-written-per-request" => {
+            if_absent("no request of a workload has ended")
+        }
+        "hottest-shard-share" => if_absent("no shard received a request"),
+        "shard-downtime" => if_absent("no shard was migrated"),
+        "cut-over-pause" => if_absent("no cut-over began"),
+        "backup-time" => if_absent("no backup was completed"),
+        "restore-discrepancy" => if_absent("no restored backup was compared"),
+        "standby-recovery-time" => if_absent("no standby took over"),
+        "switch-time" => if_absent("no hot key was switched"),
+        "expiry-lag" => if_absent("no row has expired"),
+        "retry-amplification" => if_absent("no statement ran under a retry policy"),
+        "memory-hit-rate" => if_absent("no shard with a `memory` limit was scanned"),
+        "transfer-cost" => if_absent("no workload request committed in a cluster with regions"),
+        "saga-time" => {
+            if_zero(&["sagas-completed", "sagas-compensated", "sagas-open"], "no saga began")
+        }
+        "cache-hit-rate" => if_zero(&[keyword, "cache-fetches"], "no read reached the cache"),
+        "stale-hits" | "cache-staleness" => {
+            if_zero(&[keyword, "cache-hit-rate"], "no read hit the cache")
+        }
+        "writes-per-flush" | "flush-delay" => if_zero(&[keyword], "no flush has ended"),
+        "lost-increments" => if_zero(&["buffered-writes"], "no increment was buffered"),
+        "pool-wait" | "connections-per-shard" => {
+            if_zero(&["pooled-connections"], "no connection was opened")
+        }
+        "consumer-lag" => {
+            if_zero(&[keyword, "changes-applied", "consumer-backlog"], "no row was changed")
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,104 @@
+//! Estimates how far the requests that are stalled at the end of a run could still raise a metric.
+//!
+//! For example, a database answers one request and crashes, and six more are waiting when the run
+//! ends. Any of the six may fail, so `failed` may reach 6, and nothing limits `p99`. Among a
+//! thousand answered requests, the same six would not affect `p99`.
+
+use super::MetricSource;
+use crate::client::metrics::is_read_metric;
+use crate::metric::Backlog;
+use crate::scenario::MetricName;
+use crate::session::name::resolve_prefix;
+use alloc::vec::Vec;
+use shardlab_base::number::{MAX_MILLIONTHS, to_millionths};
+
+/// The clusters that a metric's subject selects, and the object within them, such as a SQL client.
+struct Scope<'n> {
+    clusters: Vec<usize>,
+    object: Option<&'n str>,
+}
+
+/// The quantile, in thousandths, that a latency metric reports.
+fn latency_quantile(keyword: &str) -> Option<u64> {
+    match keyword {
+        "p50" | "read-p50" => Some(500),
+        // Strictly, one open request leaves a mean unbounded. It gets the tolerance of `p99`.
+        "latency" | "p99" | "read-p99" | "write-p99" | "worst-p99" => Some(990),
+        "p999" | "read-p999" => Some(999),
+        "slowest-write" => Some(1_000),
+        _ => None,
+    }
+}
+
+impl MetricSource<'_> {
+    /// The value in millionths that the metric would have if its stalled requests all failed, or
+    /// took arbitrarily long.
+    pub(in crate::session) fn worst_case(&self, name: &MetricName) -> Option<i64> {
+        let value = self.evaluate(name)?.millionths;
+        if name.keyword == "failed" {
+            return Some(value.saturating_add(to_millionths(self.stalled_count(name))));
+        }
+        // The latency of several clusters is that of the slowest, so each is judged separately.
+        let is_unbounded = latency_quantile(&name.keyword).is_some_and(|per_mille| {
+            self.backlogs(name).iter().any(|backlog| backlog.hides_quantile(per_mille))
+        });
+        Some(if is_unbounded || self.omits_most_operations(name) { MAX_MILLIONTHS } else { value })
+    }
+
+    /// Whether the metric is a latency of a cluster in which most operations failed. The shared
+    /// clients sample only answers, so a single answer would otherwise speak for all operations.
+    pub(in crate::session) fn omits_most_operations(&self, name: &MetricName) -> bool {
+        let Scope { clusters, object } = self.scope(name);
+        let mut clusters =
+            clusters.into_iter().filter_map(|index| self.metrics.clusters().get(index));
+        object.is_none()
+            && matches!(name.keyword.as_str(), "latency" | "p50" | "p99" | "p999")
+            && clusters.any(|metrics| metrics.client.failed > metrics.client.answered_count())
+    }
+
+    pub(in crate::session) fn stalled_count(&self, name: &MetricName) -> u64 {
+        self.backlogs(name).iter().map(|backlog| backlog.stalled).sum()
+    }
+
+    /// The reason why a lab cannot tell the metric's present value, if there is one.
+    pub(in crate::session) fn unknown_value_reason(
+        &self,
+        name: &MetricName,
+    ) -> Option<&'static str> {
+        let Scope { clusters, object } = self.scope(name);
+        clusters.into_iter().find_map(|cluster| {
+            let metrics = self.metrics.clusters().get(cluster)?;
+            metrics.lab.unknown_value_reason(&name.keyword, object, self.now)
+        })
+    }
+
+    /// One backlog per cluster. A cluster has either the shared clients or those of its lab.
+    fn backlogs(&self, name: &MetricName) -> Vec<Backlog> {
+        let Scope { clusters, object } = self.scope(name);
+        let queued =
+            |client| self.world.machine(client).map_or(0, |process| process.queued_count());
+        let backlog_of = |cluster: usize| {
+            let metrics = self.metrics.clusters().get(cluster)?;
+            let shared = match object {
+                Some(_) => Backlog::default(),
+                None if is_read_metric(&name.keyword) => metrics.client.read_backlog(self.now),
+                None => metrics.client.backlog(self.now, &queued),
+            };
+            Some(shared.merge(metrics.lab.backlog(&name.keyword, object, self.now)))
+        };
+        clusters.into_iter().filter_map(backlog_of).collect()
+    }
+
+    fn scope<'n>(&self, name: &'n MetricName) -> Scope<'n> {
+        let Some(subject) = name.subject.as_deref() else {
+            return Scope { clusters: (0..self.scenario.clusters.len()).collect(), object: None };
+        };
+        match self.scenario.cluster_names().position(|cluster| cluster == subject) {
+            Some(index) => Scope { clusters: alloc::vec![index], object: None },
+            None => {
+                let (clusters, short_name) = resolve_prefix(self.scenario, subject);
+                Scope { clusters, object: Some(short_name) }
+            }
+        }
+    }
+}
