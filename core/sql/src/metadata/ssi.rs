@@ -17,6 +17,7 @@ use crate::executor::{PhysicalExpr, may_satisfy};
 
 use crate::optimizer::compile_scalar;
 use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
+use crate::shard::{ValueVisitor, visit_expr};
 use crate::txn::{Timestamp, TxnId, restart_error};
 use crate::value::{Row, Value};
 use alloc::collections::BTreeMap;
@@ -119,6 +120,10 @@ impl SsiTxn {
 }
 
 impl PredicateLock {
+    pub(crate) fn visit_values(&self, visit: ValueVisitor<'_>) {
+        self.conditions.iter().for_each(|condition| visit_expr(condition, visit));
+    }
+
     pub(crate) fn on_row(table: &str, row: &Row) -> Self {
         Self { table: table.into(), conditions: Vec::new(), row_id: row.last().cloned() }
     }

@@ -25,6 +25,7 @@ mod wire;
 pub use chunk::Chunk;
 pub use commands::Effects;
 pub use contents::ValueVisitor;
+pub(crate) use contents::visit_expr;
 pub use layout::{Layout, Split, SplitRule};
 pub use local_schema::{ColumnName, MISSING_ON_SHARD, TableColumn};
 pub use modify::Modification;

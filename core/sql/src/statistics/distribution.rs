@@ -1,6 +1,7 @@
 //! The distribution of a column, summarized from a sample as in PostgreSQL's `pg_stats`: the most
 //! common values, and an equi-depth histogram of the others. All fractions are of the whole table.
 
+use crate::shard::ValueVisitor;
 use crate::value::{MICROS_PER_DAY, Value};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -40,6 +41,13 @@ impl Distribution {
             histogram_bounds: (0..bound_count).map(bound).collect(),
             histogram_fraction: fraction(others.len()),
         }
+    }
+
+    pub(super) fn visit_values(&self, visit: ValueVisitor<'_>) {
+        for (value, _) in &self.common_values {
+            visit(None, core::slice::from_ref(value));
+        }
+        visit(None, &self.histogram_bounds);
     }
 
     /// The uncommon ones among the column's `distinct_count` values count as equally frequent.

@@ -11,7 +11,7 @@ pub use distribution::Distribution;
 
 use super::value::{Row, Value};
 use crate::catalog::{Catalog, Table};
-use crate::shard::RowCounts;
+use crate::shard::{RowCounts, ValueVisitor};
 use crate::txn::Timestamp;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -67,6 +67,13 @@ pub struct Estimates {
 }
 
 impl Estimates {
+    /// Visits the values that ANALYZE has sampled. The sketches hold only hashes.
+    pub fn visit_values(&self, visit: ValueVisitor<'_>) {
+        for statistics in self.sketches.values() {
+            statistics.distributions.iter().for_each(|column| column.visit_values(visit));
+        }
+    }
+
     pub(crate) fn record_counts(&mut self, shard: usize, counts: &RowCounts) {
         for (table, count) in &counts.tables {
             self.record_count(table, shard, counts.version, *count);

@@ -10,7 +10,7 @@
 //! count or a key. A rule that names a column of another type is therefore untested, and never holds.
 
 use super::Rule;
-use super::contents::{visit_disk, visit_message};
+use super::contents::{catalog_in, visit_disk, visit_message};
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
@@ -29,7 +29,7 @@ use shardlab_raft::EntryId;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::{ClusterView, EventMeta};
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, Type};
@@ -87,6 +87,8 @@ pub(super) struct Checker {
     sightings: Sightings,
     /// The last entry seen of each log.
     scanned: BTreeMap<(NodeId, GroupId), EntryId>,
+    /// The version of the last catalog that each node has sent or received.
+    catalog_versions: BTreeMap<NodeId, Timestamp>,
     last_seq: u32,
 }
 
@@ -170,6 +172,13 @@ impl Checker {
         }
     }
 
+    /// The constants of a catalog came from statements, so they are judged as literals are.
+    fn check_catalog(&mut self, node: NodeId, catalog: &Catalog) {
+        if self.catalog_versions.insert(node, catalog.version) != Some(catalog.version) {
+            catalog.visit_values(&mut |_, values| self.check(node, Medium::Request, None, values));
+        }
+    }
+
     fn describe_leak(&self, value: &str, leak: &Sighting) -> String {
         let region = leak.region.map_or("no region", |region| &self.geography.names[region]);
         let place = if leak.medium == Medium::Disk { "on the disk" } else { "in a message" };
@@ -222,6 +231,10 @@ impl Observer for Checker {
             self.check(sent.node, medium, table, values);
         });
         self.unreadable_statements += u64::from(!is_readable);
+        if let Some(catalog) = catalog_in(message) {
+            self.check_catalog(to, catalog);
+            self.check_catalog(sent.node, catalog);
+        }
     }
 
     /// ADD COLUMN and ALTER COLUMN can give a row a personal value without a row event.

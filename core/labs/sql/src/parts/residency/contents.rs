@@ -8,7 +8,8 @@ use shardlab_raft::{Durable, EntryData, EntryId, Index};
 use shardlab_sharding::app::{ShardCommand, ShardsApp};
 use shardlab_sharding::message::ShardingMessage;
 use shardlab_sql::Value;
-use shardlab_sql::metadata::MetadataRequest;
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::metadata::{MetadataRequest, MetadataResponse};
 use shardlab_sql::shard::ValueVisitor;
 
 /// Raft's messages are left to `visit_disk`, since their receivers store them. Returns false if a
@@ -30,17 +31,37 @@ pub(super) fn visit_message(message: &Message, visit: ValueVisitor<'_>) -> bool 
         Message::ShardReply(reply) => reply.response.visit_values(visit),
         Message::Sharding(ShardingMessage::Chunk(chunk)) => chunk.batch.visit_values(visit),
         Message::Metadata(calls) => {
-            for request in calls.iter().flat_map(|it| &*it.requests) {
-                if let MetadataRequest::Certify { writes, .. } = request {
-                    for (table, row) in writes {
-                        visit(Some(table), row.as_deref().unwrap_or_default());
-                    }
+            let requests = calls.iter().flat_map(|call| &*call.requests);
+            requests.for_each(|request| request.visit_values(visit));
+        }
+        Message::MetadataReplies(batch) => {
+            for reply in batch.replies.iter().flat_map(|(_, replies)| replies) {
+                if let Ok(MetadataResponse::Gossip { estimates, .. }) = &reply.response {
+                    estimates.visit_values(visit);
                 }
             }
         }
         _ => {}
     }
     true
+}
+
+/// The catalog that a message carries. Most messages repeat an old one, so `visit_message` skips it.
+pub(super) fn catalog_in(message: &Message) -> Option<&Catalog> {
+    match message {
+        Message::Result { outcome, .. } => outcome.catalog.as_deref(),
+        Message::Metadata(calls) => {
+            calls.iter().flat_map(|call| &*call.requests).find_map(|request| match request {
+                MetadataRequest::CommitSchema { catalog, .. } => Some(&**catalog),
+                _ => None,
+            })
+        }
+        Message::MetadataReplies(batch) => {
+            let (_, replies) = batch.replies.last()?;
+            Some(&*replies.last()?.catalog)
+        }
+        _ => None,
+    }
 }
 
 /// Visits the entries after `seen`, or the snapshot and the whole log if that entry is gone.
