@@ -3,10 +3,11 @@
 //! A shard could not reject a write safely outside its log, since a duplicate might still commit.
 
 use super::Gateway;
-use super::round::PendingRound;
+use super::round::{PendingRound, RequestSlot};
 use super::task::Origin;
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
+use crate::parts::PartId;
 use crate::parts::limits::pool::Pools;
 use crate::parts::limits::throttle::Buckets;
 use crate::parts::limits::{Access, LimitEvent};
@@ -38,17 +39,27 @@ pub(super) fn pool_timeout() -> SqlError {
     SqlError::new(SqlState::QueryCanceled, "timed out waiting for a pooled connection")
 }
 
-/// Traces the requests that shards really answered, from which observers judge the limits.
+/// Traces the requests of a round that has ended, from which observers judge the limits.
+///
+/// A request occupies a connection even if it is never answered. A throttle limits the work of the
+/// shards, of which only an answer is proof.
 pub(super) fn report_served(origin: &Origin, round: &PendingRound, ctx: &mut ProcessContext<'_>) {
-    let limits = origin.statement().and_then(|it| it.limits.as_deref());
-    for part in limits.iter().flat_map(|it| it.parts()) {
-        let answered = round.slots.iter().filter(|slot| slot.reply.is_some());
-        let accesses: BTreeSet<Access> = answered
-            .filter_map(|slot| Access::of(slot.planned_shard.0, &slot.call.request))
-            .collect();
+    let Some(limits) = origin.statement().and_then(|request| request.limits.as_deref()) else {
+        return;
+    };
+    let mut report = |part: PartId, is_counted: fn(&RequestSlot) -> bool| {
+        let slots = round.slots.iter().filter(|slot| is_counted(slot));
+        let accesses: BTreeSet<Access> =
+            slots.filter_map(|slot| Access::of(slot.planned_shard.0, &slot.call.request)).collect();
         if !accesses.is_empty() {
             LimitEvent::Served { accesses, period: round.started_at..ctx.now }.trace(part, ctx);
         }
+    };
+    if let Some((part, _)) = limits.pool {
+        report(part, |slot| slot.reply.is_some() || !slot.sent_to.is_empty());
+    }
+    if let Some(throttle) = &limits.throttle {
+        report(throttle.part, |slot| slot.reply.is_some());
     }
 }
 

@@ -314,6 +314,7 @@ impl Gateway {
             self.time_out_waiters(txn, &unresponsive, ctx);
         }
         task.record_round(&round, ctx.now);
+        admission::report_served(&task.origin, &round, ctx);
         self.give_up(*task, unresponsive, ctx);
     }
 

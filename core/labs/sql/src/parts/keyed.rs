@@ -102,6 +102,11 @@ impl KeyWatcher {
         Self { table: Rc::clone(table), ..Self::default() }
     }
 
+    /// Whether a read of the table may add sub-keys to the values in its rows.
+    pub(super) fn is_salted(&self) -> bool {
+        self.catalog.tables.contains_key(&format!("{}_salts", self.table))
+    }
+
     /// Follows all keys on the same columns. Returns `key` as the database would print it.
     pub(super) fn watch(&mut self, key: &Key) -> Key {
         self.column_sets.insert(key.columns());

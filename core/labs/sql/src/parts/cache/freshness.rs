@@ -13,6 +13,7 @@ use crate::parts::keyed::{Key, KeyWatcher, KeyedChange};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::shard::Change;
@@ -89,8 +90,9 @@ impl WriteHistory {
     }
 
     /// The time of the oldest write that `fill` provably lacks: it holds the overwritten value, or
-    /// had been fetched before the write.
-    pub(super) fn stale_since(&self, key: &Key, fill: &Fill, fetched_at: Time) -> Option<Time> {
+    /// had been fetched before the write. The fetch took its snapshot at some time in `period`.
+    pub(super) fn stale_since(&self, key: &Key, fill: &Fill, period: &Range<Time>) -> Option<Time> {
+        let fetched_at = period.end;
         let rows = &fill.reply.rows;
         let holds =
             |image: &Option<Row>| image.as_ref().map_or(rows.is_empty(), |it| rows.contains(it));
@@ -98,8 +100,10 @@ impl WriteHistory {
         let mut since = None;
         // A rewrite may have restored a value that an earlier write had replaced.
         let rewritten_at = self.rewrites.iter().rfind(|rewrite| **rewrite <= fetched_at);
+        // The sum of a row and its sub-keys may equal an older value of the row by chance.
+        let oldest = rewritten_at.copied().max(self.watcher.is_salted().then_some(period.start));
         let writes = core::iter::successors(newest, |it| self.writes.get(it.2?));
-        for (at, change, previous) in writes.take_while(|(at, ..)| Some(at) >= rewritten_at) {
+        for (at, change, previous) in writes.take_while(|(at, ..)| Some(*at) >= oldest) {
             let [before, after] = change.project(&fill.reply.columns);
             // A commit that replaces or moves a row may report the insertion before the removal.
             let is_replaced = || {

@@ -11,6 +11,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
@@ -26,6 +27,13 @@ struct Fetch {
     started_at: Time,
     fetched_at: Time,
     stored_at: Time,
+}
+
+impl Fetch {
+    /// The times at which the database may have been in the state that the fetch read.
+    fn snapshot_period(&self) -> Range<Time> {
+        Time(self.started_at.0.saturating_sub(self.replica_lag.0))..self.fetched_at
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -105,7 +113,7 @@ impl CacheObserver {
 
     fn stale_since(&self, fill: &Fill) -> Option<(Time, Fetch)> {
         let fetch = self.fetches.get(&fill.read)?;
-        Some((self.history.stale_since(&fetch.key, fill, fetch.fetched_at)?, fetch.clone()))
+        Some((self.history.stale_since(&fetch.key, fill, &fetch.snapshot_period())?, fetch.clone()))
     }
 
     fn on_stored(&mut self, meta: EventMeta, fill: &Fill) {
@@ -131,7 +139,7 @@ impl CacheObserver {
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
         let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
         let is_rewritten = self.history.is_rewritten_since(fetch.fetched_at);
-        let mut since = self.history.stale_since(&fetch.key, fill, fetch.fetched_at);
+        let mut since = self.history.stale_since(&fetch.key, fill, &fetch.snapshot_period());
         if !is_rewritten && meta.at.since(fetch.fetched_at) > bound {
             let changed = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
             since = since.into_iter().chain(changed).min();

@@ -212,8 +212,8 @@ impl Part for Directory {
         }
         let ((head, filter), column) =
             (call.sql.split_at(offset), identifier(&self.spec.home_column));
-        let token = self.track(id, Pending::AtHome(call.clone()));
-        cx.trace(Routed { request: token, is_abroad, session: call.workload_session() });
+        let token = self.track(id.clone(), Pending::AtHome(call.clone()));
+        cx.trace(Routed { request: token, user: id, is_abroad, session: call.workload_session() });
         let sql = format!(
             "{} {column} = {} and {filter}",
             head.trim_end_matches(' '),

@@ -3,6 +3,9 @@
 //! The observer knows since when each row has belonged to its user. A move keeps the row's ID and does not
 //! interrupt that time. A statement that finds nothing violates the invariant if the row existed from
 //! its start to its end. The statements that did find their row are the evidence for a pass.
+//!
+//! A statement is left unchecked if the observer cannot see its rows, as in a view, or if its user has
+//! several rows. A statement that finds one of those at home may still miss the others.
 
 use super::{FollowSpec, matched_no_row};
 use crate::Message;
@@ -26,6 +29,7 @@ use shardlab_sql::{Dialect, Value};
 #[derive(Debug)]
 pub(super) struct Routed {
     pub(super) request: u64,
+    pub(super) user: Value,
     pub(super) is_abroad: bool,
     /// The name of the session, if that belongs to the workload.
     pub(super) session: Option<String>,
@@ -80,6 +84,7 @@ pub(super) struct HomeObserver {
     /// The sessions whose routed statement has yet to find its row.
     searching: BTreeSet<String>,
     found: u64,
+    unchecked: u64,
     moves: u64,
     violation: Option<Verdict>,
 }
@@ -97,6 +102,7 @@ impl HomeObserver {
             requests_abroad: 0,
             searching: BTreeSet::new(),
             found: 0,
+            unchecked: 0,
             moves: 0,
             violation: None,
         }
@@ -127,25 +133,32 @@ impl HomeObserver {
         }
     }
 
+    /// The time since which each row of the user has existed, or `None` if the rows are unknown.
     /// A quoted literal takes the type of the column, so `'1'` is the user 1.
-    fn existing_since(&self, user: &Value) -> Option<Time> {
+    fn existing_since(&self, user: &Value) -> Option<Vec<Time>> {
+        let user_type = self.user_type?;
         let typed = match user {
-            Value::Text(_) => cast(user, self.user_type?, Dialect::Postgres).ok()?,
+            Value::Text(_) => cast(user, user_type, Dialect::Postgres).ok()?,
             _ => user.clone(),
         };
         let rows = self.exists_since.range((typed.clone(), i64::MIN)..=(typed, i64::MAX));
-        rows.map(|(_, since)| *since).min()
+        Some(rows.map(|(_, since)| *since).collect())
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &dyn Payload) {
-        if let Some(Routed { request, is_abroad, session }) = event.get() {
+        if let Some(Routed { request, user, is_abroad, session }) = event.get() {
             self.started_at.insert(*request, meta.at);
-            self.searching.extend(session.clone());
+            if self.existing_since(user).is_some_and(|rows| rows.len() <= 1) {
+                self.searching.extend(session.clone());
+            } else {
+                self.searching.retain(|other| Some(other) != session.as_ref());
+                self.unchecked += 1;
+            }
             self.requests += 1;
             self.requests_abroad += u64::from(*is_abroad);
         } else if let Some(NotFound { request, user, is_own_view: false }) = event.get()
             && let Some(start) = self.started_at.get(request)
-            && self.existing_since(user).is_some_and(|since| since < *start)
+            && self.existing_since(user).is_some_and(|rows| rows.iter().any(|since| since < start))
         {
             let text = format!("a statement missed the row of user {}", literal(user));
             self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
@@ -204,13 +217,16 @@ impl Observer for HomeObserver {
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == "reachable-users").then(|| match &self.violation {
             Some(violation) => violation.clone(),
+            None if self.found == 0 && self.unchecked > 0 => {
+                Verdict::Untested("no answered statement concerned a user with one row in a table")
+            }
             None if self.found == 0 => {
                 Verdict::Untested("no statement of `users` about an existing user was answered")
             }
-            None => Verdict::Holds(format!(
-                "no row was missed in {}",
-                pluralize(self.found, "statement")
-            )),
+            None => {
+                let text = format!("no row was missed in {}", pluralize(self.found, "statement"));
+                Verdict::holds_except(text, self.unchecked, "statement")
+            }
         })
     }
 

@@ -18,7 +18,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::number::pluralize;
 use shardlab_sql::Value;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
@@ -55,6 +55,12 @@ fn are_equal(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
         let positions = position(base, name).zip(position(side, name));
         positions.is_none_or(|(in_base, in_side)| original.get(in_base) == copy.get(in_side))
     })
+}
+
+/// Whether a row must change its key in order to move, which is so until the table is resharded.
+fn is_sharded_by_key(checked: &CheckedTables) -> bool {
+    let key = checked.base.position(&checked.key_column);
+    checked.base.table.as_ref().is_some_and(|table| table.sharding.columns == key.as_slice())
 }
 
 fn changed_key<'c>(table: &FollowedTable, column: &str, change: &'c Change) -> Option<&'c Value> {
@@ -105,6 +111,13 @@ impl CopyChecker {
         seq: u32,
     ) {
         let Some((copied_at, copy)) = self.copies.get(key) else { return };
+        // The row's new shard has a copy too, and compares the two when it applies this commit.
+        if matches!(change.after, RowWrite::MoveTo(_)) && !is_sharded_by_key(checked) {
+            if self.originals.get(key).is_some_and(|original| original.shard == shard) {
+                self.originals.remove(key);
+            }
+            return;
+        }
         let has_key = |row: &&Row| checked.base.field(row, &checked.key_column) == Some(key);
         let row = change.after.row().filter(has_key);
         match row {

@@ -2,7 +2,10 @@
 //!
 //! The detector's sketch may undercount a key by a sixteenth of its shard's requests. A report is
 //! wrong if it names a key that is not hot, or omits one that would be hot even with that error.
-//! A window in which the error hid a hot key is no violation, but it has not matched either.
+//!
+//! A window can also differ from the exact counts without being wrong: the error may hide a hot key,
+//! the estimated number of keys may tip the balance, or resharding may divide a key's requests between
+//! two sketches. Such a window is no violation, but it has not matched either.
 
 use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS};
 use crate::parts::Verdict;
@@ -17,7 +20,7 @@ pub(super) struct DetectionChecker {
     counts: BTreeMap<(usize, String), u64>,
     /// The windows that matched, and had enough requests for a key to be hot.
     windows: u64,
-    /// The windows in which a hot key was missed within the error bound.
+    /// The windows that differed from the exact counts within the error bound.
     inexact_windows: u64,
     /// The statements on the table that name no single key, or that its sharding hid from the detector.
     pub uncounted: u64,
@@ -48,21 +51,22 @@ impl DetectionChecker {
             let text = format!("key {} was reported without any request", hot.key);
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
-        let keys =
-            alloc::collections::BTreeSet::from_iter(counts.keys().map(|it| &it.1)).len() as u64;
+        let mut key_totals = BTreeMap::<&String, u64>::new();
+        for ((_, key), count) in &counts {
+            *key_totals.entry(key).or_default() += count;
+        }
+        let keys = key_totals.len() as u64;
         let is_hot = |count: u64, keys: u64| {
             count >= MIN_REQUESTS && count * (keys.max(2) - 1) >= threshold * (total - count).max(1)
         };
-        let mut is_exact = true;
+        let is_exact = key_totals.iter().all(|(key, count)| {
+            is_hot(*count, keys) == reported.iter().any(|hot| hot.key == **key)
+        });
         for ((shard, key), &count) in &counts {
             let lower_bound = count.saturating_sub(shard_totals[shard] / COUNTERS_PER_SHARD as u64);
             let finding = match reported.iter().any(|it| (&it.shard, &it.key) == (shard, key)) {
                 true if !is_hot(count, keys + keys.div_ceil(10)) => "was reported",
                 false if is_hot(lower_bound, keys - keys.div_ceil(10)) => "was missed",
-                false if is_hot(count, keys - keys.div_ceil(10)) => {
-                    is_exact = false;
-                    continue;
-                }
                 _ => continue,
             };
             let text = format!("key {key} {finding} with {count} of {total} requests");
@@ -74,16 +78,16 @@ impl DetectionChecker {
 
     pub(super) fn verdict(&self) -> Verdict {
         self.violation.clone().unwrap_or_else(|| match self.windows {
-            0 if self.inexact_windows > 0 => {
-                Verdict::Untested("every window missed a hot key within the sketch's error bound")
-            }
+            0 if self.inexact_windows > 0 => Verdict::Untested(
+                "every window differed from the exact counts within the error bound",
+            ),
             0 => Verdict::Untested("no window had enough requests by key for a key to be hot"),
             count => {
                 let mut checked =
                     format!("{} matched the exact counts", pluralize(count, "window"));
                 if self.inexact_windows > 0 {
                     let windows = pluralize(self.inexact_windows, "window");
-                    checked += &format!("; {windows} missed a hot key within the error bound");
+                    checked += &format!("; {windows} differed within the error bound");
                 }
                 Verdict::holds_except(checked, self.uncounted, "statement")
             }

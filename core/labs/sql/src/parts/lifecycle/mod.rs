@@ -41,9 +41,14 @@ fn timestamp_micros(time: Time) -> i64 {
     position(&timestamp_at(time)).unwrap_or_default()
 }
 
-/// Whether the value is a text that spells no time, so that its age is unknown.
+/// Whether the value denotes no point in time, so that its age is unknown. NULL is readable,
+/// because it says that the row never expires.
 fn is_unreadable_time(value: &Value) -> bool {
-    matches!(value, Value::Text(_)) && cast(value, Type::Timestamp, Dialect::Postgres).is_err()
+    match value {
+        Value::Null | Value::Float4(_) | Value::Real(_) | Value::Numeric(_) => false,
+        Value::Text(_) => cast(value, Type::Timestamp, Dialect::Postgres).is_err(),
+        _ => position(value).is_none(),
+    }
 }
 
 /// The age of a time value; zero if it is in the future or not a time.

@@ -25,12 +25,6 @@ pub struct Limits {
     pub(crate) throttle: Option<throttle::Throttle>,
 }
 
-impl Limits {
-    pub(crate) fn parts(&self) -> impl Iterator<Item = PartId> {
-        self.pool.map(|(part, _)| part).into_iter().chain(self.throttle.map(|it| it.part))
-    }
-}
-
 /// A read or write of one shard's rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Access {
@@ -49,7 +43,7 @@ impl Access {
 
 #[derive(Debug)]
 pub(crate) enum LimitEvent {
-    /// A completed round, timed by the gateway's clock.
+    /// A round that has been answered or has timed out, timed by the gateway's clock.
     Served {
         accesses: BTreeSet<Access>,
         period: Range<Time>,

@@ -7,7 +7,7 @@ pub(crate) use pools::Pools;
 
 use super::{Limits, next_option};
 use crate::Spec;
-use crate::parts::{Observer, Part, PartContext, PartKind, PartSpec};
+use crate::parts::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{ParseResult, Reader};
 
@@ -62,6 +62,10 @@ impl PartSpec for PoolSpec {
         })
     }
 
+    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        (other.kind().command == KIND.command).then_some("a cluster has only one pool")
+    }
+
     fn start(self: Rc<Self>, _: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
         None
     }
@@ -71,9 +75,6 @@ impl PartSpec for PoolSpec {
     }
 
     fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_, '_>) {
-        match limits.pool {
-            Some(_) => cx.report_error("ignored a second `pool`: a cluster has only one"),
-            None => limits.pool = Some((cx.part, *self)),
-        }
+        limits.pool = Some((cx.part, *self));
     }
 }

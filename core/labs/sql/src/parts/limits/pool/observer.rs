@@ -1,4 +1,7 @@
-//! Checks that the rounds that shards answered could have run on `size` connections.
+//! Checks that a gateway's rounds to each shard could have run on `size` connections.
+//!
+//! A round needs a connection from its start until it is answered or times out. The checker ignores
+//! the pool's own accounts, and assigns the rounds to as few connections as their overlap allows.
 
 use super::INVARIANT;
 use crate::invariants::Tables;

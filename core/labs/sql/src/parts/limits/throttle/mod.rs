@@ -8,7 +8,7 @@ pub(crate) use buckets::Buckets;
 use super::{Limits, MILLION, next_option};
 use crate::Spec;
 use crate::bugs::Bug;
-use crate::parts::{Observer, Part, PartContext, PartId, PartKind, PartSpec};
+use crate::parts::{Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{ParseResult, Reader, Unit};
 use shardlab_base::{Duration, Time};
@@ -119,6 +119,10 @@ impl PartSpec for ThrottleSpec {
         None
     }
 
+    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        (other.kind().command == KIND.command).then_some("a cluster has only one throttle")
+    }
+
     fn start(self: Rc<Self>, _: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
         None
     }
@@ -128,9 +132,6 @@ impl PartSpec for ThrottleSpec {
     }
 
     fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_, '_>) {
-        if limits.throttle.is_some() {
-            return cx.report_error("ignored a second `throttle`: a cluster has only one");
-        }
         if self.provisioned.is_none() && (self.is_adaptive || self.burst > MIN_BURST) {
             cx.report_error("`burst` and `adaptive` have no effect without `provisioned`");
         }
