@@ -330,12 +330,10 @@ impl MetricHooks for Spec {
         node: NodeId,
         fault: Fault,
     ) {
-        match (fault, cluster.config(node)) {
-            (Fault::Healed, _) => metrics.healed_at = cluster.now(),
-            (Fault::Crashed | Fault::Halted, Some(Config::Node(config))) => {
-                metrics.detection_time = config.spec.detection_time().unwrap_or_default();
-            }
-            _ => {}
+        if let (Fault::Crashed | Fault::Halted, Some(Config::Node(config))) =
+            (fault, cluster.config(node))
+        {
+            metrics.detection_time = config.spec.detection_time().unwrap_or_default();
         }
     }
 

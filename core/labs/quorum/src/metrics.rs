@@ -24,9 +24,6 @@ pub struct QuorumMetrics {
     pub divergent_keys: u64,
     pub(crate) first_missed_read: Option<u32>,
     pub(crate) gossip: Option<GossipMetrics>,
-    /// When the network last healed, or else the start of the run. Monitors do not see network
-    /// faults.
-    pub(crate) healed_at: Time,
     /// The time that gossip needs to spread a crash. Set at the first crash.
     pub(crate) detection_time: Duration,
     /// Gossip sends messages all the time, so this shows how far the run has advanced.

@@ -124,6 +124,12 @@ impl<'w, L: Lab> ClusterView<'w, L> {
         self.world.clock(node).wall(self.now())
     }
 
+    /// By how many parts per million a node's clocks run fast; negative if they run slow.
+    #[must_use]
+    pub fn drift_ppm(&self, node: NodeId) -> i32 {
+        self.world.clock(node).drift_ppm()
+    }
+
     /// The link's current median latency, one way.
     #[must_use]
     pub fn latency(&self, from: NodeId, to: NodeId) -> shardlab_base::Duration {
@@ -141,8 +147,14 @@ impl<'w, L: Lab> ClusterView<'w, L> {
     /// Whether two nodes cannot exchange messages, because of a partition or a link that loses all.
     #[must_use]
     pub fn are_disconnected(&self, a: NodeId, b: NodeId) -> bool {
-        let loses_all = |from, to| self.world.network().profile(from, to).loss_ppm >= 1_000_000;
-        self.are_partitioned(a, b) || loses_all(a, b) || loses_all(b, a)
+        self.is_link_dead(a, b) || self.is_link_dead(b, a)
+    }
+
+    /// Like `are_disconnected`, but for the messages in one direction only.
+    #[must_use]
+    pub fn is_link_dead(&self, from: NodeId, to: NodeId) -> bool {
+        let network = self.world.network();
+        network.is_partitioned(from, to) || network.profile(from, to).loss_ppm >= 1_000_000
     }
 
     /// A cheap test that rules out `are_disconnected` for all pairs of nodes.

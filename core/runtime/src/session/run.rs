@@ -509,8 +509,11 @@ impl Run {
                     self.metrics.run_monitor(monitor, event, (&self.world, &self.nodes, cluster));
             }
         }
-        if matches!(event.kind, SimEventKind::Fault(Fault::Partitioned { .. } | Fault::Healed)) {
-            self.observe_partition_change(event);
+        if let SimEventKind::Fault(
+            Fault::Partitioned { .. } | Fault::Healed | Fault::LinkRuleAdded { .. },
+        ) = event.kind
+        {
+            self.observe_network_change(event);
         }
         let metrics_changed = self.metrics.revision() != revision_before
             || self.expectation_checker.needs_event(event.seq);
@@ -526,9 +529,9 @@ impl Run {
         }
     }
 
-    /// Network partition events belong to no node, so every cluster's monitor sees them.
+    /// Partitions and link rules belong to no node, so every cluster's monitor sees them.
     #[cold]
-    fn observe_partition_change(&mut self, event: &Event<Process>) {
+    fn observe_network_change(&mut self, event: &Event<Process>) {
         for (cluster, monitor) in self.monitors.iter_mut().enumerate() {
             if let Some(monitor) = monitor {
                 self.metrics.run_monitor(monitor, event, (&self.world, &self.nodes, cluster));

@@ -520,7 +520,7 @@ fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
         Command::Crash(_) => "the node was already down or had not joined yet",
         Command::Pause(_) => "the node was not running",
         Command::Resume(_) => "the node was not paused",
-        Command::Corrupt(_) => "the disk had no data to corrupt",
+        Command::Corrupt(_) => "the disk had no data whose corruption is simulated",
         Command::Heal => "the network was not partitioned",
         // `.0` holds the node names among the command's arguments.
         Command::Lab(targeted) => match &targeted.command.referenced_nodes().0[..] {

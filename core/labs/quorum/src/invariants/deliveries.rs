@@ -3,7 +3,8 @@
 //! Replicas always differ for a while, and how long depends on the links and disks. No fixed time
 //! limit is therefore fair. Instead, the checker looks for the missing write in the final state of
 //! the cluster. A write is *on its way* to a running replica if it is in that replica's memory, in
-//! a message to it, or in a hint that a connected node will hand over. It is also on its way if a
+//! a message to it, or in a hint that a connected node will hand over. That includes the hint that a
+//! coordinator will store once it gives up waiting for the replica. A write is also on its way if a
 //! connected node holds it and either the replica is rebuilding its disk, or the write is so recent
 //! that its coordinator may not have noticed a lost message yet.
 //!
@@ -51,9 +52,10 @@ impl<'w> Deliveries<'w> {
             for record in messages.flat_map(carried_records) {
                 deliveries.add(id, record);
             }
-            for hint in node.hints().iter() {
-                if !cluster.are_disconnected(id, hint.target) {
-                    deliveries.add(hint.target, &hint.payload);
+            let hints = node.hints().iter().map(|hint| (hint.target, &hint.payload));
+            for (target, record) in hints.chain(node.future_hints()) {
+                if !cluster.is_link_dead(id, target) {
+                    deliveries.add(target, record);
                 }
             }
         }

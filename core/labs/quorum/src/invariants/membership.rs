@@ -4,10 +4,11 @@
 //! that have crashed or are paused. Gossip needs several rounds to notice a change, so a wrong view
 //! proves nothing while the change of the viewer or of its peer is recent.
 //!
-//! The same is true shortly after a partition heals or any node resumes, because
-//! heartbeats that were held up then begin to spread. A running peer may still be marked down, and
-//! a crashed one may be marked up again when its last heartbeat finally arrives. This does not
-//! excuse a view of a running peer whose heartbeats still cannot reach the viewer.
+//! The same is true shortly after a *disturbance*, which is any event that may release heartbeats
+//! that were held up: a partition heals, a link or the speed of a node changes, or a node that can
+//! relay them resumes or restarts. A running peer may then still be marked down, and a crashed one
+//! may be marked up again when its last heartbeat finally arrives. This does not excuse a view of a
+//! running peer whose heartbeats still cannot reach the viewer.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -45,7 +46,7 @@ impl GossipMetrics {
 pub(super) struct FinalNetwork {
     /// The time within which all nodes should notice a change.
     pub(super) detection_time: Duration,
-    /// The pairs of nodes that cannot exchange messages, in both orders.
+    /// The pairs of a sender and a receiver between which every message is lost.
     pub(super) cut_links: BTreeSet<(NodeId, NodeId)>,
 }
 
@@ -57,11 +58,8 @@ pub(super) struct MembershipChecker {
     paused: BTreeSet<NodeId>,
     /// When each node last stopped or began to send heartbeats.
     changed_at: BTreeMap<NodeId, Time>,
-    /// When any node last resumed.
-    resumed_at: Time,
-    /// The pairs of a viewer and a peer that it marked down while their link lost every message.
-    /// No event tells the checker when such a link recovers, so it may have only just done so.
-    dead_link_marks: BTreeSet<(NodeId, NodeId)>,
+    /// The time of the last disturbance, or else the start of the run.
+    disturbed_at: Time,
     /// The time of each crash or restart that some running node has yet to learn of.
     spreading: BTreeMap<NodeId, Time>,
     longest_spread: Duration,
@@ -73,6 +71,7 @@ impl MembershipChecker {
     pub(super) fn on_start(&mut self, node: NodeId, at: Time) {
         self.views.insert(node, BTreeSet::new());
         if self.down.remove(&node) {
+            self.on_disturbance(at);
             self.changed_at.insert(node, at);
             self.on_change(node, at);
         }
@@ -98,7 +97,7 @@ impl MembershipChecker {
 
     pub(super) fn on_resume(&mut self, node: NodeId, at: Time) {
         if self.paused.remove(&node) {
-            self.resumed_at = at;
+            self.on_disturbance(at);
             self.changed_at.insert(node, at);
         }
     }
@@ -115,13 +114,8 @@ impl MembershipChecker {
         self.settle(at);
     }
 
-    /// Notes whether a dead link is the reason for the latest mark that `viewer` gave to `peer`.
-    pub(super) fn blame_link(&mut self, viewer: NodeId, peer: NodeId, is_to_blame: bool) {
-        if is_to_blame {
-            self.dead_link_marks.insert((viewer, peer));
-        } else {
-            self.dead_link_marks.remove(&(viewer, peer));
-        }
+    pub(super) fn on_disturbance(&mut self, at: Time) {
+        self.disturbed_at = at;
     }
 
     fn on_change(&mut self, node: NodeId, at: Time) {
@@ -169,20 +163,14 @@ impl MembershipChecker {
     }
 
     /// Whether some view is wrong although gossip has had time to correct it.
-    pub(super) fn has_overdue_view(
-        &self,
-        now: Time,
-        network: &FinalNetwork,
-        healed_at: Time,
-    ) -> bool {
+    pub(super) fn has_overdue_view(&self, now: Time, network: &FinalNetwork) -> bool {
         let is_old = |at: Time| now.since(at) >= network.detection_time;
         let is_settled = |node: NodeId| self.changed_at.get(&node).is_none_or(|at| is_old(*at));
-        let is_gossip_settled = is_old(healed_at) && is_old(self.resumed_at);
+        let is_gossip_settled = is_old(self.disturbed_at);
         let is_overdue = |viewer: NodeId, peer: NodeId| {
-            let has_had_time = is_gossip_settled && !self.dead_link_marks.contains(&(viewer, peer));
             is_settled(viewer)
                 && is_settled(peer)
-                && (has_had_time
+                && (is_gossip_settled
                     || self.is_running(peer) && !self.can_gossip_reach(peer, viewer, network))
         };
         self.wrong_views_among(is_overdue) > 0

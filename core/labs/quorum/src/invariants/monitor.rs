@@ -45,14 +45,7 @@ impl Monitor<Process> for QuorumMonitor {
     ) -> MonitorResult {
         self.checker.last_seq = meta.seq;
         match observation {
-            Observation::Lab(event) => {
-                self.checker.observe(meta.node, meta.at, meta.seq, event);
-                if let QuorumEvent::PeerMarked { peer, is_down } = *event {
-                    let is_link_dead = cluster.are_disconnected(meta.node, peer)
-                        && !cluster.are_partitioned(meta.node, peer);
-                    self.checker.membership.blame_link(meta.node, peer, is_down && is_link_dead);
-                }
-            }
+            Observation::Lab(event) => self.checker.observe(meta.node, meta.at, meta.seq, event),
             Observation::Client(ClientEvent::Completed {
                 outcome: Outcome::Written(item), ..
             }) => common.ledger.revive_purged_key(item, meta.at),
@@ -67,6 +60,13 @@ impl Monitor<Process> for QuorumMonitor {
             common.first_lost_seq.get_or_insert(meta.seq);
         }
         MonitorResult { metrics_changed: true, ..MonitorResult::default() }
+    }
+
+    fn on_network_fault(&mut self, at: Time, fault: Fault) {
+        // A new rule may be a repair, like `lose 0%`.
+        if matches!(fault, Fault::Healed | Fault::LinkRuleAdded { .. }) {
+            self.checker.membership.on_disturbance(at);
+        }
     }
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
@@ -103,13 +103,11 @@ impl QuorumMonitor {
     pub(super) fn interruption(
         &self,
         invariant: QuorumInvariant,
-        metrics: &QuorumMetrics,
         now: Time,
     ) -> Option<&'static str> {
         let membership = &self.checker.membership;
         let is_still_detecting = |network: &FinalNetwork| {
-            membership.wrong_views() > 0
-                && !membership.has_overdue_view(now, network, metrics.healed_at)
+            membership.wrong_views() > 0 && !membership.has_overdue_view(now, network)
         };
         match invariant {
             QuorumInvariant::Converged if self.ended_while_converging => {
@@ -168,6 +166,9 @@ impl QuorumMonitor {
             }
             Fault::Paused => self.checker.membership.on_pause(node, at),
             Fault::Resumed => self.checker.membership.on_resume(node, at),
+            Fault::NodeCostChanged { .. } | Fault::ClockDrift { .. } => {
+                self.checker.membership.on_disturbance(at);
+            }
             _ => {}
         }
         let Some(disk) = damaged_disk(cluster, node, fault) else { return };
@@ -203,11 +204,15 @@ fn final_network(cluster: &ClusterView<'_, Process>) -> Option<FinalNetwork> {
         Config::Node(config) => Some(config),
         Config::Client(_) => None,
     })?;
-    let time_for_rounds = config.spec.detection_time()?;
+    let nominal_time = config.spec.detection_time()?;
+    // Each node times its rounds by its own clock, so the slowest clock sets the pace.
+    let lowest_drift_ppm = config.layout.nodes().map(|node| cluster.drift_ppm(node)).min()?;
+    let clock_rate_ppm = 1_000_000 - u64::from(lowest_drift_ppm.min(0).unsigned_abs());
+    let time_for_rounds = Duration(nominal_time.0.saturating_mul(1_000_000) / clock_rate_ppm);
     let (mut slowest_link, mut cut_links) = (Duration::ZERO, BTreeSet::new());
     for from in config.layout.nodes() {
         for to in config.layout.nodes().filter(|to| *to != from) {
-            if cluster.are_disconnected(from, to) {
+            if cluster.is_link_dead(from, to) {
                 cut_links.insert((from, to));
             } else {
                 slowest_link = slowest_link.max(cluster.latency(from, to));

@@ -43,8 +43,7 @@ impl Invariant<Process> for QuorumInvariant {
     }
 
     fn holds(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> bool {
-        input.monitor.checker.holds(self)
-            || input.monitor.interruption(self, input.metrics, input.now).is_some()
+        input.monitor.checker.holds(self) || input.monitor.interruption(self, input.now).is_some()
     }
 
     fn vacuous_reason(
@@ -54,7 +53,7 @@ impl Invariant<Process> for QuorumInvariant {
         if self.is_undermined_by_corruption(input) {
             return Some("disk faults destroyed every acknowledged copy of a write");
         }
-        let interruption = input.monitor.interruption(self, input.metrics, input.now);
+        let interruption = input.monitor.interruption(self, input.now);
         interruption.or_else(|| input.monitor.checker.untested_reason(self))
     }
 

@@ -487,6 +487,13 @@ impl Node {
         }
     }
 
+    /// The replicas that have yet to acknowledge a write, each with the record that a hint will
+    /// bring them if they stay silent.
+    pub(crate) fn future_hints(&self) -> impl Iterator<Item = (NodeId, &Record)> {
+        let puts = self.puts.values().filter(|_| self.config.spec.hinted_handoff);
+        puts.flat_map(|put| put.unacked_replicas.iter().map(move |replica| (*replica, &put.record)))
+    }
+
     /// Marks a node as probably down. Sloppy writes then place its hints without waiting.
     fn suspect(&mut self, node: NodeId) {
         if !self.suspects.contains(&node) {
