@@ -24,6 +24,7 @@ use crate::record::{Cells, is_tombstone, newest};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_quorum::Dot;
 use shardlab_storage::{Key, Version};
@@ -219,9 +220,14 @@ impl QuorumChecker {
                          local region had stored it"
                     )
                 }
+                (true, true) if claimed_disks as usize <= disks => format!(
+                    "a write of {key} was acknowledged with {claimed_replicas} replicas, but was on \
+                     only {replica_copies}"
+                ),
                 (true, true) => format!(
                     "a write of {key} was acknowledged with {claimed_replicas} replicas and {hints} \
-                     hints, but was on {disks} disks"
+                     hints, but was on {}",
+                    pluralize(disks as u64, "disk")
                 ),
             };
             self.report_violation(QuorumInvariant::Durability, seq, message);

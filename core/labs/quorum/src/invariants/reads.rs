@@ -50,10 +50,8 @@ impl KeyRead<'_> {
             && write_quorum.intersects_read(self.quorum, self.local_replicas, state.replicas.len())
     }
 
-    fn observes(&self, last: &LastWrite, state: &KeyState) -> bool {
-        self.versions.contains(&last.version)
-            || last.is_delete && !self.has_value
-            || self.is_scan && !state.lww && self.shows_higher_sibling(last.version, state)
+    fn observes(&self, last: &LastWrite) -> bool {
+        self.versions.contains(&last.version) || last.is_delete && !self.has_value
     }
 
     /// Dots break ties between versions, so a tombstone can also hide a value of the same version.
@@ -130,9 +128,15 @@ impl QuorumChecker {
         if state.pending_writes > 0 || !read.meets(&last.quorum, last.acked_seq, state) {
             return;
         }
+        let is_observed = read.observes(last);
+        // Behind a higher sibling, a scan shows neither that it met the write nor that it missed it.
+        let shows_one_sibling = read.is_scan && !state.lww;
+        if !is_observed && shows_one_sibling && read.shows_higher_sibling(last.version, state) {
+            return;
+        }
         self.coverage.checked_reads += 1;
         self.coverage.local_quorum_reads += u64::from(read.local_replicas.is_some());
-        if !read.observes(last, state) {
+        if !is_observed {
             self.coverage.stale_reads += 1;
             let message = format!(
                 "a read of {} from {} of {} replicas missed the latest write, which was \
