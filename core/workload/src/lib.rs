@@ -20,7 +20,7 @@ mod spec;
 mod sql_text;
 mod workloads;
 
-pub use checker::{EvidenceGap, TrafficChecker, TrafficInvariant, Writer};
+pub use checker::{Diversion, EvidenceGap, TrafficChecker, TrafficInvariant, Writer};
 pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic};
 pub use event::{Access, Effects, Origin, Outcome, RequestCost, TrafficEvent, Unhashed};
 pub use metrics::{TrafficMetrics, TxnCounts};

@@ -12,19 +12,18 @@
 //! The exception is a request of several transactions, which the end may have cut in half. While
 //! such a request is open, a `final-audit` that fails on the final state proves nothing.
 //!
-//! After a standby's promotion, the workload writes to the copy while the audits still read the
-//! source. Such an audit can neither pass nor fail.
+//! An audit can neither pass nor fail once a part has sent the workload's writes to a place that the
+//! audit does not read, such as a promoted standby (see `diversion`).
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;
-use super::{EvidenceGap, Violation};
+use super::{Diversion, EvidenceGap, Violation};
 use crate::driver::error_text;
 use crate::script::Row;
 use crate::{Outcome, TrafficEvent, Workload};
 use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
 use shardlab_sql::SqlResult;
-use shardlab_sql::parse::find_identifier;
 
 /// The evidence about one built-in dataset, or about one workload of templates.
 #[derive(Clone, Debug)]
@@ -38,8 +37,8 @@ struct Subject {
     /// These templates passed their final audit and the next set-up has begun, so later changes do
     /// not concern them.
     is_closed: bool,
-    /// The workload has committed since a standby replaced a table that its audit reads.
-    is_redirected: bool,
+    /// The reason of the first diversion under which the workload committed, unseen by its audit.
+    diversion: Option<&'static str>,
     /// The failure of the latest audit.
     failure: Option<EvidenceGap>,
     /// A discrepancy that need not be the database's fault.
@@ -47,19 +46,17 @@ struct Subject {
 }
 
 impl Subject {
-    fn audits_table(&self, name: &str) -> bool {
-        self.workload.audit(None).iter().any(|query| !find_identifier(query.sql(), name).is_empty())
-    }
-
-    fn on_commit(&mut self, replaced_tables: &BTreeSet<String>) {
+    fn on_commit(&mut self, diversions: &BTreeSet<Diversion>) {
         self.commits += 1;
-        self.is_redirected =
-            self.is_redirected || replaced_tables.iter().any(|name| self.audits_table(name));
+        if self.diversion.is_none() {
+            let found = diversions.iter().find(|diversion| diversion.misleads(&self.workload));
+            self.diversion = found.map(|diversion| diversion.reason);
+        }
     }
 
     fn gap(&self) -> Option<EvidenceGap> {
-        if self.is_redirected {
-            return Some(EvidenceGap::new("the audit reads a table that a standby has replaced"));
+        if let Some(reason) = self.diversion {
+            return Some(EvidenceGap::new(reason));
         }
         let is_stale = self.commits > 0 && !self.is_audited;
         let stale =
@@ -74,7 +71,7 @@ pub(super) struct Audits {
     /// The current subject comes last.
     subjects: Vec<Subject>,
     setup_error: Option<Rc<str>>,
-    pub(super) replaced_tables: BTreeSet<String>,
+    pub(super) diversions: BTreeSet<Diversion>,
     /// The clients with an open request that consists of several transactions.
     clients_mid_request: BTreeSet<u32>,
     audit_start_seq: u32,
@@ -116,7 +113,7 @@ impl Audits {
                 if *outcome == Outcome::Committed
                     && let Some(subject) = self.subjects.last_mut()
                 {
-                    subject.on_commit(&self.replaced_tables);
+                    subject.on_commit(&self.diversions);
                 }
             }
             TrafficEvent::AuditStarted { is_final } => {
@@ -161,7 +158,7 @@ impl Audits {
             commits: earlier.as_ref().map_or(0, |subject| subject.commits),
             is_audited: false,
             is_closed: false,
-            is_redirected: earlier.as_ref().is_some_and(|subject| subject.is_redirected),
+            diversion: earlier.as_ref().and_then(|subject| subject.diversion),
             failure: earlier.as_ref().and_then(|subject| subject.failure.clone()),
             doubt: earlier.and_then(|subject| subject.doubt),
         });
@@ -202,7 +199,7 @@ impl Audits {
     }
 
     fn report(&mut self, position: usize, violation: Violation, foreign: &ForeignWrites) {
-        if self.subjects.get(position).is_some_and(|subject| subject.is_redirected) {
+        if self.subjects.get(position).is_some_and(|subject| subject.diversion.is_some()) {
             return;
         }
         if let Some(subject) = self.subjects.get_mut(position)
@@ -272,12 +269,11 @@ impl Audits {
         premature.map_or(Ok(()), |gap| Err(AuditError::Inconclusive(gap)))
     }
 
-    /// The queries of the audits that users wrote, by workload.
-    pub(super) fn user_queries(&self) -> Vec<Vec<String>> {
-        let queries_of = |subject: &Subject| -> Vec<String> {
-            subject.workload.audit(None).iter().map(|query| query.sql().into()).collect()
-        };
-        self.audited().filter(|subject| !subject.workload.is_built_in()).map(queries_of).collect()
+    pub(super) fn pending_user_queries(&self) -> Vec<String> {
+        let is_pending =
+            |subject: &&Subject| !subject.is_audited && !subject.workload.is_built_in();
+        let Some(subject) = self.subjects.last().filter(is_pending) else { return Vec::new() };
+        subject.workload.audit(None).iter().map(|query| query.sql().into()).collect()
     }
 
     fn audited(&self) -> impl Iterator<Item = &Subject> {

@@ -1,11 +1,13 @@
 //! The black-box checker. One instance must observe all workloads that run on a cluster.
 
 mod audits;
+mod diversion;
 mod foreign_writes;
 mod history;
 mod ledger;
 mod projection;
 
+pub use diversion::Diversion;
 pub use foreign_writes::Writer;
 
 use crate::TrafficEvent;
@@ -98,10 +100,9 @@ impl TrafficChecker {
         self.audits.invalidate();
     }
 
-    /// Reports that the workload's statements no longer reach the table or view `name`, because a
-    /// standby has taken over. The audits still read it.
-    pub fn on_table_replaced(&mut self, name: &str) {
-        self.audits.replaced_tables.insert(name.into());
+    /// Reports that a part has begun to send the workload's writes to a place that audits do not read.
+    pub fn on_diversion(&mut self, diversion: Diversion) {
+        self.audits.diversions.insert(diversion);
     }
 
     /// Whether the driver's own audits have left the final state of some tables unchecked.
@@ -116,10 +117,11 @@ impl TrafficChecker {
         self.audits.audit_final_state(query, &self.foreign_writes);
     }
 
-    /// The `audit` and `final-audit` queries of each workload of templates that has some.
+    /// The `audit` and `final-audit` queries of the current workload, while it awaits a conclusive
+    /// audit. A built-in workload has none.
     #[must_use]
-    pub fn user_audit_queries(&self) -> Vec<Vec<String>> {
-        self.audits.user_queries()
+    pub fn pending_user_queries(&self) -> Vec<String> {
+        self.audits.pending_user_queries()
     }
 
     fn history_verdict(&self) -> &history::Verdict {

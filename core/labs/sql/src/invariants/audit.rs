@@ -24,7 +24,7 @@ pub(super) struct Audit {
     /// The shards of the catalog that no up-to-date replica was serving.
     pub(super) unavailable_shards: usize,
     pub(super) has_metadata: bool,
-    /// The tables whose stored rows differ from the committed ones.
+    /// The tables whose stored rows differ from the committed ones, or did so earlier.
     pub(super) damaged_tables: BTreeSet<String>,
 }
 
@@ -35,14 +35,14 @@ pub(super) fn run(
     commits: &mut CommitChecker,
     disk_fault_seq: Option<u32>,
 ) -> Audit {
-    let CommitChecker { history, violations, .. } = commits;
+    let CommitChecker { history, violations, damaged_tables, .. } = commits;
     let (running, metadata) = (state.running_shards(), state.metadata());
     let shards = 0..history.current.catalog.layout.shard_count();
     let mut audit = Audit {
         compared_shards: copies.range(shards.clone()).count(),
         unavailable_shards: shards.filter(|shard| !running.contains_key(shard)).count(),
         has_metadata: metadata.is_some(),
-        ..Audit::default()
+        damaged_tables: damaged_tables.clone(),
     };
     violations.record(disk_fault_seq, check_catalog(history, metadata));
     for (name, versions) in &history.current.tables {

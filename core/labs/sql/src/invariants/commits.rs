@@ -19,6 +19,9 @@ use shardlab_sql::txn::{Outcome, Timestamp, TxnContext, TxnId};
 /// Records are paged by transaction ID, so that checkpoints share all but the latest.
 const PAGE_TICKS: u32 = 256;
 
+/// Stands for the table of a write that was lost before it committed, and so left no row change.
+pub(super) const UNKNOWN_TABLE: &str = "its name is unknown";
+
 type RecordPage = Rc<BTreeMap<TxnId, TxnRecord>>;
 
 #[derive(Clone, Debug)]
@@ -42,6 +45,8 @@ pub(super) struct CommitChecker {
     /// The commits that the history has and a shard lacks, because the shard lost them with the end of
     /// its log or because they were anticipated. A shard that still has the intents can apply them.
     pub(super) lost: BTreeSet<ShardCommit>,
+    /// The tables that have lost a committed write, even if a later write has replaced the row.
+    pub(super) damaged_tables: BTreeSet<String>,
     /// Each increase of the highest commit timestamp that a client has been told.
     acknowledged: CowLog<(Time, Timestamp)>,
     /// The two latest transactions that changed rows, by commit timestamp.
@@ -165,7 +170,9 @@ impl CommitChecker {
         {
             self.last_writers.pop_first();
         }
-        self.history.apply(shard, change)
+        let check = self.history.apply(shard, change);
+        self.damaged_tables.extend(check.is_err().then(|| String::from(&*change.table)));
+        check
     }
 
     pub(super) fn on_acknowledged(&mut self, trace: &TxnTrace, now: Time) -> Check {
@@ -199,8 +206,22 @@ impl CommitChecker {
         in_flight.sort_by_key(|(txn, _)| self.commit_timestamp(*txn));
         for (txn, shard) in in_flight {
             let check = self.settle_on_shard(txn, shard, copies);
+            // The audit finds the tables of a shard that is gone altogether.
+            if check.is_err() && copies.contains_key(&shard) {
+                self.note_lost_commit(txn, shard);
+            }
             self.violations.record(None, check);
         }
+    }
+
+    fn note_lost_commit(&mut self, txn: TxnId, shard: usize) {
+        let lost = self.changes(txn).filter(|(other, _)| *other == shard);
+        let mut tables: Vec<String> =
+            lost.map(|(_, change)| String::from(&*change.table)).collect();
+        if tables.is_empty() && self.commit_timestamp(txn).is_some() {
+            tables.push(UNKNOWN_TABLE.into());
+        }
+        self.damaged_tables.extend(tables);
     }
 
     fn settle_on_shard(&mut self, txn: TxnId, shard: usize, copies: &mut ShardCopies) -> Check {

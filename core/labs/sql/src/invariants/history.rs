@@ -192,10 +192,6 @@ impl History {
         self.past.iter_from(0).map(Rc::as_ref).chain([&self.current])
     }
 
-    pub(super) fn has_had_rows(&self, table: &str) -> bool {
-        self.epochs().any(|epoch| epoch.tables.get(table).is_some_and(TableVersions::has_versions))
-    }
-
     /// The epoch of `snapshot`, and the previous one if a snapshot taken after `earliest` may still
     /// have used it: a schema change gets its version before it commits.
     pub(super) fn epochs_at(

@@ -12,10 +12,11 @@
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
 //! - `cleanup` decides whether the work that is `unfinished` in that state is stuck.
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
-//!   `workload_audit` gives it the final state.
+//!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any row.
 //! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
 
 mod audit;
+mod audit_scope;
 mod cleanup;
 mod client_state;
 mod commits;
@@ -44,7 +45,7 @@ pub use verdicts::SqlInvariant;
 
 use crate::clients::ClientId;
 use crate::message::ShardCall;
-use crate::parts::Redirected;
+use crate::parts::diversion;
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -53,6 +54,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use audit_scope::AuditScopes;
 use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
 use early_acks::EarlyAcks;
@@ -73,7 +75,9 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::ShardRequest;
-use shardlab_workload::{EvidenceGap, TrafficChecker, TrafficInvariant, Writer};
+use shardlab_workload::{
+    Diversion, EvidenceGap, TrafficChecker, TrafficEvent, TrafficInvariant, Writer,
+};
 use workload_audit::FinalTables;
 
 /// The error describes a violation.
@@ -112,6 +116,7 @@ pub struct Checkers {
     prepared: PreparedChecker,
     results: ResultChecker,
     workload: TrafficChecker,
+    audit_scopes: AuditScopes,
     progress: CleanupChecker,
     /// Empty until the run ends.
     cleanup: Cleanup,
@@ -207,19 +212,35 @@ impl Checkers {
             }
             SqlEvent::Acknowledged(trace) => self.commits.on_acknowledged(trace, meta.at)?,
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
-            SqlEvent::Workload(event) => self.workload.observe(meta.seq, meta.at, event),
-            SqlEvent::Part(_, event) => {
-                if let Some(redirected) = event.get::<Redirected>() {
-                    self.workload.on_table_replaced(&redirected.from);
-                    // Any view may read the table.
-                    for view in self.commits.history.current.catalog.views.keys() {
-                        self.workload.on_table_replaced(view);
-                    }
-                }
-            }
+            SqlEvent::Workload(event) => self.on_workload_event(meta, event),
+            SqlEvent::Part(_, event) => self.divert(diversion::announced_by(&**event)),
             _ => {}
         }
         Ok(())
+    }
+
+    fn on_workload_event(&mut self, meta: EventMeta, event: &TrafficEvent) {
+        let epoch = &self.commits.history.current;
+        match event {
+            TrafficEvent::Started { workload, .. } => {
+                self.audit_scopes.on_started(&workload.0, epoch)
+            }
+            TrafficEvent::AuditFinished { .. } => {
+                self.audit_scopes.on_audit(self.workload.pending_user_queries(), epoch);
+            }
+            _ => {}
+        }
+        self.workload.observe(meta.seq, meta.at, event);
+    }
+
+    fn divert(&mut self, diversion: Option<Diversion>) {
+        let Some(diversion) = diversion else { return };
+        // Any view may read the table.
+        for view in self.commits.history.current.catalog.views.keys() {
+            let table = view.clone();
+            self.workload.on_diversion(Diversion { table, column: None, ..diversion.clone() });
+        }
+        self.workload.on_diversion(diversion);
     }
 
     fn on_staged(&mut self, call: &ShardCall, cluster: &ClusterView<'_, Process>) {
@@ -252,6 +273,8 @@ impl Checkers {
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
+            self.audit_scopes.on_write(&change.table, &self.commits.history.current);
+            self.divert(diversion::shown_by(change, &self.commits.history.current.catalog));
         }
         let decision =
             effects.ended.map_or(Ok(()), |outcome| self.prepared.on_ended(txn.id, outcome));
@@ -354,6 +377,9 @@ impl Monitor<Process> for Checkers {
         }
         settled.settle(&mut copies);
         let kept_writes = self.logs.check_writes(&settled);
+        settled
+            .damaged_tables
+            .extend(kept_writes.is_err().then(|| String::from(commits::UNKNOWN_TABLE)));
         let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq);
         settled.violations.record(self.disk_fault_seq, kept_writes);
         self.results.finish(&settled);
@@ -364,7 +390,7 @@ impl Monitor<Process> for Checkers {
             budget: self.results.budget,
             now: cluster.now(),
         };
-        self.workload_gap = tables.audit_workload(&mut self.workload);
+        self.workload_gap = tables.audit_workload(&mut self.workload, &mut self.audit_scopes);
         self.commits.violations = settled.violations;
         self.audit = Some(audit);
     }

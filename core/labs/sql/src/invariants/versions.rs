@@ -130,10 +130,6 @@ impl TableVersions {
         self.rows_by_id().map(|(_, row)| row)
     }
 
-    pub(super) fn has_versions(&self) -> bool {
-        !self.versions.is_empty()
-    }
-
     pub(super) fn rows_at(&self, snapshot: Timestamp) -> Vec<&Row> {
         self.pages.keys().flat_map(|page| self.page_rows(*page, snapshot).into_values()).collect()
     }

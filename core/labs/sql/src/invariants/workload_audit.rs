@@ -5,10 +5,10 @@
 //! that the shards actually store. This takes no simulated time and does not change the trace.
 
 use super::audit::Audit;
+use super::audit_scope::AuditScopes;
 use super::final_state::ShardCopies;
 use super::history::History;
 use alloc::collections::BTreeMap;
-use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Time};
 use shardlab_sql::catalog::Catalog;
@@ -37,9 +37,14 @@ fn run_read_only(database: &mut Cluster, sql: &str) -> SqlResult<Vec<Row>> {
 
 impl FinalTables<'_> {
     /// Completes the workload's evidence. Returns a gap in it that the workload's checker cannot see.
-    pub(super) fn audit_workload(self, workload: &mut TrafficChecker) -> Option<EvidenceGap> {
+    pub(super) fn audit_workload(
+        self,
+        workload: &mut TrafficChecker,
+        scopes: &mut AuditScopes,
+    ) -> Option<EvidenceGap> {
         let needs_final_state = workload.needs_final_state();
         if needs_final_state {
+            scopes.on_audit(workload.pending_user_queries(), &self.history.current);
             let mut database = self.load();
             workload.audit_final_state(&mut |sql| {
                 run_read_only(database.as_mut().map_err(|error| error.clone())?, sql)
@@ -52,8 +57,9 @@ impl FinalTables<'_> {
         if needs_final_state && self.audit.unavailable_shards > 0 {
             return Some(EvidenceGap::new("a shard was unavailable for the final audit"));
         }
-        self.has_vacuous_audit(&workload.user_audit_queries())
-            .then(|| EvidenceGap::new("the audited tables never had a row"))
+        scopes
+            .has_vacuous_audit(self.budget, self.now)
+            .then(|| EvidenceGap::new("the audited tables never had a row while the workload ran"))
     }
 
     fn catalog(&self) -> &Catalog {
@@ -78,23 +84,5 @@ impl FinalTables<'_> {
             database.overwrite_rows(name, &Vec::from_iter(rows))?;
         }
         Ok(database)
-    }
-
-    /// Whether some workload has no audit query that reads a table that ever had a row. One such query
-    /// is enough, because another may well watch a table of errors that should stay empty.
-    ///
-    /// A query reads no such table if it still runs when they are all removed from the catalog. This
-    /// test leaves views, partitions and aliases to the SQL engine, whereas they would mislead a search
-    /// of the query's text.
-    fn has_vacuous_audit(self, audits: &[Vec<String>]) -> bool {
-        if audits.is_empty() {
-            return false;
-        }
-        let mut catalog = self.catalog().clone();
-        catalog.tables.retain(|name, _| !self.history.has_had_rows(name));
-        let mut database = Cluster::unsharded(&catalog);
-        database.set_budget(self.budget);
-        database.set_wall_clock(self.now);
-        audits.iter().any(|queries| queries.iter().all(|sql| database.run(sql).is_ok()))
     }
 }

@@ -1,7 +1,7 @@
 //! Measures and checks parts from outside, using only the trace and the committed rows.
 
 use super::egress::Charge;
-use super::{Deployment, PartId, Payload};
+use super::{Deployment, PartId, Payload, Redirected};
 use crate::clients::ClientId;
 use crate::geography::Geography;
 use crate::invariants::Tables;
@@ -119,6 +119,8 @@ pub struct Observers {
     /// A part was deployed or the schema changed since the last `reload_rows`.
     needs_rows: bool,
     errors: Vec<Rc<str>>,
+    /// The promotions of standbys so far, which also redirect the parts that are deployed later.
+    redirections: Vec<SqlEvent>,
 }
 
 impl Observers {
@@ -139,9 +141,15 @@ impl Observers {
         {
             self.errors.push(Rc::clone(error));
         }
+        if matches!(event, SqlEvent::Part(_, payload) if payload.get::<Redirected>().is_some()) {
+            self.redirections.push(event.clone());
+        }
         if let SqlEvent::Deployed(deployment) = event {
             let mut observer = Rc::clone(&deployment.spec).observer();
             observer.observe(meta, Observation::Catalog(&self.catalog));
+            for redirection in &self.redirections {
+                observer.observe(meta, Observation::Other(redirection));
+            }
             self.parts.push((Rc::clone(deployment), observer));
             self.needs_rows = true;
         }

@@ -78,11 +78,12 @@ const PARTS: &[&str] = &[
     "salt posts, key 1, counter likes, ways 3",
     "buffer posts",
     "copy posts, key 1",
-    r#"backup acct, including "entry", stagger 50ms"#,
+    BACKUP,
     "retry driver",
     "pool backend, size 3",
     COLUMN_MIGRATION,
 ];
+const BACKUP: &str = r#"backup acct, including "entry", stagger 50ms"#;
 const COLUMN_MIGRATION: &str = r#"migrate-column posts, old likes, new "lc bigint", wave 2"#;
 
 const THREE_MACHINES: &str = "3 shards, 3 machines, 3 replicas";
@@ -146,6 +147,10 @@ impl Generator {
     /// The set-up takes longer across regions.
     fn start_ms(&self) -> u64 {
         if self.has_regions { 4_000 } else { 1_500 }
+    }
+
+    fn has_local_timestamps(&self) -> bool {
+        self.text.contains("timestamps local")
     }
 
     fn time_during_faults(&mut self) -> u64 {
@@ -218,6 +223,11 @@ impl Generator {
         let mut parts: Vec<&str> =
             (0..self.rng.below(3)).map(|_| *pick(&mut self.rng, PARTS)).collect();
         parts.dedup();
+        // With local timestamps, a snapshot can have a later commit without an earlier one (a causal
+        // reverse), so that design does not promise `consistent-backups`.
+        if self.has_local_timestamps() {
+            parts.retain(|part| *part != BACKUP);
+        }
         // The other parts would keep using the old column.
         if parts.contains(&COLUMN_MIGRATION) {
             parts = vec![COLUMN_MIGRATION];

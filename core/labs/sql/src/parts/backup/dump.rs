@@ -2,6 +2,7 @@
 
 use super::{Backup, Dump, Event, select_all};
 use crate::bugs::Bug;
+use crate::parts::padding::stored_rows;
 use crate::parts::{Part, PartContext, PartResult, is_transient};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -95,7 +96,7 @@ impl Part for Dumper {
             (_, Err(error)) => self.on_error(&error, cx),
             (Phase::Begin, Ok(_)) => self.enter(Phase::Read(0), cx),
             (Phase::Read(table), Ok(reply)) => {
-                self.dump[table].extend(reply.rows);
+                self.dump[table].extend(stored_rows(&reply));
                 self.finish_table(table, cx);
             }
         }

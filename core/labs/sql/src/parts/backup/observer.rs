@@ -11,9 +11,13 @@
 //! Both yield states of the tables, with one exception. A *local* transaction skips the oracle, and can
 //! get a lower timestamp than a commit that preceded it. A snapshot between these two timestamps has the
 //! second commit without the first (*causal reverse*), which the tables had at no moment.
+//!
+//! The run may end before every shard has applied a commit. The part that is known would pass for the
+//! whole, so a backup that matches only a state with such a commit is untested.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
 use crate::invariants::Tables;
+use crate::parts::padding::stored_rows;
 use crate::parts::{Observation, Observer, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -48,6 +52,15 @@ struct ChecksumChange {
     txn: TxnId,
     /// The trace event at which a shard applied the change.
     seq: u32,
+}
+
+/// How the search treats a commit that some shard has yet to apply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum UnappliedShares {
+    /// The missing shares do not concern the backup's tables.
+    AreIrrelevant,
+    /// The missing shares change these tables in an unknown way, so no state with the commit matches.
+    AreUnknown,
 }
 
 /// Whether a snapshot includes a local transaction that followed one which it excludes.
@@ -186,7 +199,8 @@ impl BackupObserver {
                 _ => Err(SqlError::new(SqlState::BadCopyFileFormat, "the columns have changed")),
             });
             database.overwrite_rows(table, &writes.collect::<SqlResult<Vec<_>>>()?)?;
-            let restored = database.run(&select_all(table))?.pop().unwrap_or_default().rows;
+            let restored =
+                stored_rows(&database.run(&select_all(table))?.pop().unwrap_or_default());
             self.restored_rows += restored.len() as u64;
             sum += checksum(table, &restored);
         }
@@ -205,9 +219,15 @@ impl BackupObserver {
     }
 
     /// Whether the tables had the checksum `restored` at some time during the backup.
-    fn existed(&self, restored: Checksum, restore: &Restore, tables: Tables<'_>) -> bool {
+    fn existed(
+        &self,
+        restored: Checksum,
+        restore: &Restore,
+        shares: UnappliedShares,
+        tables: Tables<'_>,
+    ) -> bool {
         let mut versions = restore.catalog_versions.iter();
-        versions.any(|version| self.existed_under(*version, restored, restore, tables))
+        versions.any(|version| self.existed_under(*version, restored, restore, shares, tables))
     }
 
     /// Searches the states that the tables had during the backup, under the catalog `version`.
@@ -216,11 +236,20 @@ impl BackupObserver {
         version: Timestamp,
         restored: Checksum,
         restore: &Restore,
+        shares: UnappliedShares,
         tables: Tables<'_>,
     ) -> bool {
         let last_rows = |table: &String| checksum(table, tables.rows_under(table, version));
-        let last_state: Checksum = self.spec.tables.iter().map(last_rows).sum();
+        let mut last_state: Checksum = self.spec.tables.iter().map(last_rows).sum();
         let mut commits = self.commits_under(version);
+        for commit in &mut commits {
+            if shares == UnappliedShares::AreUnknown && tables.is_in_flight(commit.txn) {
+                // No rows have this hash, so it spoils exactly the states that include the commit.
+                let missing_share = Wrapping(StableHasher::of(&commit.txn));
+                commit.difference += missing_share;
+                last_state += missing_share;
+            }
+        }
         let undo_all = |commits: &[ChecksumChange]| {
             last_state - commits.iter().map(|commit| commit.difference).sum::<Checksum>()
         };
@@ -236,7 +265,7 @@ impl BackupObserver {
         let snapshots = undo_in_order(undo_all(&commits[end..]), &commits[start..end]);
         for (cut, snapshot) in (start..=end).rev().zip(snapshots) {
             // Looking for a causal reverse takes a pass over the commits, so only a match is examined.
-            if snapshot == restored && !has_causal_reverse(&commits[start..cut], &commits[cut..]) {
+            if snapshot == restored && !has_causal_reverse(&commits[..cut], &commits[cut..]) {
                 return true;
             }
         }
@@ -263,8 +292,12 @@ impl BackupObserver {
                 Verdict::Untested("the restore test exceeded its execution budget")
             }
             Err(error) => violated(format!("the restore test failed: {}", error.message)),
-            Ok(sum) if !self.existed(*sum, restore, tables) => {
-                violated("the restored rows match no snapshot".into())
+            Ok(sum) if !self.existed(*sum, restore, UnappliedShares::AreUnknown, tables) => {
+                if self.existed(*sum, restore, UnappliedShares::AreIrrelevant, tables) {
+                    Verdict::Untested("the backup includes a commit that a shard has yet to apply")
+                } else {
+                    violated("the restored rows match no snapshot".into())
+                }
             }
             Ok(_) if restore.rows == 0 => Verdict::Untested("the backup was empty"),
             Ok(_) => {

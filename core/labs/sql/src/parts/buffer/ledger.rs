@@ -68,6 +68,13 @@ impl Ledger {
         Some(self.in_flight.remove(index))
     }
 
+    /// Takes back a change that `batch` explains from another flush in flight. Two flushes with
+    /// different keys can add the same sum to the same row, so `credit` may have chosen the wrong one.
+    pub(super) fn reclaim(&mut self, batch: &Batch) -> Option<RowChange> {
+        let mut credited = self.in_flight.iter_mut().map(|(_, change)| change);
+        credited.find_map(|change| change.take_if(|change| batch.explains(change)))
+    }
+
     pub(super) fn abandon_flushes(&mut self) {
         self.in_doubt.extend(self.in_flight.drain(..).filter(|it| it.1.is_none()).map(|it| it.0));
     }

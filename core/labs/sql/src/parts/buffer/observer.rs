@@ -152,13 +152,8 @@ impl BufferObserver {
     ) -> Result<(), &'static str> {
         use FlushOutcome::{Committed, NoSuchRow, Rejected, Retryable, Unknown};
         let (batch, change) = self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
-        let is_applied = change.is_some();
         self.last_flush_ended_at = meta.at;
         self.possible_commits -= usize::from(!matches!(outcome, Committed | Unknown));
-        if let Some(change) = change.filter(|_| !matches!(outcome, Committed | Unknown)) {
-            // This flush had no effect, so the change came from an earlier one with the same sum.
-            self.ledger.credit(change);
-        }
         if matches!(outcome, Committed | NoSuchRow) {
             self.record_success(&batch, meta.at);
         }
@@ -167,11 +162,19 @@ impl BufferObserver {
         }
         self.has_rejected_flush |= outcome == Rejected && !self.acks_after_flush;
         match outcome {
-            Committed if !is_applied => self.ledger.unapplied.push((batch, meta.seq)),
-            Unknown if !is_applied => self.ledger.in_doubt.push(batch),
+            Committed if change.is_none() => {
+                if self.ledger.reclaim(&batch).is_none() {
+                    self.ledger.unapplied.push((batch, meta.seq));
+                }
+            }
+            Unknown => self.ledger.in_doubt.push(batch),
             Retryable => self.enqueue(batch),
             Rejected => self.dropped.push(batch),
-            Committed | Unknown | NoSuchRow => {}
+            Committed | NoSuchRow => {}
+        }
+        if let Some(change) = change.filter(|_| outcome != Committed) {
+            // The change may have come from another flush with the same sum.
+            self.ledger.credit(change);
         }
         Ok(())
     }

@@ -4,18 +4,18 @@
 //! moves, the sum must have grown by the source's changes over that span, and at the end it must equal
 //! the source as of the cursor (see `progress`). A repeated batch counts twice, and so breaks the sum.
 
-use super::FeedEvent;
 use super::delta::{Checksum, Column, Delta, column_list, values_clause};
 use super::pipeline::{Pipeline, Sink};
 use super::progress::Progress;
 use super::subscription::{self, Subscription};
-use crate::Spec;
+use super::{FeedEvent, Redirected};
 use crate::bugs::Bug;
 use crate::command::parse_command;
 use crate::invariants::Tables;
 use crate::parts::{
     Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Verdict,
 };
+use crate::{Spec, SqlEvent};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -167,6 +167,7 @@ impl PartSpec for Consumer {
             commits: CowLog::default(),
             is_source_rewritten: false,
             earlier_violation: None,
+            reads_standby: false,
         })
     }
 }
@@ -198,6 +199,8 @@ struct ConsumerObserver {
     is_source_rewritten: bool,
     /// The violation that was evident when a schema change rewrote the source.
     earlier_violation: Option<Verdict>,
+    /// A standby replaced the source before the backfill, so the consumer may have read either table.
+    reads_standby: bool,
 }
 
 impl ConsumerObserver {
@@ -271,6 +274,13 @@ impl Observer for ConsumerObserver {
                     self.check_moves(move_count, meta.seq);
                 }
             }
+            Observation::Other(SqlEvent::Part(_, event)) => {
+                if let Some(event) = event.get::<Redirected>()
+                    && *event.from == *self.progress.source
+                {
+                    self.reads_standby |= !self.progress.cursor.is_backfilled();
+                }
+            }
             _ => {}
         }
     }
@@ -302,6 +312,9 @@ impl Observer for ConsumerObserver {
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         if keyword != INVARIANT || self.spec.at_least_once {
             return None;
+        }
+        if self.reads_standby {
+            return Some(Verdict::Untested("a standby replaced the source before the first batch"));
         }
         let Subscription { name, source, .. } = &self.spec.subscription;
         let rows = pluralize(self.delivered.rows, "row");

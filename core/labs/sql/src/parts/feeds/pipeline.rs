@@ -6,6 +6,7 @@ use super::cursor::{Cursor, CursorTable};
 use super::delta::{Checksum, Column, Delta, FetchedChange, image};
 use super::subscription::Subscription;
 use super::{FeedEvent, invalid, is_transient};
+use crate::parts::padding::stored_rows;
 use crate::parts::shape::identifier;
 use crate::parts::{Part, PartContext, PartResult};
 use alloc::collections::VecDeque;
@@ -161,7 +162,8 @@ impl Pipeline {
             }
             Step::Scan => {
                 let timestamp = self.target;
-                let inserts = rows.map(|row| FetchedChange {
+                let scanned = stored_rows(reply);
+                let inserts = scanned.iter().map(|row| FetchedChange {
                     timestamp,
                     before: None,
                     after: Some(image(row)),

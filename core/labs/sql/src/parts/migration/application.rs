@@ -1,7 +1,7 @@
 //! Runs the workload's statements under the current release. A transaction keeps its release.
 
 use super::rewrite::{UnsupportedInsert, rewrite};
-use super::{Event, Migration, Release};
+use super::{Event, Migration, Release, Released};
 use crate::clients::ClientId;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
@@ -82,7 +82,7 @@ impl Part for Application {
         let Some(&release) = message.get::<Release>() else { return };
         if release > self.release {
             self.release = release;
-            cx.trace(Event::Released(release));
+            cx.trace(Released { spec: Rc::clone(&self.spec), release });
         }
         if !self.runs_before(release, cx.now()) {
             cx.send(from, release);

@@ -20,6 +20,7 @@ use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::{find_identifier, parse as parse_sql};
+use shardlab_workload::Diversion;
 
 pub(super) const KIND: PartKind = PartKind {
     command: (
@@ -280,11 +281,39 @@ impl Payload for Release {
     }
 }
 
+/// The trace event with which the clients begin to run a release.
+#[derive(Debug)]
+pub(crate) struct Released {
+    spec: Rc<Migration>,
+    release: Release,
+}
+
+impl Released {
+    /// The old column, once the workload no longer writes it.
+    pub(super) fn diversion(&self) -> Option<Diversion> {
+        (self.release == Release::StopOld).then(|| Diversion {
+            table: self.spec.table.clone(),
+            column: Some(self.spec.old.clone()),
+            side_table: None,
+            reason: "the audit reads a column that a migration has replaced",
+        })
+    }
+}
+
+impl Payload for Released {
+    fn kind(&self) -> &'static str {
+        "migration"
+    }
+
+    fn describe(&self) -> String {
+        format!("now {}", self.release.behavior())
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Started(Step),
     Resumed(Step, u64),
-    Released(Release),
     Backfilled { shard: u64, rows: u64 },
     Retried,
     MissingColumn,
@@ -306,7 +335,6 @@ impl Payload for Event {
             Self::Started(Step::Done) => "completes the migration".into(),
             Self::Started(step) => format!("begins the {} step", step.name()),
             Self::Resumed(step, shard) => format!("resumes the {} step at s{shard}", step.name()),
-            Self::Released(release) => format!("now {}", release.behavior()),
             Self::Backfilled { shard, rows } => {
                 format!("backfills {} on s{shard}", shardlab_base::number::pluralize(rows, "row"))
             }

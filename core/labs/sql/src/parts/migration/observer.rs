@@ -8,7 +8,7 @@
 //! A shard that assigns its own timestamps can commit a later write below such a snapshot. The observer
 //! then keeps the row that this write replaced, and compares that instead.
 
-use super::{Event, INVARIANT, Migration, Release, Step};
+use super::{Event, INVARIANT, Migration, Release, Released, Step};
 use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::shape::literal;
@@ -70,16 +70,17 @@ impl MigrationObserver {
                 self.started_at.get_or_insert(meta.at);
                 self.finished_at = self.finished_at.or((step == Step::Done).then_some(meta.at));
             }
-            Event::Released(release) => {
-                self.release = release;
-                if release >= Release::ReadNew {
-                    let (snapshot, overwritten) = (self.last_commit, BTreeMap::new());
-                    self.switches.push(Switch { snapshot, seq: meta.seq, overwritten });
-                }
-            }
             Event::Backfilled { rows, .. } => self.backfilled_rows += rows,
             Event::Retried => self.retries += 1,
             Event::MissingColumn => self.missing_column_errors += 1,
+        }
+    }
+
+    fn on_released(&mut self, seq: u32, release: Release) {
+        self.release = release;
+        if release >= Release::ReadNew {
+            let (snapshot, overwritten) = (self.last_commit, BTreeMap::new());
+            self.switches.push(Switch { snapshot, seq, overwritten });
         }
     }
 
@@ -154,6 +155,8 @@ impl Observer for MigrationObserver {
             Observation::Own(payload) => {
                 if let Some(event) = payload.get::<Event>() {
                     self.on_event(meta, *event);
+                } else if let Some(released) = payload.get::<Released>() {
+                    self.on_released(meta.seq, released.release);
                 }
             }
             Observation::Committed { changes, .. } => {

@@ -77,7 +77,7 @@ impl Execution {
             return Err(format!("the table has no column `{missing}`"));
         }
         let progress = Progress::from_values(&row["step"], &row["state"])
-            .filter(|it| spec.next(*it).is_some());
+            .filter(|found| *found == Progress::CANCELLED_EARLY || spec.next(*found).is_some());
         let progress = progress.ok_or("a row has an invalid step; declare `step int default 0`")?;
         row.retain(|name, _| name == "id" || Some(name) == spec.shard_key.as_ref());
         Ok(Self {
@@ -97,6 +97,10 @@ impl Execution {
 
     /// Starts the next step or compensation, after its delay.
     pub(super) fn schedule(&mut self, cx: &mut PartContext<'_, '_>) {
+        if self.progress == Progress::CANCELLED_EARLY {
+            self.target = Progress::undoing(0);
+            return self.begin(cx);
+        }
         let Some((step, target)) = self.spec.next(self.progress) else {
             self.phase = Phase::Ended;
             return;

@@ -105,6 +105,9 @@ struct Progress {
 }
 
 impl Progress {
+    /// A saga that was cancelled before its first step, and so has nothing to undo.
+    const CANCELLED_EARLY: Self = Self { step: 0, state: State::Undoing };
+
     fn from_values(step: &Value, state: &Value) -> Option<Self> {
         let (Value::Integer(step), Value::Text(name)) = (step, state) else { return None };
         let states = [State::Running, State::Undoing, State::Done, State::Undone];

@@ -295,6 +295,7 @@ impl Observer for SagaObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
             Observation::Catalog(catalog) => {
+                self.last_commit = self.last_commit.max(catalog.version);
                 self.table = catalog.table(&self.spec.table);
                 self.columns = self.table.as_deref().and_then(ProgressColumns::of);
             }

@@ -2,6 +2,7 @@
 
 use super::SagaSpec;
 use super::execution::Execution;
+use crate::parts::padding::stored_rows;
 use crate::parts::shape::identifier;
 use crate::parts::{Part, PartContext, PartResult};
 use alloc::collections::BTreeMap;
@@ -26,7 +27,7 @@ impl Worker {
 
     /// The rows may be outdated. Their executions then fail to claim a step, and end.
     fn admit(&mut self, reply: &Reply, cx: &mut PartContext<'_, '_>) {
-        for row in &reply.rows {
+        for row in &stored_rows(reply) {
             let mut sessions = 0..self.spec.concurrency;
             let Some(session) = sessions.find(|it| !self.executions.contains_key(&u64::from(*it)))
             else {
