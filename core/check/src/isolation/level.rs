@@ -15,6 +15,7 @@
 //! - `dirty-update`: a write built on an aborted write.
 //! - `future-read`: a transaction read a value that it wrote only later.
 //! - `internal`: a read contradicts its own transaction's earlier reads or writes.
+//! - `missed-own-write`: the case of `internal` in which the read lacks an earlier write.
 //! - `predicate-read-miss`: a predicate read omitted a row that matches in every version.
 
 use alloc::string::String;
@@ -46,7 +47,7 @@ const DEFINITIONS: [LevelDefinition; 16] = [
     ),
     define(
         "read-committed",
-        &["G1a", "G1b", "G1c", "unwritten-read", "dirty-update", "future-read"],
+        &["G1a", "G1b", "G1c", "unwritten-read", "dirty-update", "future-read", "missed-own-write"],
         &["read-uncommitted"],
     ),
     define("read-atomic", &["internal"], &["read-committed"]),

@@ -162,14 +162,22 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let mut report =
         IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
     let mut unordered = inferred.unordered;
-    // Appends that nobody read fit into any serial order. Snapshot isolation tolerates some cycles,
-    // however, and every order of the appends may turn one of those into a forbidden cycle.
-    if !report.anomalies.is_empty() && report.allows("snapshot-isolation") {
+    // Appends that nobody read fit into any serial order. The levels from monotonic view up
+    // tolerate some cycles, however, and every order of the appends may turn one of those into a
+    // forbidden cycle.
+    if !report.anomalies.is_empty() && report.allows("monotonic-view") {
         unordered.extend(inferred.unordered_lists);
     }
     if !unordered.is_empty() && !hit_work_limit {
         blind_writes::BlindWrites { history, graph: &inferred.graph, registers: &unordered }
             .decide(&mut report);
+    }
+    // A read that was left out of the graph might have revealed a dirty write.
+    if inferred.has_unplaced_dirty_read
+        && report.allows("read-uncommitted")
+        && !report.undecided.contains(&"read-uncommitted")
+    {
+        report.undecided.push("read-uncommitted");
     }
     // Atomic visibility forbids fractured reads, which see only part of a transaction. They are
     // among the G-single cycles, but the search does not tell them from the others.

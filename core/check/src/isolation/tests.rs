@@ -86,6 +86,23 @@ fn write_skew_with_unread_appends_to_one_list_violates_snapshot_isolation() {
 }
 
 #[test]
+fn a_long_fork_between_appenders_of_one_list_violates_consistent_view() {
+    let lines = ["- ok a1:1 a3:1", "- ok a2:1 a3:2", "- ok r1:[1] r2:[]", "- ok r2:[1] r1:[]"];
+    assert_eq!(check_history(&lines, LISTS).verdict("consistent-view"), Some(false));
+}
+
+#[test]
+fn a_rolled_back_append_does_not_violate_read_uncommitted() {
+    for (first, verdict) in
+        [("- fail a1:1", None), ("- info a1:1", None), ("- ok a1:1", Some(false))]
+    {
+        let report = check_history(&[first, "- ok r1:[1]", "- ok a1:2", "- ok r1:[2]"], LISTS);
+        assert_eq!(report.verdict("read-uncommitted"), verdict, "{first}");
+        assert_eq!(report.verdict("read-committed"), Some(false), "{first}");
+    }
+}
+
+#[test]
 fn detects_each_anomaly_and_violated_level() {
     for (lines, is_list_append, anomaly, weakest) in [
         (
@@ -104,12 +121,14 @@ fn detects_each_anomaly_and_violated_level() {
             "consistent-view",
         ),
         (&["- ok r1:[] a2:1", "- ok r2:[] a1:1"], LISTS, "G2-item", "repeatable-read"),
-        (&["- ok a1:2", "- ok a1:1 r1:[2]"], LISTS, "internal", "read-atomic"),
+        (&["- ok a1:2", "- ok a1:1 r1:[2]"], LISTS, "missed-own-write", "read-committed"),
+        (&["- ok a1:1", "- ok r1:[] r1:[1]"], LISTS, "internal", "read-atomic"),
         (&["- ok r1:[1] a1:1"], LISTS, "future-read", "read-committed"),
         (&["- ok r1:1 w1:1"], REGISTERS, "future-read", "read-committed"),
         (&["- fail a1:1", "- ok a1:2", "- ok r1:[1,2]"], LISTS, "dirty-update", "read-committed"),
         (&["- ok r1:2 w1:1", "- ok r1:1 w1:2"], REGISTERS, "cyclic-versions", "read-uncommitted"),
-        (&["- ok w1:1 r1:2", "- ok w1:2"], REGISTERS, "internal", "read-atomic"),
+        (&["- ok w1:1 r1:2", "- ok w1:2"], REGISTERS, "missed-own-write", "read-committed"),
+        (&["- ok w1:1", "- ok r1:null r1:1"], REGISTERS, "internal", "read-atomic"),
         (&["- ok r1:null w2:1", "- ok r2:null w1:1"], REGISTERS, "G2-item", "repeatable-read"),
         (&["- ok w1:1 w2:1", "- ok r2:null r1:1"], REGISTERS, "G-single-item", "consistent-view"),
         (&["- ok w1:1 w2:1", "- ok r1:1 r2:null"], REGISTERS, "G-monotonic", "monotonic-view"),

@@ -26,6 +26,8 @@ pub(super) struct InferredDependencies {
     pub(super) unordered: Vec<Register>,
     /// The lists with several unobserved appenders, whose order no read reveals.
     pub(super) unordered_lists: Vec<Register>,
+    /// Whether a list read has no place in the version order, because an append was rolled back.
+    pub(super) has_unplaced_dirty_read: bool,
 }
 
 /// A transaction, with evidence of the last list element it wrote or read.
@@ -55,6 +57,7 @@ struct Analyzer<'h> {
     committed: Vec<bool>,
     graph: DependencyGraph,
     anomalies: Vec<Anomaly>,
+    has_unplaced_dirty_read: bool,
 }
 
 pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
@@ -94,6 +97,7 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
             .collect(),
         graph: DependencyGraph::new(count as u32),
         anomalies: Vec::new(),
+        has_unplaced_dirty_read: false,
     };
     analyzer.infer_commits();
     analyzer.check_transactions();
@@ -110,6 +114,7 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
         committed_count,
         unordered,
         unordered_lists,
+        has_unplaced_dirty_read: analyzer.has_unplaced_dirty_read,
     }
 }
 
@@ -200,6 +205,7 @@ impl<'h> Analyzer<'h> {
                             };
                             if !consistent {
                                 self.report_internal_inconsistency(txn_index, *key);
+                                self.check_own_appends(txn_index, index, values);
                             }
                         }
                         expected_by_key.insert(*key, (true, values.clone()));
@@ -211,6 +217,9 @@ impl<'h> Analyzer<'h> {
                             .is_some_and(|(_, expected)| expected.last() != Some(value))
                         {
                             self.report_internal_inconsistency(txn_index, *key);
+                            if self.earlier_own_writes(txn_index, index).next().is_some() {
+                                self.report_missed_own_write(txn_index, *key);
+                            }
                         }
                         expected_by_key.insert(*key, (true, Vec::from([*value])));
                         if *value != ABSENT {
@@ -285,6 +294,39 @@ impl<'h> Analyzer<'h> {
         self.report_once("internal", |this| {
             format!(
                 "{}'s read of {} contradicts its own earlier reads or writes",
+                this.txn_name(txn_index),
+                this.symbol(key)
+            )
+        });
+    }
+
+    /// The values that a transaction wrote to the key of its access `index` before that access.
+    fn earlier_own_writes(
+        &self,
+        txn_index: u32,
+        index: usize,
+    ) -> impl Iterator<Item = Symbol> + use<'h> {
+        let history: &'h TxnHistory = self.history;
+        let accesses = &history.transactions[txn_index as usize].accesses;
+        let key = accesses[index].key();
+        let on_key = accesses[..index].iter().filter(move |access| access.key() == key);
+        on_key.filter_map(MicroOp::written_value)
+    }
+
+    /// Reports a list, read by the transaction's access `index`, that lacks one of its own appends.
+    fn check_own_appends(&mut self, txn_index: u32, index: usize, values: &[Symbol]) {
+        if self.earlier_own_writes(txn_index, index).any(|value| !values.contains(&value)) {
+            let key = self.history.transactions[txn_index as usize].accesses[index].key();
+            self.report_missed_own_write(txn_index, key);
+        }
+    }
+
+    /// `internal` also covers non-repeatable reads, which read committed permits. Missing one's own
+    /// write is worse, so it has a name of its own.
+    fn report_missed_own_write(&mut self, txn_index: u32, key: Symbol) {
+        self.report_once("missed-own-write", |this| {
+            format!(
+                "{} did not see its own write of {}",
                 this.txn_name(txn_index),
                 this.symbol(key)
             )
@@ -386,6 +428,42 @@ impl<'h> Analyzer<'h> {
         }
     }
 
+    /// Reports a read that is no prefix of `order`, the longest read of its list.
+    ///
+    /// Lists only grow, unless an append is rolled back. If the reads first differ at an append that
+    /// was never acknowledged, one of them may thus be a dirty read, which read uncommitted permits.
+    fn report_diverging_read(
+        &mut self,
+        txn_index: u32,
+        key: Symbol,
+        values: &[Symbol],
+        order: &[Symbol],
+    ) {
+        let may_be_rolled_back = |value: Symbol| {
+            self.writer(key, value).is_some_and(|write| {
+                self.history.transactions[write.txn as usize].outcome != TxnOutcome::Committed
+            })
+        };
+        let first_difference = values.iter().zip(order).find(|(own, other)| own != other);
+        let is_dirty_read = first_difference.is_some_and(|(own, other)| {
+            may_be_rolled_back(*own) && !order.contains(own)
+                || may_be_rolled_back(*other) && !values.contains(other)
+        });
+        let (reader, list) = (self.txn_name(txn_index), String::from(self.symbol(key)));
+        if is_dirty_read {
+            self.has_unplaced_dirty_read = true;
+            self.report_once("G1a", |_| {
+                format!(
+                    "{reader} and another reader of {list} disagree on an unacknowledged append"
+                )
+            });
+        } else {
+            self.report_once("incompatible-order", |_| {
+                format!("{reader} read list {list} in an order incompatible with other reads")
+            });
+        }
+    }
+
     /// Returns the lists that end in appends of an unknown order.
     fn infer_list_edges(&mut self) -> Vec<Register> {
         let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
@@ -454,13 +532,7 @@ impl<'h> Analyzer<'h> {
             let mut longest_list_readers = Vec::new();
             for (txn_index, statement_index, values) in reads {
                 if !order.starts_with(values) {
-                    self.report_once("incompatible-order", |this| {
-                        format!(
-                            "{} read list {} in an order incompatible with other reads",
-                            this.txn_name(txn_index),
-                            this.symbol(key)
-                        )
-                    });
+                    self.report_diverging_read(txn_index, key, values, order);
                     continue;
                 }
                 // Ignore the reader's own trailing appends.

@@ -1,6 +1,7 @@
 //! Reads the events of a history file, whichever of the three syntaxes it has.
 
 use super::form::Form;
+use super::operations::Function;
 use super::parser::{FormParser, Notation};
 use super::{HistoryParseError, log};
 use alloc::format;
@@ -91,11 +92,20 @@ fn event_from_map<'f>(line: u32, map: &'f Form<'f>) -> Result<Option<Event<'f>>,
         return Ok(None);
     }
     let is_set = |field: &str| map.field(field).is_some_and(|value| *value != Form::Nil);
+    let kind = EventType::parse(required("type")?)?;
+    let function = map.field("f").and_then(Form::name);
+    // If the file calls the field something else, every operation would write and read nil, and any
+    // history would be linearizable.
+    let is_write =
+        matches!(function.map(Function::parse), Some(Ok(Function::Put | Function::Append)));
+    if is_write && kind == EventType::Invoke && map.field("value").is_none() {
+        return Err("missing event field `value`".into());
+    }
     Ok(Some(Event {
         line,
         process,
-        kind: EventType::parse(required("type")?)?,
-        function: map.field("f").and_then(Form::name),
+        kind,
+        function,
         key: map.field("key"),
         value: map.field("value").unwrap_or(&Form::Nil),
         has_error: is_set("error") || is_set("exception"),

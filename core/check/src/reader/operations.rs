@@ -117,6 +117,11 @@ impl OperationReader {
                 "expected `[key value]`, because the reads of this history name keys".into()
             );
         }
+        // A lone argument of a read or delete is then probably a key, which would be ignored.
+        let writes_only_pairs = self.survey.has_keyed_writes && !self.survey.has_bare_writes;
+        if lacks_key && writes_only_pairs && *event.value != Form::Nil {
+            return Err("expected `[key nil]`, because the writes of this history name keys".into());
+        }
         let access = self.access_of(event, function);
         let key = self.key_of(&access);
         let input = self.input(key, &access)?;
@@ -145,7 +150,11 @@ impl OperationReader {
 
     fn call_batch(&mut self, event: &Event<'_>) -> Result<(), String> {
         let mut inputs = Vec::new();
-        for access in batch_accesses(event.value)? {
+        for (access, form) in batch_accesses(event.value)?.into_iter().zip(event.value.elements()) {
+            let is_write = matches!(access.function, Function::Put | Function::Append);
+            if is_write && form.elements().len() != 3 {
+                return Err("expected a write with a key and a value, such as `[put x 1]`".into());
+            }
             let key = self.key_of(&access);
             inputs.push((key, self.input(key, &access)?));
         }
@@ -236,9 +245,8 @@ impl OperationReader {
             Function::Get => Input::Get,
             Function::Put => Input::Put(self.value(key, access.value)?),
             Function::Append => Input::Append(self.value(key, access.value)?),
-            // Porcupine's model does not tell an absent key from an empty one.
             Function::Delete if self.format == Format::PorcupineKv => {
-                Input::Put(self.recorder.intern(""))
+                Input::Put(self.value(key, &Form::Nil)?)
             }
             Function::Delete => Input::Delete,
             Function::Cas => {
@@ -293,6 +301,8 @@ impl OperationReader {
         let is_appended_to = self.survey.appended_keys.contains(key_text)
             || (is_single_register && self.survey.has_keyless_appends);
         match value {
+            // Porcupine's model does not tell an absent key from an empty one.
+            Form::Nil if self.format == Format::PorcupineKv => Ok(self.recorder.intern("")),
             Form::Nil => Ok(ABSENT),
             _ if !is_appended_to => Ok(value.symbol(|text| self.recorder.intern(text))),
             Form::Text(text) => Ok(self.recorder.intern(text)),

@@ -22,6 +22,10 @@ pub(super) struct Survey {
     /// Whether any read without a `key` field is invoked with `[key nil]`, which makes no sense for
     /// a single register.
     pub(super) has_keyed_reads: bool,
+    /// Whether any write is invoked with a key, or any batch is invoked.
+    pub(super) has_keyed_writes: bool,
+    /// Whether any put, append or compare-and-set is invoked without a key.
+    pub(super) has_bare_writes: bool,
     /// The canonical texts of the keys that are appended to, if keys are named by a field or pair.
     pub(super) appended_keys: BTreeSet<String>,
     /// Whether any operation appends without a `key` field and outside a batch.
@@ -67,6 +71,10 @@ impl Survey {
                     && pair.as_ref().is_some_and(|pair| *pair.value == Form::Nil);
                 let key = event.key.or(pair.map(|pair| pair.key));
                 self.has_bare_values |= key.is_none();
+                if matches!(function, Function::Put | Function::Append | Function::Cas) {
+                    self.has_keyed_writes |= key.is_some();
+                    self.has_bare_writes |= key.is_none();
+                }
                 if function == Function::Append {
                     self.has_keyless_appends |= event.key.is_none();
                     self.appended_keys.extend(key.map(|key| key.canonical_text().into_owned()));
@@ -78,6 +86,7 @@ impl Survey {
     /// Observes the `[function key value]` lists of a transaction or batch.
     fn observe_accesses(&mut self, outer: Function, accesses: &Form<'_>) {
         self.has_transactions |= outer == Function::Transaction;
+        self.has_keyed_writes |= outer == Function::Batch;
         for access in accesses.elements() {
             let [function, key, ..] = access.elements() else { continue };
             match (outer, Function::parse(function.name().unwrap_or_default())) {

@@ -81,6 +81,9 @@ fn porcupine_initial_value_is_the_empty_string() {
     let history = Format::PorcupineKv.read(text.as_bytes()).expect("EDN should parse");
     assert_eq!(history.operations[0].output, Output::Found(history.initial_value));
     assert_ne!(history.initial_value, ABSENT);
+    let reads_nil = text.replace(r#":value """#, ":value nil");
+    let history = Format::PorcupineKv.read(reads_nil.as_bytes()).expect("EDN should parse");
+    assert_eq!(history.operations[0].output, Output::Found(history.initial_value));
 }
 
 #[test]
@@ -214,6 +217,26 @@ fn an_operation_without_a_key_field_is_refused_among_keyed_ones() {
 {:process 1, :type :invoke, :f :get, :value nil}"#;
     let result = Format::Jepsen.read(text.as_bytes());
     assert_eq!(result.map(drop).map_err(|error| error.line), Err(2));
+}
+
+#[test]
+fn a_lone_key_is_refused_among_keyed_writes() {
+    for write in
+        [["write", "[1 7]", "ok", "[1 7]"], ["batch", "[[:put 1 7]]", "ok", "[[:put 1 7]]"]]
+    {
+        let text = sequential_edn(&[write, ["read", "1", "ok", "nil"]]);
+        assert_eq!(is_linearizable(&text).map_err(|error| error.line), Err(3), "{text}");
+    }
+}
+
+#[test]
+fn a_write_without_a_value_is_refused() {
+    for text in [
+        "{:process 0, :type :invoke, :f :write, :val 1}",
+        "{:process 0, :type :invoke, :f :batch, :value [[:put :x]]}",
+    ] {
+        assert_eq!(is_linearizable(text).map_err(|error| error.line), Err(1), "{text}");
+    }
 }
 
 #[test]
