@@ -180,7 +180,11 @@ impl Engine {
             true => self.visible_version(id, row),
             false => row.versions.last().copied(),
         });
-        let Some(newest) = effective_version else { return Ok(()) };
+        let Some(newest) = effective_version else {
+            // The row went away while the statement waited, so the statement has found it absent.
+            active_statement.record_read(row_id, /* version */ None);
+            return Ok(());
+        };
         let current = newest.value;
         // `None` only locks the row; `Some(None)` writes a tombstone.
         let (filter, write_value) = match active_statement.statement {
@@ -254,11 +258,10 @@ impl Engine {
         active_statement: &mut ActiveStatement,
     ) -> Result<(), TxnError> {
         let visible = self.rows.get(&row_id).and_then(|row| self.visible_version(id, row));
-        if let Some(visible) = visible.filter(|visible| visible.value.is_some()) {
-            active_statement.record_read(row_id, Some(visible.id));
-        }
         match (active_statement.statement, visible.and_then(|version| version.value)) {
             (Statement::Update(_, assignment), Some(value)) => {
+                // Only an update builds on the snapshot. Other statements have seen the deletion.
+                active_statement.record_read(row_id, visible.map(|version| version.id));
                 active_statement.affected_rows += 1;
                 self.write(id, row_id, (None, Some(assignment.apply(value))))
             }

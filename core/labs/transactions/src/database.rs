@@ -8,8 +8,8 @@
 use super::level::DatabaseProduct;
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
-    AccessLog, DatabaseEvent, NamedRow, SavepointRollback, StepError, StepOutcome, StepResult,
-    WrittenVersion,
+    AccessLog, DatabaseEvent, ExecutionTime, NamedRow, SavepointRollback, StepError, StepOutcome,
+    StepResult, WrittenVersion,
 };
 use super::serve::ClientConnection;
 use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
@@ -535,6 +535,7 @@ impl Database {
             examined: examined_versions,
             writes,
             conflict,
+            executed_at: ExecutionTime(ctx.now),
         };
         let event = DatabaseEvent::StepExecuted(Rc::new(outcome));
         if self.early_ack {

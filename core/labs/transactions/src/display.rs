@@ -158,7 +158,10 @@ pub fn describe_outcome(outcome: &StepOutcome) -> String {
             format!("reads {}", rows.collect::<Vec<_>>().join(", "))
         }
         StepResult::RowsAffected(0) => String::from("writes no rows"),
-        StepResult::RowsAffected(_) if outcome.writes.len() <= MAX_LISTED_WRITES => {
+        // `writes` lacks the rows that the statement wrote before it blocked.
+        StepResult::RowsAffected(count)
+            if (*count as usize..=MAX_LISTED_WRITES).contains(&outcome.writes.len()) =>
+        {
             format!("writes {}", format_versions(&outcome.writes))
         }
         StepResult::RowsAffected(count) => format!("writes {}", pluralize(*count, "row")),

@@ -36,6 +36,9 @@ pub struct TxnRecord {
     pub(super) epoch_and_id: (u32, u32),
     /// Index of the first step.
     pub start_step: u32,
+    /// The number of steps that had been answered when the transaction began. It is less than
+    /// `start_step` if earlier answers were still waiting for the disk or for replication.
+    pub(super) answered_at_start: u32,
     /// Index of the latest step when the transaction ended.
     pub end_step: Option<u32>,
     pub status: TransactionStatus,
@@ -193,15 +196,6 @@ impl History {
             step.completion_step = Some(current_step);
         }
         self.detect_lost_rows(rows);
-        // A lost row that did not come back at all no longer has a value or counts in the total.
-        for row in self.lost_rows.clone() {
-            let latest = self.latest_committed(&row);
-            let has_value = latest.is_some_and(|index| self.versions[index].value.is_some());
-            if has_value && rows.iter().all(|recovered| recovered.row != row) {
-                let tombstone = WrittenVersion { row, version: 0, value: None };
-                self.add_version(current_step, &tombstone, /* writer */ None);
-            }
-        }
         for row in rows {
             // A recovered row keeps its version.
             let last = self
@@ -230,8 +224,14 @@ impl History {
         true
     }
 
+    /// Records that no disk holds any row.
+    pub(super) fn lose_all_rows(&mut self) {
+        self.detect_lost_rows(&[]);
+        self.total = 0;
+    }
+
     /// Records each row whose latest committed value differs from the recovered `rows`.
-    pub(super) fn detect_lost_rows(&mut self, rows: &[WrittenVersion]) {
+    fn detect_lost_rows(&mut self, rows: &[WrittenVersion]) {
         for index in 0..self.versions.len() {
             let VersionRecord { row, value, .. } = &self.versions[index];
             let recovered_value = rows.iter().find(|it| it.row == *row).and_then(|it| it.value);
@@ -240,6 +240,15 @@ impl History {
                 && !self.lost_rows.contains(row)
             {
                 self.lost_rows.push(row.clone());
+            }
+        }
+        // A lost row that did not come back at all no longer has a value or counts in the total.
+        for row in self.lost_rows.clone() {
+            let latest = self.latest_committed(&row);
+            let has_value = latest.is_some_and(|index| self.versions[index].value.is_some());
+            if has_value && rows.iter().all(|recovered| recovered.row != row) {
+                let tombstone = WrittenVersion { row, version: 0, value: None };
+                self.add_version(self.last_step(), &tombstone, /* writer */ None);
             }
         }
     }
@@ -342,6 +351,7 @@ impl History {
             ordinal: earlier_count as u32 + 1,
             epoch_and_id: (self.epoch, id),
             start_step,
+            answered_at_start: start_step,
             end_step: None,
             status: TransactionStatus::Open,
         });
@@ -363,7 +373,13 @@ impl History {
             if blocked_index.is_some() { self.last_step() } else { self.steps.len() as u32 };
         // `begin_level` is set only on the step that begins a transaction.
         if let (Some(id), Some(_)) = (outcome.transaction, outcome.begin_level) {
-            self.begin_transaction(&outcome.session, id, current_step);
+            let position = self.begin_transaction(&outcome.session, id, current_step);
+            // A session's own earlier steps precede the transaction even if they are unanswered.
+            let last_answered = self.steps.iter().rposition(|step| {
+                step.at <= outcome.executed_at.0 || step.outcome.session == outcome.session
+            });
+            self.transactions[position].answered_at_start =
+                last_answered.map_or(0, |index| index as u32 + 1);
         }
         let id = outcome.transaction.map(|id| (self.epoch, id));
         let txn_index = self.transactions.iter().rposition(|it| Some(it.epoch_and_id) == id);

@@ -65,7 +65,7 @@ fn isolation_untested_reason(
     let committed = transactions.filter(|txn| txn.status == TransactionStatus::Committed);
     let first_commit_step = committed.clone().filter_map(|txn| txn.end_step).min();
     let begins_after_commit =
-        |txn: &TxnRecord| first_commit_step.is_some_and(|step| txn.start_step > step);
+        |txn: &TxnRecord| first_commit_step.is_some_and(|step| txn.answered_at_start > step);
     if first_commit_step.is_none() && metrics.workload.committed == 0 {
         Some("no transaction was committed")
     } else if metrics.has_workload && level == STRICT_SERIALIZABLE {

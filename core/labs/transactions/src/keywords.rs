@@ -54,7 +54,10 @@ pub const METRICS: &[KeywordDoc] = &[
     shared_keywords::COMMITS,
     ("aborts", "aborted transactions, in total or for one session"),
     ("forced-aborts", "transactions aborted by the database, in total or for one session"),
-    ("lock-waits", "statements that blocked on another transaction, in total or for one session"),
+    (
+        "lock-waits",
+        "scripted statements that blocked on another transaction, in total or for one session",
+    ),
     ("anomalies", "distinct kinds of isolation anomaly in the history"),
     ("total", "the sum of all committed row values, which transfers should preserve"),
     (

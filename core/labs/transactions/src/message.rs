@@ -16,7 +16,7 @@ use core::hash::{Hash, Hasher};
 use serde::Serialize;
 use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_isolation::{Access, Assignment, IsolationLevel, TransactionId, VersionId};
 use shardlab_raft::{self as raft, Index};
 
@@ -270,6 +270,16 @@ pub struct StepOutcome {
     pub examined: Option<Vec<(Arc<str>, VersionId)>>,
     pub writes: Vec<WrittenVersion>,
     pub conflict: ConflictDetail,
+    pub executed_at: ExecutionTime,
+}
+
+/// When the database ran a step. The step's event may be later, since it waits for pending writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExecutionTime(pub Time);
+
+/// Adds nothing to the trace hash, because the time is determined by inputs that are hashed.
+impl Hash for ExecutionTime {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

@@ -8,16 +8,18 @@ use super::DatabaseEvent;
 use super::history::{History, TransactionStatus};
 use super::in_doubt::InDoubtCommits;
 use super::keywords::DURABILITY_INVARIANT;
-use super::message::{StepError, StepOutcome, StepResult, TxnAttemptOutcome};
+use super::message::{StepResult, TxnAttemptOutcome};
 use super::online_checker::OnlineChecker;
+use super::step::{RowPredicate, SessionStep};
 use super::verdict::{IsolationVerdict, check_history, depends_on_open_transaction};
 use super::workload_metrics::{self, WorkloadMetrics};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
 use shardlab_check::isolation::LEVELS;
+use shardlab_isolation::WaitPolicy;
 use shardlab_raft::{self as raft, Index, Term};
 use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics};
@@ -62,8 +64,7 @@ impl DatabaseMetrics {
     /// Records total data loss. Loss is normally detected when the database reopens, but wiped
     /// replicas elect no leader, so it never does.
     pub(super) fn on_all_disks_wiped(&mut self) {
-        let surviving_rows = [];
-        self.history.detect_lost_rows(&surviving_rows);
+        self.history.lose_all_rows();
         self.record_data_loss(self.last_seq.unwrap_or(0));
     }
 
@@ -126,28 +127,39 @@ impl DatabaseMetrics {
             }
             // Aborts that the database imposed, as opposed to requested rollbacks and timeouts.
             "forced-aborts" => {
-                // Statements of an already aborted transaction do not count again.
-                let already_aborted = |result: &StepResult| {
-                    matches!(result, StepResult::Failed(StepError::AlreadyAborted))
-                };
-                let aborts_txn = |it: &StepOutcome| it.aborts_txn && !already_aborted(&it.result);
-                steps().filter(|step| aborts_txn(&step.outcome)).count() as u64
-                    + workload_count(aborted)
+                // Later statements of an aborted transaction fail too, and must not count again.
+                let failed_steps = steps().filter(|step| step.outcome.aborts_txn);
+                let victims: BTreeSet<u32> =
+                    failed_steps.filter_map(|step| step.transaction).collect();
+                victims.len() as u64 + workload_count(aborted)
             }
             "lock-waits" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
             _ => return None,
         })
     }
 
-    /// The value that a session last read from a row; `name` is `session.row`.
+    /// The value that a session last read from a row; `name` is `session.row`. `None` if its last
+    /// read of the row did not find it.
     fn last_read(&self, name: &str) -> Option<i64> {
         let (session, row) = name.split_once('.')?;
         let selected = self.history.steps.iter().rev().filter(|it| *it.outcome.session == *session);
-        let mut rows = selected.filter_map(|step| match &step.outcome.result {
-            StepResult::Rows(rows) => rows.iter().find(|it| *it.name == *row),
-            _ => None,
-        });
-        rows.next().map(|row| row.value)
+        for step in selected {
+            let StepResult::Rows(rows) = &step.outcome.result else { continue };
+            let value = rows.iter().find(|found| *found.name == *row).map(|found| found.value);
+            // A read that tests values or skips locked rows may omit a row that exists.
+            let covers_row = match &step.outcome.step {
+                SessionStep::Read(_, Some(WaitPolicy::Skip)) => false,
+                SessionStep::Read(RowPredicate::All, _) => true,
+                SessionStep::Read(RowPredicate::Named(names), _) => {
+                    names.iter().any(|name| **name == *row)
+                }
+                _ => false,
+            };
+            if value.is_some() || covers_row {
+                return value;
+            }
+        }
+        None
     }
 }
 
@@ -315,6 +327,9 @@ impl MetricsCollector for DatabaseMetrics {
         );
         if needs_attempt && self.workload.attempts() == 0 {
             return Some("no request has ended");
+        }
+        if keyword == "lock-waits" && self.has_workload {
+            return Some("waits are counted only for scripted sessions, not for workload clients");
         }
         let needs_commit = matches!(keyword, "latency" | "p50" | "p99")
             || keyword == "drift" && self.history.total == self.history.expected_total;

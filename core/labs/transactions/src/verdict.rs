@@ -124,7 +124,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         (1..).zip(&history.transactions).map(|(index, txn)| isolation::Transaction {
             client: symbols.intern(&txn.session),
             // Doubling the step indexes places a transaction's end just after its last step.
-            call_time: 2 * txn.start_step,
+            call_time: 2 * txn.answered_at_start,
             return_time: txn.end_step.map_or(OPEN, |until| 2 * until + 1),
             outcome: to_outcome(txn.status),
             accesses: Vec::new(),
