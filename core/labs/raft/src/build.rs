@@ -4,14 +4,17 @@
 //! runtime builds, drives and inspects the cluster.
 
 use super::bugs::Bug;
+use super::invariants::RaftMonitor;
 use super::keywords::READ_MODES;
 use super::read_mode::ReadMode;
 use super::replica::ReplicaConfig;
 use super::router::{ClientConfig, RouterConfig};
 use super::spec::{ReplicaBootstrap, parse_read_mode};
 use super::{
-    Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation, stale_read,
+    Config, Message, Process, Request, Spec, admin, inspect, keywords, mutation, replication,
+    stale_read,
 };
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -311,22 +314,17 @@ impl InspectionHooks for Spec {
 impl MetricHooks for Spec {
     /// Counts against the current members, which may be more or fewer than the initial ones.
     fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
-        let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
-            Process::Replica(replica) => Some(replica.raft()),
-            _ => None,
-        });
-        let most_advanced = replicas.max_by_key(|raft| (raft.commit_index(), raft.term()))?;
-        let missing_keys = |node| {
-            // A log of full length is no replica of a write that it holds with another value.
-            let altered = match cluster.machine(node) {
-                Some(Process::Replica(replica)) => {
-                    replica.store().items().filter(|item| ledger.is_altered(item)).count()
-                }
-                _ => 0,
-            };
-            ledger.keys_missing_from_log(node).max(altered as u64)
-        };
-        most_advanced.members().all_nodes().map(missing_keys).max()
+        replication::under_replicated(cluster, ledger)
+    }
+
+    fn ended_while_replicating(
+        monitor: &RaftMonitor,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+        _: usize,
+    ) -> bool {
+        monitor.has_ended
+            && replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
     }
 
     fn outage(cluster: ClusterView<'_, Process>, _: &ReplicaLedger) -> Option<&'static str> {
@@ -334,9 +332,24 @@ impl MetricHooks for Spec {
             Process::Replica(replica) => Some((node, replica.raft())),
             Process::Client(_) => None,
         });
-        let are_disconnected = |from, to| cluster.are_disconnected(from, to);
-        let has_quorum =
-            raft::invariants::has_reachable_quorum(&running.collect(), are_disconnected);
+        let running: BTreeMap<_, _> = running.collect();
+        // Without CheckQuorum, a leader that hears no replies stays in office, and its heartbeats
+        // keep its followers from campaigning.
+        let follows_deaf_leader = |node: NodeId| {
+            let leader = running.get(&node).and_then(|follower| follower.leader());
+            leader.filter(|leader| *leader != node).is_some_and(|leader| {
+                let stays_in_office = running.get(&leader).is_some_and(|leader| {
+                    leader.role() == raft::Role::Leader && !leader.config().check_quorum
+                });
+                stays_in_office
+                    && !cluster.is_link_dead(leader, node)
+                    && cluster.is_link_dead(node, leader)
+            })
+        };
+        let cannot_ask = |candidate: NodeId, voter: NodeId| {
+            cluster.are_disconnected(candidate, voter) || follows_deaf_leader(candidate)
+        };
+        let has_quorum = raft::invariants::has_reachable_quorum(&running, cannot_ask);
         (!has_quorum).then_some("no replica reaches a majority of the voters that could elect it")
     }
 }

@@ -11,6 +11,7 @@
 //! also compares values, because the other entry 5 may write the same key.
 
 use super::kv::Kv;
+use super::replication::RecentCommits;
 use super::{Config, Process, ReplicaEvent};
 use alloc::boxed::Box;
 use alloc::format;
@@ -40,6 +41,8 @@ pub enum RaftKvInvariant {
 #[derive(Clone, Debug, Default)]
 pub struct RaftMonitor {
     checker: Box<check::RaftChecker>,
+    pub(crate) recent_commits: RecentCommits,
+    pub(crate) has_ended: bool,
 }
 
 impl RaftMonitor {
@@ -62,14 +65,25 @@ impl RaftMonitor {
                 let raft::RaftEvent::Committed { upto, quorum_members } = event else {
                     return false;
                 };
-                // Only a leader's commit carries the membership whose quorum it counted.
-                if let Some(members) = quorum_members {
+                // Only a leader's commit carries the membership whose quorum it counted. The one in
+                // its log takes precedence, because the leader may have forgotten a change.
+                if let Some(counted_members) = quorum_members {
+                    let logged_members = self.checker.logged_membership(node);
+                    let members: &Membership = logged_members.as_ref().unwrap_or(counted_members);
                     self.check_commit_durability(meta, *upto, members, cluster);
+                    if *upto > previous_commit_index {
+                        common.ledger.record_members(members.all_nodes());
+                    }
                 }
                 // Newly committed entries may already be on disk, so any node's committed prefix
                 // can grow without a write.
                 let advanced = self.checker.highest_commit_index() > previous_commit_index;
-                let nodes = cluster.nodes().take_while(|_| advanced);
+                if advanced && let Some(Process::Replica(leader)) = cluster.machine(node) {
+                    self.recent_commits.record(at, *upto, leader);
+                }
+                // After a fork, a leader commits anew at indexes below the highest one.
+                let has_new_commits = advanced || self.has_forked();
+                let nodes = cluster.nodes().take_while(|_| has_new_commits);
                 nodes.fold(false, |ledger_changed, node| {
                     self.update_ledger(node, cluster, common) | ledger_changed
                 })
@@ -270,6 +284,10 @@ impl Monitor<Process> for RaftMonitor {
             ledger_changed |= report_overwritten_keys(cluster, common);
         }
         MonitorResult { violated, metrics_changed: ledger_changed }
+    }
+
+    fn finish(&mut self, _: &ClusterView<'_, Process>) {
+        self.has_ended = true;
     }
 }
 

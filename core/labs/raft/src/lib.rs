@@ -22,6 +22,7 @@ pub mod mutation;
 mod read_cost;
 pub mod read_mode;
 pub mod replica;
+mod replication;
 pub mod router;
 pub mod spec;
 pub mod stale_read;

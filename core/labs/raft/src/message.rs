@@ -4,7 +4,7 @@ use super::kv::{ClientId, CommandResult, Kv};
 use super::read_mode::ReadMode;
 use super::replica::LeaderCommand;
 use alloc::rc::Rc;
-use core::hash::Hash;
+use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
 use shardlab_base::{MessageClass, NodeId};
@@ -21,6 +21,9 @@ pub enum Message {
     ClientReply {
         /// The `ClientRequest::op` of the request that this answers.
         op: u32,
+        /// The session of that request. A restarted client reuses sequence numbers, and must not
+        /// take a late reply to its earlier session for the answer to a new request.
+        session: ClientId,
         outcomes: CommandResult,
         /// The replica's applied index when it replied.
         index: Index,
@@ -40,15 +43,22 @@ pub enum Message {
     LeaveRequest,
 }
 
-// Implements `Hash` with fixed, arbitrary variant tags, which keeps trace hashes stable.
-tagged!(Message {
-    16 Raft(payload),
-    17 ClientRequest(payload),
-    18 ClientReply { op, outcomes, index },
-    19 NotLeader { op, leader },
-    20 JoinRequest { voter },
-    21 LeaveRequest,
-});
+// The variant tags are fixed and arbitrary, which keeps trace hashes stable. The session of a reply
+// is left out, because it only echoes that of the request.
+impl Hash for Message {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        match self {
+            Self::Raft(message) => (16_u8, message).hash(state),
+            Self::ClientRequest(request) => (17_u8, request).hash(state),
+            Self::ClientReply { op, outcomes, index, .. } => {
+                (18_u8, op, outcomes, index).hash(state);
+            }
+            Self::NotLeader { op, leader } => (19_u8, op, leader).hash(state),
+            Self::JoinRequest { voter } => (20_u8, voter).hash(state),
+            Self::LeaveRequest => 21_u8.hash(state),
+        }
+    }
+}
 
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub struct ClientRequest {

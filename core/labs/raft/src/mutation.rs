@@ -50,7 +50,7 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
                 ..ClientRequest::clone(request)
             })))
         }
-        (MessageMutation::Value(value), Message::ClientReply { op, outcomes, index }) => {
+        (MessageMutation::Value(value), Message::ClientReply { op, session, outcomes, index }) => {
             let outcomes = outcomes.iter().map(|outcome| match outcome {
                 Outcome::Found(item) => {
                     let value = Value::Text(value.clone());
@@ -58,7 +58,12 @@ pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> 
                 }
                 other => other.clone(),
             });
-            Some(Message::ClientReply { op: *op, outcomes: outcomes.collect(), index: *index })
+            Some(Message::ClientReply {
+                op: *op,
+                session: *session,
+                outcomes: outcomes.collect(),
+                index: *index,
+            })
         }
         _ => None,
     }

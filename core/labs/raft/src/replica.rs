@@ -49,6 +49,7 @@ pub struct ReplicaConfig {
 struct PendingProposal {
     entry_id: EntryId,
     client: NodeId,
+    session: ClientId,
     /// The request's sequence number within the client's session.
     op: u32,
 }
@@ -284,7 +285,8 @@ impl Replica {
             ctx.run_embedded(|raft_ctx| self.raft_mut().propose(alloc::vec![command], raft_ctx));
         match proposed {
             Ok(entry_id) => {
-                self.proposals.push(PendingProposal { entry_id, client, op: request.op });
+                let (session, op) = (request.session, request.op);
+                self.proposals.push(PendingProposal { entry_id, client, session, op });
             }
             Err(_) => self.redirect(client, request.op, ctx),
         }
@@ -348,11 +350,12 @@ impl Replica {
     fn reply(
         &self,
         client: NodeId,
+        session: ClientId,
         op: u32,
         outcomes: CommandResult,
         ctx: &mut ProcessContext<'_>,
     ) {
-        ctx.send(client, Message::ClientReply { op, outcomes, index: self.applied() });
+        ctx.send(client, Message::ClientReply { op, session, outcomes, index: self.applied() });
     }
 
     /// Runs after every input: applies committed entries, replies to clients, compacts the log and
@@ -407,7 +410,7 @@ impl Replica {
             self.proposals.iter().position(|proposal| proposal.entry_id == entry_id)
         {
             let proposal = self.proposals.swap_remove(position);
-            self.reply(proposal.client, proposal.op, outcomes.clone(), ctx);
+            self.reply(proposal.client, proposal.session, proposal.op, outcomes.clone(), ctx);
         }
     }
 
@@ -462,7 +465,7 @@ impl Replica {
                     _ => self.store().lookup(&op.key),
                 };
                 let outcomes = read.request.ops.iter().map(execute).collect();
-                self.reply(read.client, read.request.op, outcomes, ctx);
+                self.reply(read.client, read.request.session, read.request.op, outcomes, ctx);
             } else if is_expired(&read) {
                 self.redirect(read.client, read.request.op, ctx);
             } else {

@@ -188,9 +188,11 @@ impl Router for LeaderRouter {
         _: &mut ProcessContext<'_>,
     ) -> Option<(u32, ResponseAction<CommandResult>)> {
         match message {
-            Message::ClientReply { op, outcomes, index } => {
+            Message::ClientReply { op, session, outcomes, index } => {
                 // Ignore replies to requests that are no longer in flight.
-                in_flight.get(&op)?;
+                if session != self.session || !in_flight.contains_key(&op) {
+                    return None;
+                }
                 self.last_seen_index = self.last_seen_index.max(index);
                 Some((op, ResponseAction::Complete(outcomes)))
             }

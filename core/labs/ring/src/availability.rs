@@ -8,7 +8,9 @@
 //! and so does a broken link between two owners that the controller still hears from.
 //!
 //! Nodes learn of a new map at different times, so a key counts as served if it has a serving owner
-//! in the newest map, or if some node still serves it under the map that this node has.
+//! in the newest map, or if some node still serves it under the map that this node has. Either way,
+//! that node must hold the key: a controller that forgets a join leaves keys on a node that no map
+//! lists.
 
 use super::Process;
 use super::map::ClusterMap;
@@ -18,7 +20,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ReplicaLedger;
-use shardlab_storage::Key;
+use shardlab_storage::{Key, Version};
 
 pub(super) fn outage(
     cluster: ClusterView<'_, Process>,
@@ -30,22 +32,35 @@ pub(super) fn outage(
     // A key has several owners, so a few impaired members cannot make it unavailable.
     let unimpaired = members.iter().filter(|node| network.can_coordinate(**node, &members));
     let impaired_count = newest.members().len() - unimpaired.count();
-    if impaired_count < newest.owners_per_key() && !newest.may_have_stranded_keys() {
+    let is_forgotten = |node: NodeId| match cluster.running_machine(node) {
+        Some(Process::Storage(storage)) => {
+            newest.member(node).is_none() && storage.awaits_map(node) && storage.key_count() > 0
+        }
+        _ => false,
+    };
+    if impaired_count < newest.owners_per_key()
+        && !newest.may_have_stranded_keys()
+        && !cluster.nodes().any(is_forgotten)
+    {
         return None;
     }
-    let is_served = |key: &Key| {
+    let is_served = |key: &Key, version: Version| {
+        let holds = |node: &NodeId| {
+            network.ready.get(node).is_some_and(|storage| storage.holds(key, version))
+        };
         let owners = newest.serving_owners(key);
         let owners = owners.as_slice();
-        let has_owner = owners.iter().any(|node| network.can_coordinate(*node, owners));
+        let has_owner =
+            owners.iter().any(|node| holds(node) && network.can_coordinate(*node, owners));
         has_owner && !newest.is_stranded(key)
             || network.ready.iter().any(|(node, storage)| {
-                storage.serves(key, *node) && {
+                storage.serves(key, *node) && holds(node) && {
                     let owners = storage.cluster_map().ownership.serving_owners(key);
                     network.can_coordinate(*node, owners.as_slice())
                 }
             })
     };
-    let is_outage = ledger.live_versions().any(|(key, _)| !is_served(key));
+    let is_outage = ledger.live_versions().any(|(key, version)| !is_served(key, version));
     is_outage.then_some("some key has no owner in service that can reach the other owners")
 }
 

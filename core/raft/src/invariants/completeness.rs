@@ -6,7 +6,7 @@
 //! each commit with the elections so far.
 
 use super::terms::TermRuns;
-use super::{EventOrigin, RaftChecker, RaftInvariant};
+use super::{EventOrigin, ObservedNode, RaftChecker, RaftInvariant};
 use crate::{Index, Term};
 use alloc::format;
 
@@ -28,8 +28,13 @@ impl RaftChecker {
             Some(commit) => commit.index.prev(),
             None => self.committed.last(),
         };
-        let log = &self.nodes[node.index()].log;
-        if let Some(index) = first_missing(log, &self.committed, Index(0), upto) {
+        let ObservedNode { log, variants, installed_upto, .. } = &self.nodes[node.index()];
+        // An entry with the right index and term, but another payload, is missing too.
+        let first_altered =
+            || variants.first_conflict(&self.committed_variants, *installed_upto, upto);
+        if let Some(index) =
+            first_missing(log, &self.committed, Index(0), upto).or_else(first_altered)
+        {
             let message = format!(
                 "{node} becomes leader in term {} without committed entry {}",
                 term.0, index.0

@@ -14,6 +14,8 @@ mod availability;
 mod completeness;
 mod definitions;
 mod entries;
+mod forks;
+mod memberships;
 mod state;
 mod terms;
 mod variants;
@@ -29,6 +31,8 @@ use alloc::vec::Vec;
 pub use availability::has_reachable_quorum;
 pub use definitions::{RaftCoverage, RaftInvariant, Violation};
 use entries::{EntryHistory, MAX_INDEXES, ObservedEntry};
+use forks::Fork;
+use memberships::LoggedMemberships;
 use shardlab_base::{NodeId, Time};
 use state::DigestHistory;
 use terms::TermRuns;
@@ -97,6 +101,9 @@ pub struct RaftChecker {
     /// The longest prefix committed by any node.
     committed: TermRuns,
     committed_variants: Variants,
+    /// The history that has replaced `committed`, if a leader has overwritten committed entries.
+    fork: Option<Fork>,
+    memberships: LoggedMemberships,
     /// One per term in which entries were committed, in order.
     first_commits: Vec<FirstCommit>,
     /// Counts of what the run exercised, to show that the invariants did not hold vacuously.
@@ -194,11 +201,12 @@ impl RaftChecker {
     /// `known_committed`.
     #[must_use]
     pub fn committed_log_end<P: Payload>(&self, log: &Log<P>, known_committed: Index) -> Index {
-        let mut index = log.last().index.min(self.committed.last());
+        let committed = self.current_history();
+        let mut index = log.last().index.min(committed.last());
         // Skip a divergent suffix.
         while index > known_committed
             && log.term(index).is_some_and(|term| {
-                self.committed.term_at(index).is_some_and(|committed_term| committed_term != term)
+                committed.term_at(index).is_some_and(|committed_term| committed_term != term)
             })
         {
             index = index.prev();
@@ -455,6 +463,7 @@ impl RaftChecker {
             log.push(entry.term);
             let entry_id = EntryId::new(log.last(), entry.term);
             let digest = entry.digest();
+            self.memberships.record(entry_id, entry);
             match self.entries.get(entry_id).copied() {
                 Some(recorded)
                     if recorded.digest != digest
@@ -595,6 +604,7 @@ impl RaftChecker {
             self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
         }
         self.check_later_leaders(origin, previous, upto);
+        self.follow_fork(node, previous, upto);
         self.extend_committed(origin, term, upto);
     }
 

@@ -100,6 +100,13 @@ impl ClientInvariant {
             {
                 ("the run ended while an operation had long been waiting for its answer", false)
             }
+            Self::Available
+                if client.answered_count() > 0
+                    && ledger.live_key_count() == 0
+                    && cluster.input.monitor.outage(cluster.input).is_some() =>
+            {
+                ("the cluster could not serve at the end, but held no key", false)
+            }
             Self::Available => ("no operation was answered", client.answered_count() > 0),
             Self::Durable | Self::Fresh if client.writes > 0 && !ledger.has_acked_values() => {
                 ("no write of a value was acknowledged", false)

@@ -88,6 +88,11 @@ pub struct ClientMetrics {
     pending_deletes: PendingDeletes,
     /// Writes that have ended without a version, and that may have taken effect or may still do so.
     indeterminate_writes: Rc<BTreeSet<WriteFingerprint>>,
+    /// By key hash, the newest stored item that repeats an acknowledged write under a higher
+    /// version. It may undo a write whose acknowledgement is still on its way.
+    repeated_writes: Rc<BTreeMap<u64, Item>>,
+    /// The client and the time of the latest refusal of a write.
+    last_refused_write: Option<(NodeId, Time)>,
     /// Keyed by client and operation ID.
     pending: BTreeMap<(NodeId, u32), PendingOp>,
     /// For each operation that was pending when its client crashed, how long it had waited.
@@ -188,7 +193,12 @@ impl ClientMetrics {
         let is_excused =
             *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
         self.staleness_checked_reads += u64::from(is_checked && is_read_result && !is_excused);
-        if outcome.is_failure(pending.kind) {
+        let is_refused = *outcome == Outcome::Refused;
+        if is_refused && !pending.kind.is_read() {
+            self.last_refused_write = Some((node, now));
+        }
+        let is_batch_refusal = is_refused && self.is_in_conditional_batch(node, &pending, now);
+        if outcome.is_failure(pending.kind) && !is_batch_refusal {
             self.failed += 1;
             self.first_failed_seq.get_or_insert(seq);
             common.series.bucket_mut(now).failed += 1;
@@ -205,8 +215,10 @@ impl ClientMetrics {
                 // The rest of a batch may store another value under the same version.
                 let mut rest = self.pending.range((node, 0)..=(node, u32::MAX));
                 if rest.all(|(_, other)| other.key != item.key) {
-                    common.ledger.record_acked_value(item);
+                    let requested = pending.fingerprint.and_then(|write| write.value_digest);
+                    common.ledger.record_acked_value(item, requested);
                 }
+                self.check_repeated_write(&item.key, now, &mut common.ledger);
             }
             Outcome::Found(item) => {
                 let (key, at) = (&pending.key, pending.started_at);
@@ -232,7 +244,7 @@ impl ClientMetrics {
             self.stale_reads += 1;
             self.first_stale_read_seq.get_or_insert(seq);
         }
-        if pending.kind.is_read() {
+        if pending.kind.is_read() && !is_refused {
             let staleness =
                 missed_write_at.map_or(Duration::ZERO, |since| pending.started_at.since(since));
             // Unlike `latency`, this measures only the store, so the client's queue is excluded.
@@ -247,6 +259,18 @@ impl ClientMetrics {
         bucket.latency_sum += latency.0;
         bucket.latency_max = bucket.latency_max.max(latency.0);
         Some(CompletedOp { key: pending.key, kind: pending.kind, latency, is_answered: true })
+    }
+
+    /// Whether `refused` shares a batch with a conditional write. A failed condition refuses the
+    /// whole batch, which is a valid answer even to its reads. A batch completes in one instant, so
+    /// the write is either still pending or has just been refused.
+    fn is_in_conditional_batch(&self, client: NodeId, refused: &PendingOp, now: Time) -> bool {
+        let mut rest = self.pending.range((client, 0)..=(client, u32::MAX));
+        self.last_refused_write == Some((client, now))
+            || rest.any(|(_, other)| {
+                other.started_at == refused.started_at
+                    && matches!(other.kind, OpKind::Cas | OpKind::Append)
+            })
     }
 
     /// If a read that started at `at` missed a write, returns when that write was acknowledged.
@@ -313,13 +337,36 @@ impl ClientMetrics {
 
     /// Tells the ledger which of `common.stored_writes` undo an acknowledged write by repeating an
     /// earlier one. Their high versions would otherwise hide the loss.
-    pub fn check_stored_writes(&self, now: Time, common: &mut CommonMetrics) {
+    pub fn check_stored_writes(&mut self, now: Time, common: &mut CommonMetrics) {
         for item in common.stored_writes.drain(..) {
             let latest_ack = common.ledger.latest_ack(&item.key);
             let is_above_acked = latest_ack.is_some_and(|ack| item.version > ack.version);
-            if is_above_acked && self.replay_stale_since(&item, now).is_some() {
-                common.ledger.record_replay(&item.key);
+            if !is_above_acked || self.may_be_unacknowledged(&item) {
+                continue;
             }
+            let key = item.key.clone();
+            let known = self.repeated_writes.get(&key.position());
+            if known.is_none_or(|known| known.version < item.version) {
+                Rc::make_mut(&mut self.repeated_writes).insert(key.position(), item);
+            }
+            self.check_repeated_write(&key, now, &mut common.ledger);
+        }
+    }
+
+    /// Checks every repeated write again, after a fault has destroyed copies of the later ones.
+    pub fn check_repeated_writes(&self, now: Time, ledger: &mut ReplicaLedger) {
+        for item in self.repeated_writes.values() {
+            self.check_repeated_write(&item.key, now, ledger);
+        }
+    }
+
+    /// Tells the ledger if a repeated write of `key` has replaced a later, acknowledged one.
+    fn check_repeated_write(&self, key: &Key, now: Time, ledger: &mut ReplicaLedger) {
+        if let Some(item) = self.repeated_writes.get(&key.position())
+            && ledger.latest_ack(key).is_some_and(|ack| item.version > ack.version)
+            && self.write_history.value_overwritten_at(item, now).is_some()
+        {
+            ledger.record_replay(key);
         }
     }
 

@@ -267,7 +267,10 @@ impl ClusterMetrics {
             Fault::Crashed | Fault::Halted | Fault::Paused => {
                 self.common.ledger.set_running(node, false, now);
             }
-            Fault::Wiped => self.common.ledger.record_wipe(node, now),
+            Fault::Wiped => {
+                self.common.ledger.record_wipe(node, now);
+                self.client.check_repeated_writes(now, &mut self.common.ledger);
+            }
             _ => {}
         }
         if matches!(fault, Fault::Crashed | Fault::Halted) {

@@ -18,9 +18,10 @@ mod values;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use durable_logs::DurableLogs;
+use durable_logs::{DurableLogs, PRELOADED_VERSION};
 use entry::{KeyReplica, KeyStatus, LedgerEntry};
 use memory::MemoryCopies;
+use shardlab_base::hash::StableHasher;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 use smallvec::SmallVec;
@@ -234,6 +235,20 @@ impl ReplicaLedger {
         self.logs.as_ref()?.last_index.get(&node).copied()
     }
 
+    /// In a log-replicated store, sets the members of the group as of the latest commit.
+    pub fn record_members(&mut self, members: impl Iterator<Item = NodeId>) {
+        if let Some(logs) = &mut self.logs {
+            logs.members.clear();
+            logs.members.extend(members);
+        }
+    }
+
+    /// The nodes last passed to `record_members`.
+    #[must_use]
+    pub fn members(&self) -> &[NodeId] {
+        self.logs.as_ref().map_or(&[][..], |logs| logs.members.as_slice())
+    }
+
     /// Recomputes the lost and unavailable counts from the durable log indexes.
     fn recount_from_logs(&mut self, now: Time) {
         let Some(logs) = &self.logs else { return };
@@ -361,7 +376,8 @@ impl ReplicaLedger {
             entry.last_write_start = entry.last_write_start.max(started_at);
             if item.version >= entry.highest_acked_version {
                 entry.highest_acked_version = item.version;
-                entry.acked_value_digest = None;
+                let is_preloaded = item.version.0 == PRELOADED_VERSION;
+                entry.acked_value_digest = is_preloaded.then(|| StableHasher::of(&item.value));
                 entry.is_tombstone = item.value == Value::Tombstone;
             }
         });

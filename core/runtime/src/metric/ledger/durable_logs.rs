@@ -5,6 +5,7 @@
 
 use super::entry::LedgerEntry;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_storage::{CowMap, Version};
 
@@ -18,6 +19,8 @@ pub(super) struct DurableLogs {
     /// Nodes whose disk was erased and has received no entry since. They hold no key, not even a
     /// preloaded one.
     pub(super) wiped: BTreeSet<NodeId>,
+    /// The members of the group at the latest commit, each of which should hold every key.
+    pub(super) members: Vec<NodeId>,
     /// Every disk holds the log up to this index.
     floor: u64,
     /// Number of keys per latest acknowledged version, for versions above `floor`. Deleted keys
@@ -27,7 +30,7 @@ pub(super) struct DurableLogs {
 
 /// The version of keys loaded before the run. A node boots with these keys rather than reading them
 /// from its log, so a log that loses entries still holds them.
-const PRELOADED_VERSION: u64 = 1;
+pub(super) const PRELOADED_VERSION: u64 = 1;
 
 impl DurableLogs {
     pub(super) fn new(entries: &CowMap<LedgerEntry>) -> Self {

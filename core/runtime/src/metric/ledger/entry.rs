@@ -11,7 +11,8 @@ pub(super) struct LedgerEntry {
     pub(super) highest_acked_version: Version,
     /// Whether the highest acknowledged version is a deletion.
     pub(super) is_tombstone: bool,
-    /// The hash of the highest acknowledged value, if `record_acked_value` has noted it.
+    /// The hash of the highest acknowledged value, if it was preloaded or `record_acked_value` has
+    /// noted it.
     pub(super) acked_value_digest: Option<u64>,
     /// The version of the latest tombstone that a replica has stored and that must not vanish while
     /// an older value remains. Zero if there is none, or once the store has purged it.

@@ -16,12 +16,20 @@ use shardlab_storage::{Item, Key};
 impl ReplicaLedger {
     /// Notes the value of an acknowledged write for `is_altered`. This applies only to a replicated
     /// log, because other stores may give one version to concurrent writes.
-    pub fn record_acked_value(&mut self, item: &Item) {
+    ///
+    /// `requested_digest` is the hash of the value that the client sent, if the write stores that
+    /// value as it is. If a damaged request has stored another one, the write is lost.
+    pub fn record_acked_value(&mut self, item: &Item, requested_digest: Option<u64>) {
         if self.logs.is_some()
             && let Some(entry) = self.entries.get_mut(&item.key)
             && entry.highest_acked_version == item.version
         {
-            entry.acked_value_digest = Some(StableHasher::of(&item.value));
+            let stored_digest = StableHasher::of(&item.value);
+            let digest = requested_digest.unwrap_or(stored_digest);
+            entry.acked_value_digest = Some(digest);
+            if digest != stored_digest {
+                Rc::make_mut(&mut self.reported_lost).insert(item.key.clone());
+            }
         }
     }
 
@@ -29,7 +37,8 @@ impl ReplicaLedger {
     #[must_use]
     pub fn is_altered(&self, item: &Item) -> bool {
         let Some(entry) = self.entries.get(&item.key) else { return false };
-        entry.highest_acked_version == item.version
+        self.logs.is_some()
+            && entry.highest_acked_version == item.version
             && entry.acked_value_digest.is_some_and(|acked| acked != StableHasher::of(&item.value))
     }
 

@@ -334,6 +334,24 @@ impl HistoryBuilder {
         if output != Output::Unknown {
             operation.return_time = seq * 2;
         }
+        let completes_batch = matches!(input, Input::Batch { len, .. } if batch_index + 1 == len);
+        if completes_batch && *outcome == Outcome::Refused {
+            self.split_off_false_comparison(op_index as usize);
+        }
+    }
+
+    /// A refused batch has no effect, but claims that one of its conditions was false. If it has
+    /// only one, that compare-and-set becomes an operation of its own, so that the claim is checked.
+    fn split_off_false_comparison(&mut self, op_index: usize) {
+        let batch = &mut self.history.operations[op_index];
+        let Input::Batch { offset, len } = batch.input else { return };
+        let accesses = &mut self.history.accesses[offset as usize..(offset + len) as usize];
+        let Some(position) = sole_condition(accesses) else { return };
+        let Access { key, input, .. } = accesses[position];
+        let comparison = Operation { key, input, output: Output::Mismatch, ..*batch };
+        accesses[position..].rotate_left(1);
+        (batch.key, batch.input) = (accesses[0].key, Input::Batch { offset, len: len - 1 });
+        self.history.operations.push(comparison);
     }
 
     fn output(&mut self, request: Input, outcome: &Outcome) -> Output {
@@ -364,6 +382,17 @@ impl HistoryBuilder {
         self.client_indexes.insert(node, client);
         client
     }
+}
+
+/// The position of a batch's compare-and-set, if no other access can cause a refusal. An append is
+/// refused if the value would grow too large.
+fn sole_condition(accesses: &[Access]) -> Option<usize> {
+    let is_comparison = |access: &Access| matches!(access.input, Input::Cas { .. });
+    let conditions = accesses
+        .iter()
+        .filter(|access| is_comparison(access) || matches!(access.input, Input::Append(_)));
+    let has_one_condition = conditions.count() == 1;
+    accesses.iter().position(is_comparison).filter(|_| has_one_condition)
 }
 
 /// A batch failed if any access failed, and succeeded once all have succeeded.

@@ -25,7 +25,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_check::{
-    Budget, History, Input, LinearizabilityChecker, ModelKind, Operation, Violation,
+    Budget, History, Input, LinearizabilityChecker, ModelKind, Operation, Output, Violation,
 };
 use shardlab_sim::Trace;
 use view_model::OperationHistoryView;
@@ -153,6 +153,13 @@ impl CheckedHistory {
 
     fn reason(&self, trace: &Trace<Process>) -> String {
         let reason = self.base_reason(trace);
+        let reason = match self.unchecked_refusals() {
+            0 => reason,
+            count => {
+                let refusals = shardlab_base::number::pluralize(count, "refusal");
+                format!("{reason} Not checked: {refusals} of a batch with several conditions.")
+            }
+        };
         if self.historical_reads == 0 {
             return reason;
         }
@@ -191,6 +198,16 @@ impl CheckedHistory {
             _ => 1,
         });
         keys.sum()
+    }
+
+    /// Counts the refused batches of which it is unknown which condition was false.
+    fn unchecked_refusals(&self) -> u64 {
+        let history = self.history();
+        let failed = history.operations.iter().filter(|op| op.output == Output::Failed);
+        let has_condition = |operation: &&Operation| {
+            history.accesses_of(operation).any(|access| matches!(access.input, Input::Cas { .. }))
+        };
+        failed.filter(|operation| operation.is_batch()).filter(has_condition).count() as u64
     }
 
     fn summary(&self) -> String {

@@ -1,0 +1,112 @@
+//! Counts the keys that some member lacks, for the `replicated` invariant.
+//!
+//! A write is acknowledged once a majority has it, so the slowest member of a healthy group is always
+//! a little behind. For example, a follower that is 80 ms away lacks the writes of the last 80 ms
+//! whenever the run ends during traffic. That says nothing about replication, so the invariant is
+//! then untested. A member that is down, cut off, or more than an election timeout behind violates it.
+
+use super::Process;
+use super::replica::Replica;
+use alloc::collections::{BTreeSet, VecDeque};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::disk::Corruption;
+use shardlab_raft::{Index, Role};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::metric::ReplicaLedger;
+
+/// An advance of the group's commit index.
+#[derive(Clone, Copy, Debug)]
+struct Commit {
+    at: Time,
+    upto: Index,
+}
+
+/// The commits that a healthy follower may not have stored yet.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RecentCommits {
+    commits: VecDeque<Commit>,
+    /// The commit index before the first of `commits`.
+    expired_upto: Index,
+}
+
+impl RecentCommits {
+    pub(crate) fn record(&mut self, at: Time, upto: Index, leader: &Replica) {
+        self.expired_upto = self.overdue_upto(at, leader);
+        while self.commits.front().is_some_and(|commit| commit.upto <= self.expired_upto) {
+            self.commits.pop_front();
+        }
+        self.commits.push_back(Commit { at, upto });
+    }
+
+    /// The index up to which every member should have stored the log by `now`.
+    fn overdue_upto(&self, now: Time, leader: &Replica) -> Index {
+        let max_lag = max_lag(leader);
+        let overdue = self.commits.iter().take_while(|commit| now.since(commit.at) > max_lag);
+        overdue.last().map_or(self.expired_upto, |commit| commit.upto)
+    }
+}
+
+/// Raft assumes that replicating an entry takes far less than an election timeout.
+fn max_lag(leader: &Replica) -> Duration {
+    let (_, longest_timeout) = leader.raft().config().election_timeout;
+    longest_timeout
+}
+
+fn replica(cluster: ClusterView<'_, Process>, node: NodeId) -> Option<&Replica> {
+    match cluster.machine(node)? {
+        Process::Replica(replica) => Some(&**replica),
+        Process::Client(_) => None,
+    }
+}
+
+/// The members as of the latest commit, and those that the most advanced replica is adding. `None`
+/// if every replica is down.
+fn members(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<BTreeSet<NodeId>> {
+    let replicas = cluster.nodes().filter_map(|node| replica(cluster, node)).map(Replica::raft);
+    let most_advanced = replicas.max_by_key(|raft| (raft.commit_index(), raft.term()))?;
+    Some(most_advanced.members().all_nodes().chain(ledger.members().iter().copied()).collect())
+}
+
+/// A log of full length is no replica of a write that it holds with another value.
+fn altered_keys(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger, node: NodeId) -> u64 {
+    replica(cluster, node).map_or(0, |replica| {
+        replica.store().items().filter(|item| ledger.is_altered(item)).count() as u64
+    })
+}
+
+/// The number of keys that the least complete member lacks.
+pub(crate) fn under_replicated(
+    cluster: ClusterView<'_, Process>,
+    ledger: &ReplicaLedger,
+) -> Option<u64> {
+    let missing_keys =
+        |node| ledger.keys_missing_from_log(node).max(altered_keys(cluster, ledger, node));
+    members(cluster, ledger)?.into_iter().map(missing_keys).max()
+}
+
+/// Whether some members lack writes, but only recent ones that the leader is able to send them.
+pub(crate) fn lacks_only_recent_writes(
+    cluster: ClusterView<'_, Process>,
+    ledger: &ReplicaLedger,
+    recent_commits: &RecentCommits,
+) -> bool {
+    let running = cluster.nodes().filter(|node| cluster.running_machine(*node).is_some());
+    let replicas = running.filter_map(|node| Some((node, replica(cluster, node)?)));
+    let leaders = replicas.filter(|(_, replica)| replica.raft().role() == Role::Leader);
+    let Some((leader_id, leader)) = leaders.max_by_key(|(_, leader)| leader.raft().term()) else {
+        return false;
+    };
+    let Some(members) = members(cluster, ledger) else { return false };
+    let overdue_upto = recent_commits.overdue_upto(cluster.now(), leader);
+    let is_keeping_up = |node: NodeId| {
+        cluster.running_machine(node).is_some()
+            && (node == leader_id || !cluster.are_disconnected(leader_id, node))
+            && cluster.durable(node).is_some_and(|disk| disk.corruption == Corruption::default())
+            && ledger.durable_index(node).is_some_and(|last| last >= overdue_upto.0)
+    };
+    let mut lagging =
+        members.iter().copied().filter(|node| ledger.keys_missing_from_log(*node) > 0).peekable();
+    lagging.peek().is_some()
+        && lagging.all(is_keeping_up)
+        && members.iter().all(|node| altered_keys(cluster, ledger, *node) == 0)
+}
