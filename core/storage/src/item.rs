@@ -83,6 +83,12 @@ impl Version {
         Self((now << 8 | u64::from(node & 0xff)).max(previous.0 + 1))
     }
 
+    /// The clock reading with which this version begins.
+    #[must_use]
+    pub fn timestamp(self) -> u64 {
+        self.0 >> 8
+    }
+
     /// The smallest version for a clock reading.
     #[must_use]
     pub fn min_at(now: u64) -> Self {

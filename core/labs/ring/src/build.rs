@@ -85,8 +85,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// Versions are wall-clock timestamps, so clock skew matters only if several nodes can assign
-    /// versions to one key.
+    /// The controller starts the version clock from its wall clock. That can matter only if several
+    /// nodes assign versions to one key.
     fn uses_wall_clock(&self, common: &CommonConfig, activity: ScenarioActivity) -> bool {
         common.replicas > 1 || activity.migrates_keys
     }

@@ -21,6 +21,7 @@ use super::map::{
 };
 use super::message::{Hello, Message, Reply, Request, RingEvent, Timer, Write};
 use super::readiness;
+use super::version_clock::VersionClock;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
@@ -136,6 +137,7 @@ pub struct Controller {
     blocked_tasks: Vec<(TopologyTask, Vec<NodeId>)>,
     /// Caches that no member needs catch-up, to avoid a scan on every heartbeat reply.
     all_caught_up: bool,
+    version_clock: VersionClock,
 }
 
 /// Further tasks are dropped while the queue is full.
@@ -154,6 +156,8 @@ impl Controller {
             .as_deref()
             .cloned()
             .unwrap_or_else(|| ControllerState::initial(&config.cluster_map));
+        let mut version_clock = VersionClock::default();
+        version_clock.observe(ctx.wall.max(Time(persistent.cluster_map.version_floor)), ctx.now);
         let mut controller = Self {
             config: config.clone(),
             persistent,
@@ -161,6 +165,7 @@ impl Controller {
             pending_nodes: BTreeSet::new(),
             blocked_tasks: Vec::new(),
             all_caught_up: false,
+            version_clock,
         };
         if durable.was_wiped {
             // Starting over from the initial map would reuse epochs and assign keys to nodes that
@@ -307,7 +312,15 @@ impl Controller {
                     self.enqueue(*task);
                 }
             }
-            Message::HeartbeatAck { epoch, incarnation, first_boot, disk_id, sent_at } => {
+            Message::HeartbeatAck {
+                epoch,
+                incarnation,
+                first_boot,
+                disk_id,
+                sent_at,
+                version_time,
+            } => {
+                self.version_clock.observe(version_time, ctx.now);
                 self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
                 let liveness = self.liveness_mut(from, ctx.now);
                 liveness.lease_start = liveness.lease_start.max(sent_at);
@@ -381,10 +394,11 @@ impl Controller {
         }
         nodes.sort();
         nodes.dedup();
+        let (epoch, version_time) = (cluster_map.epoch, self.version_clock.read(ctx.now));
         for node in nodes {
             let lease_start =
                 self.liveness.get(&node).map_or(Time::ZERO, |liveness| liveness.lease_start);
-            ctx.send(node, Message::Heartbeat { epoch: cluster_map.epoch, lease_start });
+            ctx.send(node, Message::Heartbeat { epoch, lease_start, version_time });
         }
     }
 
@@ -497,7 +511,7 @@ impl Controller {
     fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
         let (node, before) = (member.node, cluster_map.ownership.member(member.node));
-        // Each write's version is a wall-clock timestamp, raised to at least the current map's
+        // Each write's version is a `VersionClock` reading, raised to at least the current map's
         // `version_floor`. A member that is not serving holds every write with a version below its
         // `synced_until`, so its repair needs only the later ones.
         let mut version_floor = cluster_map.version_floor;
@@ -506,7 +520,7 @@ impl Controller {
             member.synced_until = 0;
         } else if cluster_map.ownership.serves(node) {
             // Raise the floor so that every write the member misses has a version at or above it.
-            version_floor = ctx.wall.0.max(version_floor + 1);
+            version_floor = self.version_clock.read(ctx.now).0.max(version_floor + 1);
             member.synced_until = version_floor;
         }
         let mut next = ClusterMap {

@@ -39,6 +39,7 @@ pub mod router;
 mod scan;
 pub mod spec;
 pub mod storage;
+mod version_clock;
 pub mod view_model;
 
 pub use machine::{Config, Disk, Durable, Process};

@@ -41,7 +41,7 @@ pub struct Member {
     pub incarnation: u64,
     /// Changes when the disk is replaced or wiped.
     pub disk_id: u64,
-    /// For a member that is not serving, a wall-clock time in microseconds: it holds every write to
+    /// For a member that is not serving, a reading of the version clock: it holds every write to
     /// its keys that was acknowledged before then. Zero if it lost its disk or may have been
     /// assigned more keys since.
     pub synced_until: u64,

@@ -113,6 +113,8 @@ pub enum Message {
         epoch: u32,
         /// The `sent_at` of the node's latest acknowledgement, from which its read lease runs.
         lease_start: Time,
+        /// A reading of the sender's `VersionClock`.
+        version_time: Time,
     },
     /// Repeats the identity from `Hello`, so that the controller detects restarts and wipes.
     HeartbeatAck {
@@ -122,6 +124,8 @@ pub enum Message {
         disk_id: u64,
         /// By the sender's monotonic clock.
         sent_at: Time,
+        /// A reading of the sender's `VersionClock`.
+        version_time: Time,
     },
     /// An owner without a lease asks another whether `epoch` is still the newest that it has seen.
     ConfirmEpoch {
@@ -179,8 +183,8 @@ tagged!(Message {
     7 BatchAck { request_id, epoch, received_at },
     8 Hello(payload),
     9 RequestTask { task, epoch },
-    10 Heartbeat { epoch, lease_start },
-    11 HeartbeatAck { epoch, incarnation, first_boot, disk_id, sent_at },
+    10 Heartbeat { epoch, lease_start, version_time },
+    11 HeartbeatAck { epoch, incarnation, first_boot, disk_id, sent_at, version_time },
     12 ClusterMap(payload),
     13 GetClusterMap,
     14 Streamed { epoch },

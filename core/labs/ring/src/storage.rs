@@ -25,6 +25,7 @@ use super::map::{
 use super::message::{Batch, Hello, Message, Reply, Request, RingEvent, Timer, Write, WriteId};
 use crate::bugs::Bug;
 use crate::incarnation;
+use crate::version_clock::VersionClock;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -132,7 +133,8 @@ pub struct Storage {
     /// Tracks which keys, by ring position, have a write that is not yet durable.
     unsynced: UnsyncedWrites,
     cleanup: CleanupState,
-    /// The node may have missed writes since this wall-clock time, in microseconds. Versions begin
+    version_clock: VersionClock,
+    /// The node may have missed writes since this reading of the version clock. Versions begin
     /// with such a timestamp, and the later ones must be compared with the other owners' copies.
     /// After a restart the start of the outage is unknown, and zero selects all versions.
     reconcile_from: Option<u64>,
@@ -175,6 +177,7 @@ impl Storage {
             range_sizes: BTreeMap::new(),
             unsynced: UnsyncedWrites::default(),
             cleanup: CleanupState::default(),
+            version_clock: VersionClock::default(),
             reconcile_from: (!first_boot).then_some(0),
         };
         ctx.set_timer(Timer::Hello, HELLO_INTERVAL);
@@ -287,7 +290,8 @@ impl Storage {
             }
             Message::Put { id, .. } if self.recent_writes.is_expired(id) => {}
             Message::Put { id, epoch, item } => {
-                let query = Query::Put(ClientWrite { id, epoch, item, received_at_wall: ctx.wall });
+                let timestamp = self.version_clock.read(ctx.now);
+                let query = Query::Put(ClientWrite { id, epoch, item, timestamp });
                 let request =
                     ClientRequest { client: id.client, op: id.op, query, received_at: ctx.now };
                 self.on_request(request, ctx);
@@ -362,7 +366,8 @@ impl Storage {
             Message::OfferReply { request_id, missing } => {
                 self.on_offer_reply(from, request_id, &missing, ctx);
             }
-            Message::Heartbeat { epoch, lease_start } => {
+            Message::Heartbeat { epoch, lease_start, version_time } => {
+                self.version_clock.observe(version_time, ctx.now);
                 self.renew_lease(epoch, lease_start);
                 self.last_heartbeat = ctx.now;
                 let (incarnation, first_boot, disk_id) =
@@ -377,6 +382,7 @@ impl Storage {
                         first_boot,
                         disk_id,
                         sent_at: ctx.now,
+                        version_time: self.version_clock.read(ctx.now),
                     },
                 );
                 self.resend_phase_report(me, epoch, ctx);
@@ -419,10 +425,13 @@ impl Storage {
 
     /// Assigns a version (timestamp and node ID) above the stored one. The map's `version_floor` is
     /// the minimum timestamp, so a slow clock cannot date the write before the map was published.
-    fn assign_version(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
+    fn assign_version(&self, me: NodeId, item: &Item, timestamp: Time) -> Rc<Item> {
         let existing = self.items.get(&item.key);
         let existing = existing.map_or(Version(0), |existing| existing.version);
-        let version = Version::next(wall.0.max(self.cluster_map.version_floor), me.0, existing);
+        // Raising the timestamp, and not merely the version, keeps this node's ID in the version.
+        // Two owners that overwrite the same value at once would otherwise choose the same version.
+        let earliest = self.cluster_map.version_floor.max(existing.timestamp() + 1);
+        let version = Version::next(timestamp.0.max(earliest), me.0, existing);
         Rc::new(Item { version, ..item.clone() })
     }
 
@@ -463,7 +472,7 @@ impl Storage {
             Some(version) if self.may_keep_version(&item.key, version) => {
                 Rc::new(Item { version, ..item.clone() })
             }
-            Some(_) | None => self.assign_version(me, item, write.received_at_wall),
+            Some(_) | None => self.assign_version(me, item, write.timestamp),
         };
         self.recent_writes.record(id, item.version);
         self.put_if_newer(&item);

@@ -1,6 +1,6 @@
 //! Warnings for faults of a `nemesis` (a random fault schedule) that cannot affect the cluster.
 //!
-//! - `jump` and `skew` shift wall clocks. A ring versions writes by wall clock, which matters only
+//! - `jump` and `skew` shift wall clocks. A ring's versions start from one, which matters only
 //!   if replication or a join lets several nodes write one key. Quorum nodes read the clock only to
 //!   expire tombstones, which matters only if the scenario deletes keys.
 //! - `wipe`, `corrupt` and `lie` (acknowledging unsynced writes) are injected only if the cluster

@@ -4,7 +4,7 @@
 //! controller then activates the new map (*cutover*). In the `Draining` phase that follows, each
 //! node confirms that it has adopted that map.
 //!
-//! Versions derive from wall-clock time. When the controller suspects a member of failure, it
+//! Versions derive from the `VersionClock`. When the controller suspects a member of failure, it
 //! raises the cluster map's `version_floor`, the lowest timestamp that a new write may get, and
 //! records it as the member's `synced_until`. Every write that the member misses is thus at or
 //! after `synced_until`, and it *catches up* by receiving only those. `Version::min_at(t)` is the
@@ -73,7 +73,8 @@ impl Storage {
                 // A member that the new map suspects will miss this write, and its catch-up would
                 // skip so old a version. Assign a new version, and a new request ID so
                 // that acknowledgements of the old version do not count.
-                write.item = self.assign_version(me, &write.item, ctx.wall);
+                let timestamp = self.version_clock.read(ctx.now);
+                write.item = self.assign_version(me, &write.item, timestamp);
                 self.put_if_newer(&write.item);
                 self.recent_writes.record(write.id, write.item.version);
                 reversioned.push((*write.item).clone());

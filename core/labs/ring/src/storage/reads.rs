@@ -40,7 +40,7 @@ pub(super) struct ClientWrite {
     pub(super) item: Rc<Item>,
     /// The timestamp for the write's version. It precedes the witnesses' confirmations, and so also
     /// precedes any write that bypasses this node.
-    pub(super) received_at_wall: Time,
+    pub(super) timestamp: Time,
 }
 
 /// The operation that a client asks for.
