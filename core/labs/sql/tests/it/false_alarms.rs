@@ -208,7 +208,8 @@ fn hot_key_checkers_notice_changes_that_bypass_the_part() {
     let rewrite = "at 700ms ann: run \"alter table t alter v type int using v + 1000\"";
     let scenario =
         |part: &str| with_parts(TABLE, &format!("at 200ms {part}\n{INCREMENTS}\n{rewrite}"));
-    assert_verdict("exact-counters", &scenario("salt t, key 1"), Outcome::Untested, "rewrote");
+    // Adding to the base row raises the salted count too, and the checker follows that.
+    assert_verdict("exact-counters", &scenario("salt t, key 1"), Outcome::Held, "reads matched");
     assert_verdict(
         "identical-copies",
         &scenario("copy t, key 1"),
