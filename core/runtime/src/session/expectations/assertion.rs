@@ -146,6 +146,13 @@ fn compare(assertion: &Assertion, value_of: &dyn Fn(&MetricName) -> Option<i64>)
     })
 }
 
+/// Whether two operands measure the same requests at least in part, as `failed` and `failed(a)` do.
+/// A stalled request cannot be assumed to raise only one of them.
+fn shares_requests(left: &MetricName, right: &MetricName) -> bool {
+    left.keyword == right.keyword
+        && (left.subject.is_none() || right.subject.is_none() || left.subject == right.subject)
+}
+
 /// An operand whose stalled requests could still overturn the present result `holds`.
 pub(super) fn stalled_operand<'a>(
     source: &MetricSource<'_>,
@@ -153,7 +160,7 @@ pub(super) fn stalled_operand<'a>(
     holds: bool,
 ) -> Option<&'a MetricName> {
     operands(assertion).find(|stalled| {
-        let value_of = |name: &MetricName| match name == *stalled {
+        let value_of = |name: &MetricName| match shares_requests(name, stalled) {
             true => source.worst_case(name),
             false => source.evaluate(name).map(|number| number.millionths),
         };
