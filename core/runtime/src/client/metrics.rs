@@ -8,7 +8,7 @@ use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
 use crate::metric::ledger::LatestAck;
 use crate::metric::write_history::WriteHistory;
 use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
@@ -86,8 +86,9 @@ pub struct ClientMetrics {
     write_history: WriteHistory,
     /// Deletes that are unfinished or indeterminate, and so may explain an absent key.
     pending_deletes: PendingDeletes,
-    /// Writes that have ended without a version, and that may have taken effect or may still do so.
-    indeterminate_writes: Rc<BTreeSet<WriteFingerprint>>,
+    /// Counts the writes that are pending or have ended without a version. Any of them may have
+    /// taken effect or may still do so.
+    unacknowledged_writes: Rc<BTreeMap<WriteFingerprint, u32>>,
     /// By key hash, the newest stored item that repeats an acknowledged write under a higher
     /// version. It may undo a write whose acknowledgement is still on its way.
     repeated_writes: Rc<BTreeMap<u64, Item>>,
@@ -123,6 +124,11 @@ impl ClientMetrics {
                 let stored_value = value.as_ref().filter(|_| kind != OpKind::Append);
                 let is_value_write = !kind.is_read() && !is_delete;
                 let fingerprint = is_value_write.then(|| WriteFingerprint::new(key, stored_value));
+                if let Some(fingerprint) = fingerprint {
+                    *Rc::make_mut(&mut self.unacknowledged_writes)
+                        .entry(fingerprint)
+                        .or_default() += 1;
+                }
                 let (key, is_historical) = (key.clone(), *is_historical);
                 let pending = PendingOp {
                     started_at: at,
@@ -160,7 +166,6 @@ impl ClientMetrics {
     pub fn remove_client(&mut self, client: NodeId, now: Time) {
         for (_, pending) in self.pending.extract_if((client, 0)..=(client, u32::MAX), |_, _| true) {
             self.abandoned_waits.push(now.since(pending.started_at) + pending.queue_time);
-            Rc::make_mut(&mut self.indeterminate_writes).extend(pending.fingerprint);
             if pending.is_delete {
                 self.pending_deletes.end(&pending.key, /* indeterminate */ true);
             }
@@ -179,8 +184,8 @@ impl ClientMetrics {
         // Neither outcome reports a version, so the ledger cannot order the write, and later reads
         // may legitimately see its effect.
         let is_indeterminate = matches!(outcome, Outcome::Unknown | Outcome::Committed);
-        if is_indeterminate {
-            Rc::make_mut(&mut self.indeterminate_writes).extend(pending.fingerprint);
+        if let Some(fingerprint) = pending.fingerprint.filter(|_| !is_indeterminate) {
+            self.settle_write(fingerprint);
         }
         if pending.is_delete {
             self.pending_deletes.end(&pending.key, is_indeterminate);
@@ -322,15 +327,24 @@ impl ClientMetrics {
         self.write_history.value_overwritten_at(item, at)
     }
 
+    /// Stops counting a write as unacknowledged, because its client has learned its outcome.
+    fn settle_write(&mut self, fingerprint: WriteFingerprint) {
+        let writes = Rc::make_mut(&mut self.unacknowledged_writes);
+        match writes.get_mut(&fingerprint) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => {
+                writes.remove(&fingerprint);
+            }
+        }
+    }
+
     /// Whether a write that is pending or indeterminate could have stored the value of `item`.
     fn may_be_unacknowledged(&self, item: &Item) -> bool {
         if item.value == Value::Tombstone {
             return self.pending_deletes.may_be_absent(&item.key);
         }
         let is_unacknowledged = |value: Option<&Value>| {
-            let fingerprint = WriteFingerprint::new(&item.key, value);
-            self.indeterminate_writes.contains(&fingerprint)
-                || self.pending.values().any(|pending| pending.fingerprint == Some(fingerprint))
+            self.unacknowledged_writes.contains_key(&WriteFingerprint::new(&item.key, value))
         };
         is_unacknowledged(Some(&item.value)) || is_unacknowledged(None)
     }
