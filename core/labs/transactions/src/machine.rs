@@ -211,7 +211,7 @@ impl Machine for Process {
                 Input::Request { request: Request::Execute(command), .. },
             ) => {
                 with_group_commit(database, ctx, |database, ctx| {
-                    database.on_command(&command, ctx)
+                    database.on_command(&command, ctx);
                 });
             }
             (
@@ -219,7 +219,7 @@ impl Machine for Process {
                 Input::Message { from, message: Message::Request(request) },
             ) => {
                 with_group_commit(database, ctx, |database, ctx| {
-                    database.serve(from, &request, ctx)
+                    database.serve(from, &request, ctx);
                 });
             }
             (Self::Database(_), Input::WriteFailed(_)) => ctx.halt(),

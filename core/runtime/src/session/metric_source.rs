@@ -10,6 +10,7 @@ mod unanswered;
 
 use super::view_model::Role;
 use crate::client;
+use crate::lab::LabInfo;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
 use crate::lab::{ClusterMonitor, Process};
 use crate::scenario::table::TableSpec;
@@ -215,7 +216,7 @@ impl MetricSource<'_> {
     /// keywords such as `failed` and `moved`, so clusters of other labs may have a value too.
     fn combine_labs(&self, keyword: &str, clusters: Range<usize>, lab_value: Number) -> Number {
         let lab_of = |index: usize| self.scenario.cluster(index).map(|spec| spec.lab_spec.lab());
-        let lab_keyword = |index: usize| lab_of(index).map(|lab| lab.keyword());
+        let lab_keyword = |index: usize| lab_of(index).map(LabInfo::keyword);
         let first_lab = lab_keyword(clusters.start);
         if clusters.clone().all(|index| lab_keyword(index) == first_lab) {
             return lab_value;

@@ -223,7 +223,7 @@ impl Checkers {
         let epoch = &self.commits.history.current;
         match event {
             TrafficEvent::Started { workload, .. } => {
-                self.audit_scopes.on_started(&workload.0, epoch)
+                self.audit_scopes.on_started(&workload.0, epoch);
             }
             TrafficEvent::AuditFinished { .. } => {
                 self.audit_scopes.on_audit(self.workload.pending_user_queries(), epoch);
