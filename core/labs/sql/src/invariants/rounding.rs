@@ -80,6 +80,9 @@ pub(super) fn of_expression(
     if !collect_rounded_columns(analysis, expr, &mut rounded) {
         return None;
     }
+    if rounded.is_empty() {
+        return Some(Variation::Exact);
+    }
     let rows = analysis.run(input).ok()?;
     let mut variation = Variation::Exact;
     if rows.is_empty() {
@@ -105,18 +108,18 @@ pub(super) fn of_expression(
 
 /// Returns false if the expression reads an arbitrary value, or may test a rounded one for equality.
 /// Nudges would miss that `sum(x) = 0.3` is true for one particular order of the terms.
+///
+/// Each subquery is analyzed only once, since a second visit would double the work at every level of
+/// nesting.
 fn collect_rounded_columns(
     analysis: &mut Analysis<'_>,
     expr: &PlanExpr,
     rounded: &mut BTreeSet<ColumnId>,
 ) -> bool {
-    if analysis.reads_exact_values(expr) {
-        return true;
-    }
     let is_nudgeable = match expr {
-        Expr::Column(column) => {
+        Expr::Column(column) if analysis.variation(*column) == Variation::Rounded => {
             rounded.insert(*column);
-            analysis.variation(*column) == Variation::Rounded
+            return true;
         }
         Expr::Compare(comparison, _) => {
             !matches!(comparison, Comparison::Equal | Comparison::NotEqual)
@@ -126,8 +129,10 @@ fn collect_rounded_columns(
         Expr::Chain { .. } | Expr::Negate(_) | Expr::Cast(..) | Expr::IsNull { .. } => true,
         _ => false,
     };
-    let mut operands = operands(expr).into_iter();
-    is_nudgeable && operands.all(|operand| collect_rounded_columns(analysis, operand, rounded))
+    if !is_nudgeable {
+        return analysis.reads_exact_values(expr);
+    }
+    operands(expr).into_iter().all(|operand| collect_rounded_columns(analysis, operand, rounded))
 }
 
 /// A stand-in for `plan` that returns `rows`, with the floats at `position` multiplied by `factor`.

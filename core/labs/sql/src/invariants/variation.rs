@@ -142,8 +142,6 @@ impl<'c> Analysis<'c> {
     fn variation_of(&mut self, expr: &PlanExpr, input: &LogicalPlan) -> Variation {
         if let Expr::Column(column) = expr {
             self.variation(*column)
-        } else if self.reads_exact_values(expr) {
-            Variation::Exact
         } else {
             rounding::of_expression(self, expr, input).unwrap_or(Variation::Arbitrary)
         }
