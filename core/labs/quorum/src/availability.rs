@@ -36,6 +36,10 @@ pub(super) fn outage(
         return None;
     }
     let running = RunningNodes { cluster, config, nodes };
+    // This check follows every operation, and building a preference list per token is costly.
+    if running.can_serve_any_placement() {
+        return None;
+    }
     let lacks_quorum = |position: u64| !running.can_serve(&layout.preference_list_at(position));
     // There are usually far fewer tokens than keys, so the tokens are tried first.
     let is_outage = layout.points().iter().any(|(token, _)| lacks_quorum(*token))
@@ -44,6 +48,23 @@ pub(super) fn outage(
 }
 
 impl RunningNodes<'_> {
+    /// Whether some coordinator would reach both quorums even if every node that it cannot use
+    /// were a replica of the same key.
+    fn can_serve_any_placement(&self) -> bool {
+        let (spec, layout) = (&self.config.spec, &self.config.layout);
+        // Every position of the ring has the same number of replicas.
+        let replica_count = layout.preference_list_at(0).replicas.len();
+        let quorum = spec.read_quorum().max(spec.write_quorum()) as usize;
+        self.nodes.keys().any(|coordinator| {
+            let is_usable = |id: &NodeId| {
+                self.nodes.get(id).is_some_and(|node| !node.is_rebuilding())
+                    && (id == coordinator || !self.cluster.are_disconnected(*coordinator, *id))
+            };
+            let unusable_count = layout.nodes().filter(|id| !is_usable(id)).count();
+            replica_count.saturating_sub(unusable_count) >= quorum
+        })
+    }
+
     fn can_serve(&self, preference: &PreferenceList) -> bool {
         let spec = &self.config.spec;
         let reachable = |coordinator: NodeId, id: NodeId| {

@@ -280,6 +280,9 @@ impl Monitor<Process> for RaftMonitor {
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
         };
         let violated = self.checker.violation_count() != violations_before;
+        if violated {
+            common.ledger.record_possible_fork();
+        }
         if (violated || may_reveal_overwrite(observation)) && self.has_forked() {
             ledger_changed |= report_overwritten_keys(cluster, common);
         }

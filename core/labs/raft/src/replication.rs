@@ -69,6 +69,9 @@ fn members(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<
 
 /// A log of full length is no replica of a write that it holds with another value.
 fn altered_keys(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger, node: NodeId) -> u64 {
+    if !ledger.may_have_altered_copies() {
+        return 0;
+    }
     replica(cluster, node).map_or(0, |replica| {
         replica.store().items().filter(|item| ledger.is_altered(item)).count() as u64
     })

@@ -83,6 +83,8 @@ pub struct ReplicaLedger {
     lost: u64,
     /// Keys that the lab found to be lost although the versions on record suggest otherwise.
     reported_lost: Rc<BTreeSet<Key>>,
+    /// Whether the replicas of a log may hold different entries at one index.
+    may_have_forked: bool,
     unavailable: u64,
     /// Keys that rebalancing has copied to a new node, each counted once per placement change.
     moved_keys: u64,

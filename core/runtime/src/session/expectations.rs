@@ -38,6 +38,9 @@ use verdict::VerdictInput;
 /// The interval at which metrics are sampled between events.
 const SAMPLE_INTERVAL: Duration = Duration::millis(1);
 
+/// Invariants are sampled less often, because one such as `replicated` examines every key.
+const INVARIANT_SAMPLE_INTERVAL: Duration = Duration::millis(20);
+
 /// A longer gap between two events is sampled more coarsely, so that idle time stays cheap.
 const MAX_SAMPLES_PER_GAP: u64 = 100;
 
@@ -145,13 +148,15 @@ impl ExpectationChecker {
         let last_tick = until.0 / SAMPLE_INTERVAL.0;
         let Some(span) = last_tick.checked_sub(first_tick) else { return };
         let stride = span / MAX_SAMPLES_PER_GAP + 1;
+        let interval = INVARIANT_SAMPLE_INTERVAL.0;
+        let are_invariants_due = source.now.0 / interval != until.0 / interval;
         // Counting back from the last tick includes it, and a growing metric peaks there.
         for remaining in (0..=span / stride).rev() {
             let now = Time((last_tick - remaining * stride) * SAMPLE_INTERVAL.0);
             for (index, expectation) in source.scenario.expectations.iter().enumerate() {
-                // An invariant may be costly to evaluate, and time alone can only violate it, so its
-                // last sample suffices.
-                let is_due = remaining == 0 || self.resolved_invariants[index].is_none();
+                // Time alone can only violate an invariant, so its last sample suffices.
+                let is_metric = self.resolved_invariants[index].is_none();
+                let is_due = is_metric || are_invariants_due && remaining == 0;
                 if is_due && has_temporal_operator(expectation) {
                     self.observe_expectation(&MetricSource { now, ..source }, index, seq);
                 }

@@ -33,6 +33,18 @@ impl ReplicaLedger {
         }
     }
 
+    /// Records that the replicas of a log may hold different entries at one index from now on.
+    pub fn record_possible_fork(&mut self) {
+        self.may_have_forked = true;
+    }
+
+    /// Whether a fork or a damaged request may have altered a copy. If not, a caller need not test
+    /// every key with `is_altered`.
+    #[must_use]
+    pub fn may_have_altered_copies(&self) -> bool {
+        self.may_have_forked || !self.reported_lost.is_empty()
+    }
+
     /// Whether `item` has the highest acknowledged version of its key, but another value.
     #[must_use]
     pub fn is_altered(&self, item: &Item) -> bool {
