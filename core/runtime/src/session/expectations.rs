@@ -148,15 +148,14 @@ impl ExpectationChecker {
         let last_tick = until.0 / SAMPLE_INTERVAL.0;
         let Some(span) = last_tick.checked_sub(first_tick) else { return };
         let stride = span / MAX_SAMPLES_PER_GAP + 1;
-        let interval = INVARIANT_SAMPLE_INTERVAL.0;
-        let are_invariants_due = source.now.0 / interval != until.0 / interval;
+        let mut invariant_tick = source.now.0 / INVARIANT_SAMPLE_INTERVAL.0;
         // Counting back from the last tick includes it, and a growing metric peaks there.
         for remaining in (0..=span / stride).rev() {
             let now = Time((last_tick - remaining * stride) * SAMPLE_INTERVAL.0);
+            let are_invariants_due = now.0 / INVARIANT_SAMPLE_INTERVAL.0 > invariant_tick;
+            invariant_tick = now.0 / INVARIANT_SAMPLE_INTERVAL.0;
             for (index, expectation) in source.scenario.expectations.iter().enumerate() {
-                // Time alone can only violate an invariant, so its last sample suffices.
-                let is_metric = self.resolved_invariants[index].is_none();
-                let is_due = is_metric || are_invariants_due && remaining == 0;
+                let is_due = are_invariants_due || self.resolved_invariants[index].is_none();
                 if is_due && has_temporal_operator(expectation) {
                     self.observe_expectation(&MetricSource { now, ..source }, index, seq);
                 }
