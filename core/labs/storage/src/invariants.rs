@@ -64,13 +64,19 @@ impl Invariant<Process> for StorageInvariant {
                 ),
             },
             (true, _) => format!("{} lost", pluralize(count, "write")),
-            (false, 0) => match sum(|metrics| metrics.unchecked_reads) {
-                0 => String::from("no incorrect reads"),
-                unchecked => format!(
-                    "no incorrect reads; not checked: {} that overlapped several writes of one key",
-                    pluralize(unchecked, "read")
-                ),
-            },
+            (false, 0) => {
+                let mut text = match sum(|metrics| metrics.unchecked_reads) {
+                    0 => String::from("no incorrect reads"),
+                    unchecked => format!(
+                        "no incorrect reads; not checked: {} that overlapped several writes of one key",
+                        pluralize(unchecked, "read")
+                    ),
+                };
+                if clusters.iter().any(|input| input.metrics.is_snapshot_unchecked()) {
+                    text.push_str("; not checked: the snapshot, in which no written key was read");
+                }
+                text
+            }
             (false, _) => pluralize(count, "incorrect read"),
         }
     }

@@ -181,6 +181,7 @@ impl Process {
                 version_count: self.mvcc().map(Mvcc::version_count),
                 scan_limit: if let StorageOp::Scan { limit, .. } = op { limit } else { 0 },
                 is_snapshot_scan: worker == self.config.workload.workers,
+                has_snapshot_window: self.config.workload.snapshot_window.is_some(),
                 overlapping_writes: self.acked_writes - acked_writes_at_start,
             };
             self.acked_writes += u64::from(op.is_write());

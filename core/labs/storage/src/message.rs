@@ -105,6 +105,8 @@ pub struct OpContext {
     pub scan_limit: u32,
     /// Whether the operation scanned the open MVCC snapshot.
     pub is_snapshot_scan: bool,
+    /// Whether the workload asks for a snapshot at some time, which the run may never reach.
+    pub has_snapshot_window: bool,
     /// Number of writes that were acknowledged while the operation ran. Unlike the latency, this
     /// count does not depend on the node's clock.
     pub overlapping_writes: u64,

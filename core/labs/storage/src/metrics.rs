@@ -35,6 +35,10 @@ pub struct EngineMetrics {
     pub(super) checked_reads: u64,
     /// Reads and scans that overlapped more writes of one key than the reference model retains.
     pub(super) unchecked_reads: u64,
+    /// Whether the workload asks for snapshot reads.
+    has_snapshot_window: bool,
+    /// Whether some scan of a snapshot was compared with an acknowledged write.
+    has_checked_snapshot: bool,
     /// Whether some recovery had a value to restore, or to keep deleted.
     has_recovered_values: bool,
     /// Writes that were acknowledged before a recovery. Preloaded keys are not among them.
@@ -113,9 +117,13 @@ impl EngineMetrics {
             }
             StorageResponse::Scanned(_) => self.read_latency.add(completed.latency),
         }
+        self.has_snapshot_window = completed.context.has_snapshot_window;
         match self.model.check_read(completed) {
             ReadCheck::Trivial => {}
-            ReadCheck::Correct => self.checked_reads += 1,
+            ReadCheck::Correct => {
+                self.checked_reads += 1;
+                self.has_checked_snapshot |= completed.context.is_snapshot_scan;
+            }
             ReadCheck::Unchecked => self.unchecked_reads += 1,
             ReadCheck::Wrong => self.wrong_reads.record(1, seq),
         }
@@ -134,6 +142,8 @@ impl EngineMetrics {
 
     /// The loss of the disk is certain even if the engine never restarts to reveal it.
     pub(super) fn on_wipe(&mut self) {
+        // An empty disk agrees with any deletes, so a wipe is no evidence that they were durable.
+        self.writes_since_recovery = 0;
         self.check_recovery(&[], self.last_event_seq.unwrap_or(0));
     }
 
@@ -154,7 +164,7 @@ impl EngineMetrics {
         } else if self.is_down {
             Some("the engine has not recovered from its last crash")
         } else if self.recovered_writes == 0 {
-            Some("no write was acknowledged before a crash")
+            Some("no write was acknowledged before a crash that spared the disk")
         } else {
             (!self.has_recovered_values).then_some("no value was stored before a crash")
         }
@@ -173,6 +183,11 @@ impl EngineMetrics {
             (self.checked_reads == 0)
                 .then_some("no read could be compared with an acknowledged write")
         }
+    }
+
+    /// Whether the workload asks for snapshot reads, but none of them could be checked.
+    pub(super) fn is_snapshot_unchecked(&self) -> bool {
+        self.has_snapshot_window && !self.has_checked_snapshot
     }
 
     fn end_stall(&mut self, at: Time) {

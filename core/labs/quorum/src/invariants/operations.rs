@@ -47,6 +47,8 @@ impl QuorumChecker {
         }
         let (uncontended, writes_at_start) = (state.pending_writes <= 1, state.writes_started);
         let max_acked_at_start = state.max_acked_version;
+        let max_stored_at_start =
+            if write_version.is_some() && uncontended { state.max_stored_version() } else { None };
         let (key, attempts, local_replicas, lost_on) = (key.clone(), Vec::new(), None, Vec::new());
         let pending = PendingOp {
             key,
@@ -57,6 +59,7 @@ impl QuorumChecker {
             writes_at_start,
             started_seq,
             max_acked_at_start,
+            max_stored_at_start,
             attempts,
             local_replicas,
             lost_on,
@@ -236,7 +239,16 @@ impl QuorumChecker {
         state.max_acked_version = state.max_acked_version.max(version);
         (state.last_write, state.lost_write, state.lost_delete) = (None, None, None);
         let is_delete = pending.attempts.iter().any(|attempt| attempt.is_delete);
-        self.check_write_order(&pending.key, version, is_delete, pending.max_acked_at_start);
+        // An unacknowledged write may vanish with its few copies, so it is known to have displaced
+        // this one only if no node stores this one.
+        let is_stored = |cells: &Cells| newest(cells).is_some_and(|cell| cell.version == version);
+        let earlier = match pending.max_stored_at_start {
+            Some(stored) if state.lww && state.nodes_holding(is_stored).is_empty() => {
+                stored.max(pending.max_acked_at_start)
+            }
+            _ => pending.max_acked_at_start,
+        };
+        self.check_write_order(&pending.key, version, is_delete, earlier);
         let state = self.key_state(&pending.key);
         let Some(first) = pending.attempts.first() else { return };
         let lww = first.replaces.is_none();
@@ -279,7 +291,7 @@ impl QuorumChecker {
         self.check_durability(&pending.key, seq);
     }
 
-    /// Reports a write that last write wins discards in favor of one that was acknowledged before
+    /// Reports a write that last write wins discards in favor of one that had finished before
     /// it began. That earlier write has the higher version, `earlier`, because of clock skew.
     /// A delete that yields to an earlier delete loses nothing, since the key is absent either way.
     fn check_write_order(

@@ -152,6 +152,9 @@ pub(super) struct PendingOp {
     pub(super) started_seq: u32,
     /// The key's `max_acked_version` at invocation.
     pub(super) max_acked_at_start: Version,
+    /// For an uncontended write, the highest version on any replica at invocation. Its writer had
+    /// finished by then, although it may have given up without an acknowledgement.
+    pub(super) max_stored_at_start: Option<Version>,
     pub(super) attempts: Vec<WriteAttempt>,
     /// For `LOCAL_QUORUM`, the replicas whose responses counted.
     pub(super) local_replicas: Option<Rc<[NodeId]>>,
@@ -216,6 +219,11 @@ impl KeyState {
 
     pub(super) fn cells_on(&self, node: NodeId) -> Option<&Rc<Cells>> {
         self.records_by_node.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
+    }
+
+    pub(super) fn max_stored_version(&self) -> Option<Version> {
+        let newest_cells = self.records_by_node.iter().filter_map(|(_, cells)| newest(cells));
+        newest_cells.map(|cell| cell.version).max()
     }
 
     /// Distinct nodes with a record or hint that satisfies `predicate`.
