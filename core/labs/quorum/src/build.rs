@@ -61,6 +61,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
+    counts_keys_per_node: true,
     operation_modes: keywords::CONSISTENCY_LEVELS,
     commands: keywords::COMMANDS,
     duration_metrics: &["convergence-time"],

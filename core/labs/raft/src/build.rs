@@ -69,6 +69,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
+    counts_keys_per_node: true,
     operation_modes: READ_MODES,
     commands: keywords::COMMANDS,
     read_modes: READ_MODES,

@@ -81,6 +81,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
+    counts_keys_per_node: true,
     ..LabInfo::DEFAULT
 };
 

@@ -64,6 +64,8 @@ pub struct ClientMetrics {
     pub failed: u64,
     /// Operations that their client dropped before starting them: the `shed-operations` metric.
     pub rejected: u64,
+    /// The reads among the failed and the rejected operations.
+    pub unanswered_reads: u64,
     pub first_rejected_seq: Option<u32>,
     /// Writes invoked.
     pub writes: u64,
@@ -149,6 +151,7 @@ impl ClientMetrics {
             ClientEvent::Retried { .. } => self.retries += 1,
             ClientEvent::Rejected { kind, key } => {
                 self.rejected += 1;
+                self.unanswered_reads += u64::from(kind.is_read());
                 self.first_rejected_seq.get_or_insert(seq);
                 common.series.bucket_mut(at).failed += 1;
                 return Some(CompletedOp {
@@ -205,6 +208,7 @@ impl ClientMetrics {
         let is_batch_refusal = is_refused && self.is_in_conditional_batch(node, &pending, now);
         if outcome.is_failure(pending.kind) && !is_batch_refusal {
             self.failed += 1;
+            self.unanswered_reads += u64::from(pending.kind.is_read());
             self.first_failed_seq.get_or_insert(seq);
             common.series.bucket_mut(now).failed += 1;
             return Some(CompletedOp {

@@ -196,6 +196,8 @@ pub struct LabInfo {
     pub precomputes_placement: bool,
     /// A placement strategy assigns keys to nodes.
     pub uses_placement: bool,
+    /// Whether the ledger records the keys of each node, as `keys(n1)` and `bytes(n1)` require.
+    pub counts_keys_per_node: bool,
     /// The nodes form one consensus group that accepts membership commands.
     pub is_consensus_group: bool,
     /// Writes are acknowledged without waiting for replicas that are down. A nemesis destroys only
@@ -240,6 +242,7 @@ impl LabInfo {
         simulates_nodes: true,
         precomputes_placement: false,
         uses_placement: false,
+        counts_keys_per_node: false,
         is_consensus_group: false,
         acks_without_down_replicas: false,
         supports_join: true,

@@ -7,6 +7,7 @@
 
 mod stalled;
 mod unanswered;
+mod unmeasured;
 
 use super::view_model::Role;
 use crate::client;

@@ -159,12 +159,26 @@ pub(super) fn stalled_operand<'a>(
     assertion: &'a Assertion,
     holds: bool,
 ) -> Option<&'a MetricName> {
+    // The final value may lie anywhere between the present one and the worst case. A range or an
+    // equality can be false at both of these ends and yet be true at its bound.
+    let bound = match assertion {
+        Assertion::Metric {
+            expected: Expected::Number(bound) | Expected::Range(bound, _), ..
+        } => Some(*bound),
+        Assertion::Metric { .. } | Assertion::Invariant(..) => None,
+    };
+    let present_value = |name: &MetricName| source.evaluate(name).map(|number| number.millionths);
+    let closest_to_bound = |name: &MetricName| {
+        let (present, worst) = (present_value(name)?, source.worst_case(name)?);
+        Some(bound?.clamp(present.min(worst), present.max(worst)))
+    };
     operands(assertion).find(|stalled| {
-        let value_of = |name: &MetricName| match shares_requests(name, stalled) {
+        let worst_value = |name: &MetricName| match shares_requests(name, stalled) {
             true => source.worst_case(name),
-            false => source.evaluate(name).map(|number| number.millionths),
+            false => present_value(name),
         };
-        compare(assertion, &value_of) == Some(!holds)
+        compare(assertion, &worst_value) == Some(!holds)
+            || compare(assertion, &closest_to_bound) == Some(!holds)
     })
 }
 
@@ -173,7 +187,9 @@ pub(super) fn metric_vacuous_reason(
     source: &MetricSource<'_>,
     assertion: &Assertion,
 ) -> Option<&'static str> {
-    operands(assertion).find_map(|metric| source.vacuous_reason(metric))
+    operands(assertion).find_map(|metric| {
+        source.unmeasured_reason(metric).or_else(|| source.vacuous_reason(metric))
+    })
 }
 
 /// The metrics that an assertion compares. An invariant has none.

@@ -154,7 +154,9 @@ impl VerdictInput<'_> {
         }
         let metric = assertion::stalled_operand(self.source, self.assertion(), decision.holds)?;
         if self.source.omits_most_operations(metric) {
-            return Some(String::from("Most operations failed, and the metric leaves them out"));
+            return Some(String::from(
+                "Most operations failed or were shed, and the metric leaves them out",
+            ));
         }
         let requests = pluralize(self.source.stalled_count(metric), "request");
         Some(format!(
@@ -265,8 +267,10 @@ impl VerdictInput<'_> {
 
     fn plain_reason(&self, reading: &Reading, holds: Option<bool>) -> String {
         let (labs, assertion) = (self.source.scenario.labs, self.assertion());
-        let reason =
-            default_reason(labs, assertion, &reading.measured, holds, reading.is_undefined);
+        let reason = match reading.is_undefined {
+            true => undefined_reason(self.source, assertion),
+            false => default_reason(labs, assertion, &reading.measured, holds),
+        };
         match self.truncated {
             Some(truncated) if holds.is_none() => undecided_reason(&truncated, &reason),
             _ => reason,
@@ -300,34 +304,36 @@ fn assertion_keyword(assertion: &Assertion) -> &str {
     }
 }
 
+fn undefined_reason(source: &MetricSource<'_>, assertion: &Assertion) -> String {
+    // Either side of a comparison may be the undefined one.
+    let operand = assertion::operands(assertion).find(|metric| source.evaluate(metric).is_none());
+    match operand.map_or(assertion_keyword(assertion), |metric| metric.keyword.as_str()) {
+        // These metrics measure a node's processing queue and utilization.
+        keyword @ ("queue" | "busy") => format!(
+            "`{keyword}` is undefined because processing takes no time. Set a cost, such as \
+             `node message 50us`."
+        ),
+        "nic-queue" => String::from(
+            "`nic-queue` is undefined because no network card has a rate limit. Set one, \
+             such as `node nic 10MB/s`.",
+        ),
+        "result" => String::from(
+            "`result` is undefined because the client ran no statement, or its last one failed \
+             or returned no number.",
+        ),
+        invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
+            format!("No cluster of that name defines the invariant `{invariant}`.")
+        }
+        keyword => format!("`{keyword}` is undefined in this scenario."),
+    }
+}
+
 fn default_reason(
     labs: Registry,
     assertion: &Assertion,
     measured: &str,
     holds: Option<bool>,
-    is_undefined: bool,
 ) -> String {
-    if is_undefined {
-        return match assertion_keyword(assertion) {
-            // These metrics measure a node's processing queue and utilization.
-            keyword @ ("queue" | "busy") => format!(
-                "`{keyword}` is undefined because processing takes no time. Set a cost, such as \
-                 `node message 50us`."
-            ),
-            "nic-queue" => String::from(
-                "`nic-queue` is undefined because no network card has a rate limit. Set one, \
-                 such as `node nic 10MB/s`.",
-            ),
-            "result" => String::from(
-                "`result` is undefined because the client ran no statement, or its last one failed \
-                 or returned no number.",
-            ),
-            invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
-                format!("No cluster of that name defines the invariant `{invariant}`.")
-            }
-            keyword => format!("`{keyword}` is undefined in this scenario."),
-        };
-    }
     match holds {
         None => format!("So far {measured}: {}.", keyword_description(labs, assertion)),
         Some(_) if matches!(assertion, Assertion::Invariant(..)) => {

@@ -1,4 +1,4 @@
-//! Estimates how far the requests that are stalled at the end of a run could still raise a metric.
+//! Estimates how far the requests that are stalled at the end of a run could still move a metric.
 //!
 //! For example, a database answers one request and crashes, and six more are waiting when the run
 //! ends. Any of the six may fail, so `failed` may reach 6, and nothing limits `p99`. Among a
@@ -10,7 +10,7 @@ use crate::metric::Backlog;
 use crate::scenario::MetricName;
 use crate::session::name::resolve_prefix;
 use alloc::vec::Vec;
-use shardlab_base::number::{MAX_MILLIONTHS, to_millionths};
+use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, to_millionths};
 
 /// The clusters that a metric's subject selects, and the object within them, such as a SQL client.
 struct Scope<'n> {
@@ -38,6 +38,9 @@ impl MetricSource<'_> {
         if name.keyword == "failed" {
             return Some(value.saturating_add(to_millionths(self.stalled_count(name))));
         }
+        if name.keyword == "available" {
+            return Some(self.lowest_availability(name).unwrap_or(value));
+        }
         // The latency of several clusters is that of the slowest, so each is judged separately.
         let is_unbounded = latency_quantile(&name.keyword).is_some_and(|per_mille| {
             self.backlogs(name).iter().any(|backlog| backlog.hides_quantile(per_mille))
@@ -45,15 +48,41 @@ impl MetricSource<'_> {
         Some(if is_unbounded || self.omits_most_operations(name) { MAX_MILLIONTHS } else { value })
     }
 
-    /// Whether the metric is a latency of a cluster in which most operations failed. The shared
+    /// The availability in millionths if all stalled operations fail. `None` without operations.
+    fn lowest_availability(&self, name: &MetricName) -> Option<i64> {
+        let queued =
+            |client| self.world.machine(client).map_or(0, |process| process.queued_count());
+        let (mut answered, mut unanswered) = (0, 0);
+        for cluster in self.scope(name).clusters {
+            let client = &self.metrics.clusters().get(cluster)?.client;
+            // Both counts take the operations that have waited longest, so one includes the other.
+            let waiting =
+                client.backlog(self.now, &queued).stalled.max(self.overdue_op_count(cluster));
+            answered += client.answered_count();
+            unanswered += client.failed + client.rejected + waiting;
+        }
+        let total = answered + unanswered;
+        (total > 0).then(|| fraction_millionths(answered, total))
+    }
+
+    /// Whether the metric is a latency of operations of which most failed or were shed. The shared
     /// clients sample only answers, so a single answer would otherwise speak for all operations.
     pub(in crate::session) fn omits_most_operations(&self, name: &MetricName) -> bool {
         let Scope { clusters, object } = self.scope(name);
-        let mut clusters =
-            clusters.into_iter().filter_map(|index| self.metrics.clusters().get(index));
-        object.is_none()
-            && matches!(name.keyword.as_str(), "latency" | "p50" | "p99" | "p999")
-            && clusters.any(|metrics| metrics.client.failed > metrics.client.answered_count())
+        let mut clients = clusters
+            .into_iter()
+            .filter_map(|index| self.metrics.clusters().get(index))
+            .map(|metrics| &metrics.client);
+        match name.keyword.as_str() {
+            _ if object.is_some() => false,
+            "latency" | "p50" | "p99" | "p999" => {
+                clients.any(|client| client.failed + client.rejected > client.answered_count())
+            }
+            "read-p50" | "read-p99" | "read-p999" => {
+                clients.any(|client| client.unanswered_reads > client.read_latency.sample_count())
+            }
+            _ => false,
+        }
     }
 
     pub(in crate::session) fn stalled_count(&self, name: &MetricName) -> u64 {
