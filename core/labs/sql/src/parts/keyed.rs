@@ -10,8 +10,11 @@ use core::fmt;
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::shard::{Change, ValueVisitor};
 use shardlab_sql::txn::Timestamp;
-use shardlab_sql::value::{Row, cast};
+use shardlab_sql::value::{Row, Type, cast};
 use shardlab_sql::{Dialect, Value};
+
+/// The hidden column that follows the declared ones in a stored row.
+const ROW_ID: &str = "rowid";
 
 /// Values are kept as text, so that `id = 7` and `id = '7'` are one key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +79,28 @@ impl KeyedChange {
 }
 
 fn field(table: &Table, row: &Row, column: &str) -> Value {
-    table.column_position(column).and_then(|it| row.get(it)).cloned().unwrap_or(Value::Null)
+    let value = match table.column_position(column) {
+        Some(position) => row.get(position),
+        None => row.last().filter(|_| column == ROW_ID),
+    };
+    value.cloned().unwrap_or(Value::Null)
+}
+
+/// The value for which `column = 'text'` looks in a column of this type.
+///
+/// A comparison neither truncates nor rounds its literal, as a cast to the column's type would. For
+/// example, `'ab'` does not select the `'a'` in a VARCHAR(1).
+pub(super) fn compared_value(text: &str, data_type: Type) -> Option<Value> {
+    let text = if matches!(data_type, Type::Char(_)) { text.trim_end_matches(' ') } else { text };
+    cast(&Value::text(text), data_type.without_precision(), Dialect::Postgres).ok()
+}
+
+/// Gives equal values the same text, including the intervals `1 day` and `24 hours`.
+fn key_term(value: Value) -> Value {
+    match value {
+        Value::Interval(interval) => Value::text(&format!("{} us", interval.total_micros())),
+        other => normalize(other),
+    }
 }
 
 /// Removes trailing zeros, because `id = 1` selects the NUMERIC 1.0 and must be the same key.
@@ -107,6 +131,13 @@ impl KeyWatcher {
         self.catalog.tables.contains_key(&format!("{}_salts", self.table))
     }
 
+    /// Whether a result has a column that no stored row has, as in `select t from t`.
+    pub(super) fn has_derived_column(&self, columns: &[String]) -> bool {
+        self.catalog.tables.get(&*self.table).is_some_and(|table| {
+            columns.iter().any(|name| name != ROW_ID && table.column_position(name).is_none())
+        })
+    }
+
     /// Follows all keys on the same columns. Returns `key` as the database would print it.
     pub(super) fn watch(&mut self, key: &Key) -> Key {
         self.column_sets.insert(key.columns());
@@ -118,8 +149,7 @@ impl KeyWatcher {
                 Some(whole) if data_type.is_integer() => whole,
                 _ => text.as_str(),
             };
-            let value = cast(&Value::text(text), data_type, Dialect::Postgres).ok()?;
-            Some((name.clone(), normalize(value)))
+            Some((name.clone(), key_term(compared_value(text, data_type)?)))
         });
         typed.collect::<Option<Equalities>>().map_or_else(|| key.clone(), |it| Key::new(&it))
     }
@@ -147,7 +177,7 @@ impl KeyWatcher {
                 let key = Key::new(
                     &columns
                         .iter()
-                        .map(|it| (it.clone(), normalize(field(table, row, it))))
+                        .map(|it| (it.clone(), key_term(field(table, row, it))))
                         .collect(),
                 );
                 changes.entry(key).or_insert_with(empty).images[side] = Some(Rc::clone(row));

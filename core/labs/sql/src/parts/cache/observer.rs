@@ -43,7 +43,7 @@ struct Totals {
     hits: u64,
     /// The checked hits on a key that had been written. No other hit can be stale.
     hits_after_write: u64,
-    /// The hits on a value from before a rewrite of the table.
+    /// The hits on a value from before a rewrite of the table, or on one that no column stores.
     unchecked_hits: u64,
     stale_hits: u64,
     stale_sets: u64,
@@ -144,7 +144,8 @@ impl CacheObserver {
             let changed = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
             since = since.into_iter().chain(changed).min();
         }
-        if since.is_none() && is_rewritten {
+        let is_derived = self.history.watcher.has_derived_column(&fill.reply.columns);
+        if since.is_none() && (is_rewritten || is_derived) {
             self.totals.unchecked_hits += 1;
             return;
         }
@@ -200,7 +201,7 @@ impl Observer for CacheObserver {
             Some(violation) => violation.clone(),
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
             None if hits_after_write == 0 && unchecked_hits > 0 => {
-                Verdict::Untested("a schema change made the hits that could be stale incomparable")
+                Verdict::Untested("a schema change or a whole-row value made the hits incomparable")
             }
             None if hits_after_write == 0 => {
                 Verdict::Untested("no hit followed a change to its row, so none could be stale")

@@ -10,6 +10,7 @@
 use super::{FollowSpec, matched_no_row};
 use crate::Message;
 use crate::invariants::Tables;
+use crate::parts::keyed::compared_value;
 use crate::parts::shape::literal;
 use crate::parts::{Observation, Observer, Payload, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -22,9 +23,9 @@ use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
+use shardlab_sql::Value;
 use shardlab_sql::shard::{Change, RowWrite};
-use shardlab_sql::value::{Row, Type, cast};
-use shardlab_sql::{Dialect, Value};
+use shardlab_sql::value::{Row, Type};
 
 #[derive(Debug)]
 pub(super) struct Routed {
@@ -138,7 +139,7 @@ impl HomeObserver {
     fn existing_since(&self, user: &Value) -> Option<Vec<Time>> {
         let user_type = self.user_type?;
         let typed = match user {
-            Value::Text(_) => cast(user, user_type, Dialect::Postgres).ok()?,
+            Value::Text(text) => compared_value(text, user_type)?,
             _ => user.clone(),
         };
         let rows = self.exists_since.range((typed.clone(), i64::MIN)..=(typed, i64::MAX));

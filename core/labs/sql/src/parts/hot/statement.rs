@@ -1,7 +1,7 @@
 //! Classifies a statement by how it can affect the hot keys of one table.
 
 use crate::parts::Sql;
-use crate::parts::keyed::normalize;
+use crate::parts::keyed::{compared_value, normalize};
 use crate::parts::shape::{Operation, Shape, identifier, literal};
 use crate::parts::usage::Usage;
 use alloc::format;
@@ -123,7 +123,11 @@ pub(super) fn to_key(value: &Value, table: &Table) -> Option<Value> {
 /// The value to which the statement fixes the first column of the shard key.
 pub(crate) fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
     match shape.equalities.get(&key_column(table).name)? {
-        text @ Value::Text(_) => to_key(text, table),
+        // A literal that the column would truncate or round names another key than the stored one.
+        quoted @ Value::Text(text) => {
+            let exact = compared_value(text, key_column(table).data_type)?;
+            Some(to_key(quoted, table).filter(|key| *key == exact).unwrap_or(exact))
+        }
         // `1` and `1.0` select the same row, so they must be counted as one key.
         number @ Value::Numeric(_) => {
             let key = to_key(&normalize(number.clone()), table).filter(|key| key == number);
