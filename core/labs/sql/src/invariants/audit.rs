@@ -20,8 +20,9 @@ use shardlab_sql::value::Row;
 /// The findings about the final state, other than the violations of `atomic-commits`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Audit {
+    pub(super) shard_count: usize,
     pub(super) compared_shards: usize,
-    /// The shards of the catalog that no up-to-date replica was serving.
+    /// The shards that no up-to-date replica was serving.
     pub(super) unavailable_shards: usize,
     pub(super) has_metadata: bool,
     /// The tables whose stored rows differ from the committed ones, or did so earlier.
@@ -29,16 +30,23 @@ pub(super) struct Audit {
 }
 
 /// `commits` must have been settled on `copies`. A loss of data is attributed to `disk_fault_seq`.
+/// The cluster has `initial_shards` until its first catalog is committed.
 pub(super) fn run(
     state: &FinalState,
     copies: &ShardCopies,
     commits: &mut CommitChecker,
     disk_fault_seq: Option<u32>,
+    initial_shards: usize,
 ) -> Audit {
     let CommitChecker { history, violations, damaged_tables, .. } = commits;
     let (running, metadata) = (state.running_shards(), state.metadata());
-    let shards = 0..history.current.catalog.layout.shard_count();
+    let shard_count = match history.current.catalog.layout.shard_count() {
+        0 => initial_shards,
+        count => count,
+    };
+    let shards = 0..shard_count;
     let mut audit = Audit {
+        shard_count,
         compared_shards: copies.range(shards.clone()).count(),
         unavailable_shards: shards.filter(|shard| !running.contains_key(shard)).count(),
         has_metadata: metadata.is_some(),

@@ -16,6 +16,7 @@ use shardlab_sql::parse::ast::{CteBody, Query};
 use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::parse::schema::Deferral;
 use shardlab_sql::parse::statement::{ReferentialAction, Statement};
+use shardlab_sql::plan::{ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql::{Cluster, SqlError};
 
 /// The reference has neither the session's variables nor its sequence values and random numbers.
@@ -39,8 +40,11 @@ const ORDER_SENSITIVE_FUNCTIONS: [&str; 6] =
     ["string_agg", "array_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"];
 
 /// With one of these, the plan decides for which rows an expression is evaluated at all.
-const FILTERING_WORDS: [&str; 9] =
-    ["limit", "fetch", "exists", "in", "any", "all", "join", "where", "having"];
+const FILTERING_WORDS: [&str; 11] =
+    ["limit", "fetch", "offset", "exists", "in", "any", "some", "all", "join", "where", "having"];
+
+/// Each of these starts a query that can read a table. `TABLE t` is short for `SELECT * FROM t`.
+const QUERY_WORDS: [&str; 2] = ["select", "table"];
 
 /// The keywords and identifiers of a step, including those of the statement that it executes.
 #[derive(Debug)]
@@ -80,27 +84,44 @@ impl StatementText {
         self.tokens.iter().any(|token| words.contains(&token.as_str()))
     }
 
+    fn names_view(&self, catalog: &Catalog) -> bool {
+        self.tokens.iter().any(|name| catalog.views.contains_key(name))
+    }
+
     /// Whether another correct plan could have avoided `error`, like the division by zero in
-    /// `select 1 / v from t limit 1`.
-    pub(super) fn may_avoid(&self, error: &SqlError) -> bool {
+    /// `select 1 / v from t limit 1`. A view may hide the LIMIT, the filter or the sum from the text.
+    pub(super) fn may_avoid(&self, error: &SqlError, catalog: &Catalog) -> bool {
         let code = error.state.code();
         // Whether a partial sum overflows depends on the order of its terms.
-        let is_sum_overflow = code == "22003" && self.calls_any(&["sum", "avg"]);
-        is_sum_overflow || ["21", "22"].contains(&&code[..2]) && self.has_any(&FILTERING_WORDS)
+        let is_sum_overflow = ["22003", "22008"].contains(&code) && self.calls_any(&["sum", "avg"]);
+        let may_skip_rows = self.has_any(&FILTERING_WORDS) || self.names_view(catalog);
+        // An expression may fail for only some of the values that the order of rows can produce.
+        let may_choose_values = self.chooses_among_ties
+            || self.calls_any(&ORDER_SENSITIVE_FUNCTIONS)
+            || self.calls_any(&["array"]);
+        is_sum_overflow
+            || ["21", "22"].contains(&&code[..2]) && (may_skip_rows || may_choose_values)
     }
 
     /// Whether the order of rows in a subquery may change the effect of a write on `cluster`, as it
     /// does in `insert into u select sum(x)::text from t`.
     pub(super) fn write_may_vary(&self, statement: &Statement, cluster: &mut Cluster) -> bool {
+        // RETURNING shows whichever of the joined rows matched a deleted row first.
+        if let Statement::Delete(delete) = statement
+            && !delete.using.is_empty()
+            && !delete.returning.is_empty()
+        {
+            return true;
+        }
         let is_write =
             matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_));
-        if !is_write || !self.has_any(&["select"]) {
+        if !is_write || !self.has_any(&QUERY_WORDS) {
             return false;
         }
         // The subqueries of these clauses read the written rows, which are not known beforehand.
         let is_late_clause = |token: &str| ["returning", "conflict", "duplicate"].contains(&token);
         let mut late_tokens = self.tokens.iter().skip_while(|token| !is_late_clause(token));
-        late_tokens.any(|token| token == "select")
+        late_tokens.any(|token| QUERY_WORDS.contains(&token.as_str()))
             || has_exact_input(statement, cluster) != Some(true)
     }
 
@@ -150,7 +171,7 @@ impl StatementText {
             // The first of several conflicting or joined rows wins.
             Statement::Insert(_)
                 if self.has_any(&["conflict", "ignore", "replace", "duplicate"])
-                    && self.has_any(&["from"]) =>
+                    && self.has_any(&["from", "table"]) =>
             {
                 false
             }
@@ -159,19 +180,39 @@ impl StatementText {
                 !self.has_any(&ORDER_SENSITIVE_WORDS)
                     && !self.calls_any(&ORDER_SENSITIVE_FUNCTIONS)
                     && !self.chooses_among_ties
-                    && !self.tokens.windows(2).any(|pair| pair == ["array", "select"])
-                    && !catalog.views.keys().any(|view| self.tokens.contains(view))
+                    && !self.calls_any(&["array"])
+                    && !self.names_view(catalog)
             }
         }
     }
 }
 
-/// Whether a query calls a function like `nextval`, which a view may hide from its text.
-pub(super) fn is_volatile(query: &Query, cluster: &Cluster) -> bool {
+/// Whether a query reads a value that the reference cannot know, which a view may hide from its text:
+/// the result of a function like `nextval`, or the ID of a row that its own transaction inserted.
+pub(super) fn reads_unknown_values(step: &Step, query: &Query, cluster: &Cluster) -> bool {
     let catalog = cluster.gateway().catalog().clone();
     let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
     let query = Query { locks: Vec::new(), ..query.clone() };
-    binder.bind(&query).is_ok_and(|bound| is_volatile_plan(&bound.plan))
+    let Ok(bound) = binder.bind(&query) else { return false };
+    is_volatile_plan(&bound.plan)
+        || step.outcome.trace.had_writes && reads_row_id(&bound.plan, &mut Vec::new())
+}
+
+/// Whether an expression of the plan reads a row ID. `row_ids` collects the columns that hold one.
+fn reads_row_id(plan: &LogicalPlan, row_ids: &mut Vec<ColumnId>) -> bool {
+    if matches!(plan.operation, LogicalOp::Scan(_)) {
+        row_ids.extend(plan.columns.last().copied());
+    }
+    let mut found = false;
+    plan.for_each_input(&mut |input| found |= reads_row_id(input, row_ids));
+    plan.for_each_expr(&mut |expr| found |= expr_reads_row_id(expr, row_ids));
+    found
+}
+
+fn expr_reads_row_id(expr: &PlanExpr, row_ids: &mut Vec<ColumnId>) -> bool {
+    let mut found = matches!(expr, Expr::Column(column) if row_ids.contains(column));
+    expr.for_each_child(&mut |operand| found |= expr_reads_row_id(operand, row_ids));
+    found || expr.subquery().is_some_and(|query| reads_row_id(query, row_ids))
 }
 
 /// Whether everything that a write reads has only one correct value. `None` if it cannot be bound.

@@ -362,8 +362,10 @@ impl Monitor<Process> for Checkers {
         if self.audit.is_some() {
             return;
         }
+        let mut initial_shards = 0;
         if let Some(config) = cluster.nodes().find_map(|node| cluster.config(node)) {
             self.results.configure(config);
+            initial_shards = config.spec.shards as usize;
         }
         let state = FinalState::collect(cluster, &self.logs.last_indexes());
         self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
@@ -380,7 +382,7 @@ impl Monitor<Process> for Checkers {
         settled
             .damaged_tables
             .extend(kept_writes.is_err().then(|| String::from(commits::UNKNOWN_TABLE)));
-        let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq);
+        let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
         settled.violations.record(self.disk_fault_seq, kept_writes);
         self.results.finish(&settled);
         let tables = FinalTables {

@@ -2,7 +2,7 @@
 
 use super::commits::CommitChecker;
 use super::compare::check_same_rows;
-use super::determinism::{StatementText, is_volatile};
+use super::determinism::{StatementText, reads_unknown_values};
 use super::history::Epoch;
 use super::replay::{Replay, Step};
 use super::versions::TableVersions;
@@ -140,11 +140,13 @@ impl Reference {
             // The reference sees the temporary relations of all sessions.
             (StatementResult::Error(error), _) if error.is_hidden_relation() => Finding::Unchecked,
             (StatementResult::Error(actual), Err(expected)) => compare_errors(actual, &expected),
-            (StatementResult::Error(error), Ok(_)) if text.may_avoid(error) => Finding::Unchecked,
+            (StatementResult::Error(error), Ok(_)) if text.may_avoid(error, &self.catalog) => {
+                Finding::Unchecked
+            }
             (StatementResult::Error(error), Ok(_)) => {
                 Finding::Incorrect(format!("unexpected error: {error}"))
             }
-            (_, Err(error)) if text.may_avoid(&error) => Finding::Unchecked,
+            (_, Err(error)) if text.may_avoid(&error, &self.catalog) => Finding::Unchecked,
             (_, Err(error)) => {
                 Finding::Incorrect(format!("succeeded, but the reference failed: {error}"))
             }
@@ -152,7 +154,7 @@ impl Reference {
         };
         match (finding, statement) {
             (Finding::Incorrect(_), Statement::Query(query))
-                if is_volatile(query, &self.cluster) =>
+                if reads_unknown_values(step, query, &self.cluster) =>
             {
                 Finding::Unchecked
             }

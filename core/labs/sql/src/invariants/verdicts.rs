@@ -55,8 +55,8 @@ impl Checkers {
 
     fn describe_leftovers(&self) -> String {
         let audit = self.audit.clone().unwrap_or_default();
-        let shards = self.commits.history.current.catalog.layout.shard_count();
-        let running = pluralize(shards.saturating_sub(audit.unavailable_shards), "shard");
+        let running =
+            pluralize(audit.shard_count.saturating_sub(audit.unavailable_shards), "shard");
         let Cleanup { leftovers, doubtful, in_progress, lost_commands } = &self.cleanup;
         if let Some(text) = leftovers.describe("leftover") {
             return text;
