@@ -172,6 +172,14 @@ impl RaftMonitor {
             true => written_index,
             false => self.checker.committed_prefix_end(&disk.recover().durable),
         };
+        let is_new_joiner = common.ledger.durable_index(node).is_none()
+            && matches!(
+                cluster.config(node),
+                Some(Config::Replica(config)) if config.join_as_voter.is_some()
+            );
+        if is_new_joiner {
+            common.ledger.record_empty_log(node, cluster.now());
+        }
         if common.ledger.durable_index(node) == Some(durable_index.0) {
             return common.ledger.unavailable() != unavailable_before;
         }

@@ -106,7 +106,8 @@ impl<'w> Reachability<'w> {
     }
 }
 
-fn newest_map(cluster: ClusterView<'_, Process>) -> Option<&ClusterMap> {
+/// The map with the highest epoch among the nodes that are up.
+pub(super) fn newest_map(cluster: ClusterView<'_, Process>) -> Option<&ClusterMap> {
     let maps = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
         Process::Storage(storage) => Some(storage.cluster_map()),
         Process::Controller(controller) => Some(&**controller.cluster_map()),

@@ -319,6 +319,10 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
+    fn under_replicated(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<u64> {
+        super::replication::under_replicated(cluster, ledger)
+    }
+
     fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
     }

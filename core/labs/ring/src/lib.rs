@@ -35,6 +35,7 @@ pub mod message;
 pub mod metrics;
 mod read_attribution;
 mod readiness;
+mod replication;
 pub mod router;
 mod scan;
 pub mod spec;

@@ -38,11 +38,26 @@ struct PendingOp {
     is_delete: bool,
     /// `None` for a read or a delete.
     fingerprint: Option<WriteFingerprint>,
+    /// The text that an append adds.
+    suffix: Option<Rc<str>>,
     /// The operation reads at a past timestamp, and so may miss newer writes.
     is_historical: bool,
     key: Key,
     /// The key's newest acknowledged write when the operation started.
     latest_ack: Option<LatestAck>,
+}
+
+impl PendingOp {
+    /// The hash of the value that this write sent, for comparison with the `stored` one. An append
+    /// may store anything that ends in its suffix, and then yields `None`.
+    fn requested_digest(&self, stored: &Value) -> Option<u64> {
+        match (&self.suffix, stored) {
+            (Some(suffix), Value::Text(text)) if !text.ends_with(&**suffix) => {
+                Some(StableHasher::of(&Value::Text(suffix.clone())))
+            }
+            _ => self.fingerprint.and_then(|write| write.value_digest),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -131,6 +146,10 @@ impl ClientMetrics {
                         .entry(fingerprint)
                         .or_default() += 1;
                 }
+                let suffix = match value {
+                    Some(Value::Text(text)) if kind == OpKind::Append => Some(text.clone()),
+                    _ => None,
+                };
                 let (key, is_historical) = (key.clone(), *is_historical);
                 let pending = PendingOp {
                     started_at: at,
@@ -138,6 +157,7 @@ impl ClientMetrics {
                     kind,
                     is_delete,
                     fingerprint,
+                    suffix,
                     is_historical,
                     key,
                     latest_ack,
@@ -221,11 +241,10 @@ impl ClientMetrics {
         match outcome {
             Outcome::Written(item) => {
                 self.record_acked_write(item, (pending.started_at, now), common);
-                // The rest of a batch may store another value under the same version.
+                // A later write of the batch may store another value under the same version.
                 let mut rest = self.pending.range((node, 0)..=(node, u32::MAX));
-                if rest.all(|(_, other)| other.key != item.key) {
-                    let requested = pending.fingerprint.and_then(|write| write.value_digest);
-                    common.ledger.record_acked_value(item, requested);
+                if rest.all(|(_, other)| other.key != item.key || other.kind.is_read()) {
+                    common.ledger.record_acked_value(item, pending.requested_digest(&item.value));
                 }
                 self.check_repeated_write(&item.key, now, &mut common.ledger);
             }

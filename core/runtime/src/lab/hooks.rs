@@ -256,8 +256,8 @@ pub trait MetricHooks: Setup {
     ) {
     }
 
-    /// The number of under-replicated keys, for a lab whose ledger does not track each replica.
-    /// `None` leaves the count to the ledger.
+    /// The number of under-replicated keys, for a lab in which the ledger alone cannot tell which
+    /// copies are replicas. `None` leaves the count to the ledger.
     fn under_replicated(
         _cluster: ClusterView<'_, Self::Process>,
         _ledger: &ReplicaLedger,

@@ -231,6 +231,15 @@ impl ReplicaLedger {
         }
     }
 
+    /// Records that `node` has joined a log-replicated store. Like a wiped node, it holds no key,
+    /// not even a preloaded one, until it receives an entry.
+    pub fn record_empty_log(&mut self, node: NodeId, now: Time) {
+        if let Some(logs) = &mut self.logs {
+            logs.wiped.insert(node);
+        }
+        self.recount_from_logs(now);
+    }
+
     /// The last durable log index reported for `node`.
     #[must_use]
     pub fn durable_index(&self, node: NodeId) -> Option<u64> {

@@ -16,8 +16,8 @@ pub(super) struct DurableLogs {
     pub(super) last_index: BTreeMap<NodeId, u64>,
     /// Last committed index in each node's memory, which a corrupt or lagging disk may not reach.
     pub(super) memory_index: BTreeMap<NodeId, u64>,
-    /// Nodes whose disk was erased and has received no entry since. They hold no key, not even a
-    /// preloaded one.
+    /// Nodes whose disk was erased, or that joined, and that have received no entry since. They
+    /// hold no key, not even a preloaded one.
     pub(super) wiped: BTreeSet<NodeId>,
     /// The members of the group at the latest commit, each of which should hold every key.
     pub(super) members: Vec<NodeId>,

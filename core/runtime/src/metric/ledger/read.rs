@@ -6,6 +6,7 @@ use super::{LatestAck, NodeUsage, ReplicaLedger, SiblingStatus, TransferStats};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
+use shardlab_placement::Owners;
 use shardlab_storage::{Key, Version};
 
 impl ReplicaLedger {
@@ -110,15 +111,40 @@ impl ReplicaLedger {
 
     /// The keys that `under_replicated` counts in a store without a replicated log.
     pub fn under_replicated_keys(&self, replicas: usize) -> impl Iterator<Item = &Key> {
-        let is_under_replicated = move |entry: &&LedgerEntry| {
-            let up_to_date = entry.replicas.iter().filter(|copy| {
-                copy.version >= entry.highest_acked_version && self.usage(copy.node).running
-            });
-            let lacks_sibling = entry.siblings != SiblingStatus::Replicated;
-            let needs_copies = entry.is_live() || entry.depends_on_tombstone();
-            needs_copies && (lacks_sibling || up_to_date.count() < replicas)
-        };
+        let is_under_replicated =
+            move |entry: &&LedgerEntry| self.lacks_copies(entry, replicas, |_| true);
         self.entries.iter().filter(is_under_replicated).map(|entry| &entry.key)
+    }
+
+    /// Like `under_replicated`, but a copy counts only if its node is among the `owners` of the key.
+    #[must_use]
+    pub fn under_replicated_on_owners(
+        &self,
+        replicas: usize,
+        owners: impl Fn(&Key) -> Owners,
+    ) -> u64 {
+        let is_under_replicated = |entry: &&LedgerEntry| {
+            let key_owners = owners(&entry.key);
+            self.lacks_copies(entry, replicas, |node| key_owners.contains(node))
+        };
+        self.entries.iter().filter(is_under_replicated).count() as u64
+    }
+
+    /// Whether a key has fewer than `replicas` up-to-date copies on running, eligible nodes.
+    fn lacks_copies(
+        &self,
+        entry: &LedgerEntry,
+        replicas: usize,
+        is_eligible: impl Fn(NodeId) -> bool,
+    ) -> bool {
+        let up_to_date = entry.replicas.iter().filter(|copy| {
+            copy.version >= entry.highest_acked_version
+                && self.usage(copy.node).running
+                && is_eligible(copy.node)
+        });
+        let lacks_sibling = entry.siblings != SiblingStatus::Replicated;
+        let needs_copies = entry.is_live() || entry.depends_on_tombstone();
+        needs_copies && (lacks_sibling || up_to_date.count() < replicas)
     }
 
     /// In a log-replicated store, the keys of which `node` is no up-to-date, running replica.
