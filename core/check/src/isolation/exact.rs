@@ -435,8 +435,11 @@ impl ExactChecker<'_> {
                 let own_write = later
                     .take_while(|pair| pair[1].number <= max_version)
                     .find(|pair| pair[1].writer == Some(statement.reader));
+                // A read of one's own write, later rolled back to a savepoint, depends on no one.
                 if let Some(other) = own_write.and_then(|pair| pair[0].writer)
-                    && chain.find(*number).is_some_and(|(it, _)| it.value != ABSENT)
+                    && let Some((seen, _)) = chain.find(*number)
+                    && seen.value != ABSENT
+                    && seen.writer != Some(statement.reader)
                 {
                     lost_update =
                         lost_update.into_iter().chain([(*key, other, statement.reader)]).min();

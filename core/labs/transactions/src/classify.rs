@@ -46,6 +46,16 @@ pub(super) fn classify_anomalies(
         finding.phenomenon != Phenomenon::FuzzyRead
             || Some(&finding.rows) != lost_update_rows.as_ref()
     });
+    // The checker looks for lost updates only among reads by key. After a scan, one shows up as a
+    // cycle on one row in which the reader overwrote the other write without ever reading it.
+    if lost_update_rows.is_none() {
+        for finding in &mut findings {
+            let has_read = finding.edges.iter().any(|edge| edge.kind == DependencyKind::WriteRead);
+            if finding.phenomenon == Phenomenon::FuzzyRead && !has_read {
+                finding.phenomenon = Phenomenon::LostUpdate;
+            }
+        }
+    }
     findings.sort_by_key(|finding| finding.phenomenon);
     findings
 }

@@ -98,6 +98,9 @@ pub struct History {
     pub expected_total: i64,
     /// Whether the workload changes the total, as opposed to moving amounts between rows.
     has_increments: bool,
+    /// Whether a scripted session has committed a deletion, after which a client's update may
+    /// rightly find no row.
+    has_session_deletion: bool,
 }
 
 impl History {
@@ -116,7 +119,10 @@ impl History {
             },
             DatabaseEvent::WorkloadCommitted(commit) => {
                 self.apply_workload_commit(&commit.rows);
-                self.expected_total += commit.expected_delta;
+                // An increment of a row that a session has deleted changes nothing and loses nothing.
+                if !(self.has_session_deletion && commit.rows.is_empty()) {
+                    self.expected_total += commit.expected_delta;
+                }
                 self.has_increments |= commit.expected_delta != 0;
                 false
             }
@@ -432,6 +438,11 @@ impl History {
         match txn_index.map(|txn_index| &mut self.transactions[txn_index]) {
             Some(txn) if txn.status == TransactionStatus::Open => {
                 (txn.status, txn.end_step) = (status, Some(current_step));
+                self.has_session_deletion |= status == TransactionStatus::Committed
+                    && self
+                        .versions
+                        .iter()
+                        .any(|version| version.writer == transaction && version.value.is_none());
                 let total = self.committed_sum();
                 // Lost updates are counted only for the workload, so accept a session's change.
                 self.expected_total += total - self.total;

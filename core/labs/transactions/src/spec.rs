@@ -29,6 +29,9 @@ pub struct Spec {
     pub product: DatabaseProduct,
     /// The default isolation level.
     pub level: IsolationLevel,
+    /// The level as the scenario named it, if it did. Its meaning depends on the product, which may
+    /// be named later, as in `serializable, like mysql`.
+    level_keyword: Option<&'static str>,
     /// The name and value of each initial row.
     pub rows: Vec<(Arc<str>, i64)>,
     pub workload: Option<TxnWorkload>,
@@ -46,6 +49,7 @@ impl Default for Spec {
         Self {
             product,
             level: product.default_level(),
+            level_keyword: None,
             rows: Vec::new(),
             workload: None,
             replicas: 1,
@@ -71,10 +75,16 @@ impl Spec {
             };
             (self.product, self.level) = (*product, product.default_level());
             if reader.peek().is_none_or(|next| next.raw == ",") {
-                return Ok(());
+                return self.resolve_level(reader);
             }
         }
-        let keyword = level::parse(reader)?;
+        self.level_keyword = Some(level::parse(reader)?);
+        self.resolve_level(reader)
+    }
+
+    /// Selects the product's level of the name that the scenario gave, if it gave one.
+    fn resolve_level(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let Some(keyword) = self.level_keyword else { return Ok(()) };
         match self.product.level(keyword) {
             Some(level) => self.level = level,
             None => {
