@@ -34,7 +34,11 @@ pub(super) struct UnderReplicatedKey {
 }
 
 /// Whether `replicas` running nodes host the group and can all reach each other.
-fn is_fully_connected(cluster: ClusterView<'_, Process>, group: GroupId, replicas: usize) -> bool {
+pub(super) fn is_fully_connected(
+    cluster: ClusterView<'_, Process>,
+    group: GroupId,
+    replicas: usize,
+) -> bool {
     let is_member = |node: &NodeId| match cluster.running_machine(*node) {
         Some(Process::Server(server)) => server.replica(group).is_some(),
         Some(Process::Client(_)) | None => false,

@@ -126,6 +126,13 @@ impl WriteHistory {
         let Some(history) = self.0.get(key) else {
             return is_older_version.then_some(Time::ZERO);
         };
+        // A write that was lost before it got a version, such as a transaction's secondary key, is
+        // known only to the ledger.
+        let is_newest_unlisted =
+            history.writes.last().is_some_and(|write| write.version < newest.version);
+        if is_older_version && is_newest_unlisted && newest.last_write_start <= at {
+            return Some(newest.last_write_start);
+        }
         let index = history.writes.partition_point(|write| write.version < found);
         let Some(observed) = history.writes.get(index).filter(|write| write.version == found)
         else {

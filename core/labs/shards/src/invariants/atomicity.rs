@@ -4,6 +4,10 @@
 //! the secondary must commit at the same timestamp before any request or snapshot observes that
 //! key. A secondary that nobody observes must at least still be locked when the run ends. The
 //! history and snapshot checkers cover other read anomalies.
+//!
+//! The secondary's write exists only in its lock until it commits. If a wiped disk or a split loses
+//! that lock, no event says so, and the primary may still commit and be acknowledged. The checker
+//! therefore notes which locks are missing from the disks, and looks again when their primary commits.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::data::{MvccTimestamp, TxnLock, TxnStatus};
@@ -12,17 +16,35 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_runtime::client::Outcome;
-use shardlab_storage::Key;
+use shardlab_storage::{Item, Key, Version};
 
-/// A primary's commit timestamp, and the sequence number of the trace event that committed it.
-type PrimaryCommit = (MvccTimestamp, u32);
+/// The commit of a transaction's primary key, which decides the outcome.
+#[derive(Clone, Copy, Debug)]
+struct PrimaryCommit {
+    timestamp: MvccTimestamp,
+    version: Version,
+    /// The sequence number of the trace event.
+    seq: u32,
+}
+
+/// A lock on a secondary key that has been neither committed nor rolled back.
+#[derive(Clone, Debug)]
+struct Secondary {
+    lock: Rc<TxnLock>,
+    commit: Option<PrimaryCommit>,
+    /// The client has been told that the transaction committed.
+    is_acknowledged: bool,
+    /// No disk had the lock when they were last examined.
+    is_missing: bool,
+    /// The write has been added to `lost_writes`.
+    is_lost: bool,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct AtomicityChecker {
-    /// Each lock held on a secondary key, with its primary's commit once that has happened.
-    secondaries: Vec<(Rc<TxnLock>, Option<PrimaryCommit>)>,
-    /// Locks that were lost after their primary had committed, until the monitor takes them.
-    pub(super) lost_writes: Vec<Rc<TxnLock>>,
+    secondaries: Vec<Secondary>,
+    /// Committed writes that were lost, until they are acknowledged and the monitor takes them.
+    lost_writes: Vec<Secondary>,
     /// The first violation's message, and the trace sequence numbers of the commit and of the event
     /// that exposed it.
     pub(super) violation: Option<(Rc<str>, [u32; 2])>,
@@ -50,21 +72,57 @@ impl AtomicityChecker {
 
     /// The number of secondaries that are still locked although their primary has committed.
     pub(super) fn unresolved_secondary_count(&self) -> usize {
-        self.secondaries.iter().filter(|(_, commit)| commit.is_some()).count()
+        self.secondaries.iter().filter(|secondary| secondary.commit.is_some()).count()
+    }
+
+    pub(super) fn has_locked_secondary(&self) -> bool {
+        !self.secondaries.is_empty()
+    }
+
+    /// Whether a primary has committed since the lock on its secondary was found to be missing.
+    pub(super) fn has_doubtful_commit(&self) -> bool {
+        self.secondaries.iter().any(|secondary| {
+            secondary.is_missing && secondary.commit.is_some() && !secondary.is_lost
+        })
+    }
+
+    /// Records that a client was told of the write of `item`, which may be a primary key.
+    pub(super) fn on_acknowledged(&mut self, item: &Item) {
+        for secondary in self.secondaries.iter_mut().chain(&mut self.lost_writes) {
+            secondary.is_acknowledged |= secondary.lock.primary == item.key
+                && secondary.commit.is_some_and(|commit| commit.version == item.version);
+        }
+    }
+
+    /// The locks that hold a write which has been acknowledged but not yet committed.
+    pub(super) fn acknowledged_locks(&self) -> impl Iterator<Item = &Rc<TxnLock>> {
+        let acknowledged = self.secondaries.iter().filter(|secondary| secondary.is_acknowledged);
+        acknowledged.map(|secondary| &secondary.lock)
+    }
+
+    /// Removes and returns the lost locks whose transactions have been acknowledged.
+    pub(super) fn take_lost_writes(&mut self) -> Vec<Rc<TxnLock>> {
+        let acknowledged = self.lost_writes.extract_if(.., |secondary| secondary.is_acknowledged);
+        acknowledged.map(|secondary| secondary.lock).collect()
     }
 
     /// Reports a violation if a primary has committed, but the write of its secondary, whether
     /// pending or committed, is nowhere to be found according to `is_stored`.
     pub(super) fn check_pending_writes(&mut self, is_stored: impl Fn(&TxnLock) -> bool) {
-        for (lock, commit) in &self.secondaries {
-            if let Some((_, commit_seq)) = commit.filter(|_| !is_stored(lock)) {
-                let (key, primary) = (lock.key.text(), lock.primary.text());
+        for secondary in &mut self.secondaries {
+            secondary.is_missing = !is_stored(&secondary.lock);
+            if let Some(commit) = secondary.commit
+                && secondary.is_missing
+                && !secondary.is_lost
+            {
+                secondary.is_lost = true;
+                let (key, primary) = (secondary.lock.key.text(), secondary.lock.primary.text());
                 let message = format!(
                     "{primary} and {key} were committed together, but the lock that held the write \
                      of {key} is lost"
                 );
-                self.violation.get_or_insert((message.into(), [commit_seq, commit_seq]));
-                self.lost_writes.push(lock.clone());
+                self.violation.get_or_insert((message.into(), [commit.seq, commit.seq]));
+                self.lost_writes.push(secondary.clone());
             }
         }
     }
@@ -78,15 +136,15 @@ impl AtomicityChecker {
         description: &str,
         seq: u32,
     ) {
-        for (lock, commit) in &self.secondaries {
-            if let Some((_, commit_seq)) =
-                commit.filter(|(commit_ts, _)| should_include_write(&lock.key, *commit_ts))
+        for Secondary { lock, commit, .. } in &self.secondaries {
+            if let Some(commit) =
+                commit.filter(|commit| should_include_write(&lock.key, commit.timestamp))
             {
                 let (key, primary) = (lock.key.text(), lock.primary.text());
                 let message = format!(
                     "{primary} and {key} were committed together, and {description} the write of {key}"
                 );
-                self.violation.get_or_insert((message.into(), [commit_seq, seq]));
+                self.violation.get_or_insert((message.into(), [commit.seq, seq]));
             }
         }
     }
@@ -95,30 +153,40 @@ impl AtomicityChecker {
     /// released, if any.
     fn on_step(&mut self, step: &TxnStepResult, seq: u32) {
         let (txn_id, key) = ((step.request.client, step.request.op), &step.request.operation.key);
-        let secondary_index = self.secondaries.iter().position(|(lock, _)| lock.txn_id == txn_id);
+        let secondary_index =
+            self.secondaries.iter().position(|secondary| secondary.lock.txn_id == txn_id);
         let is_atomic = match (step.status, &step.lock, secondary_index) {
             (TxnStatus::Locked(_), Some(lock), _) if !lock.is_primary() => {
-                return self.secondaries.push((lock.clone(), None));
+                return self.secondaries.push(Secondary {
+                    lock: lock.clone(),
+                    commit: None,
+                    is_acknowledged: false,
+                    is_missing: false,
+                    is_lost: false,
+                });
             }
             // The primary may commit only once.
-            (TxnStatus::Committed(commit_ts, _), Some(lock), Some(index)) if lock.is_primary() => {
-                self.secondaries[index].1.replace((commit_ts, seq)).is_none()
+            (TxnStatus::Committed(timestamp, version), Some(lock), Some(index))
+                if lock.is_primary() =>
+            {
+                let commit = PrimaryCommit { timestamp, version, seq };
+                self.secondaries[index].commit.replace(commit).is_none()
             }
             // The secondary must commit after the primary, with the same timestamp.
             (TxnStatus::Committed(commit_ts, _), Some(_), Some(index)) => self
                 .secondaries
                 .remove(index)
-                .1
-                .is_some_and(|(primary_ts, _)| primary_ts == commit_ts),
+                .commit
+                .is_some_and(|commit| commit.timestamp == commit_ts),
             // A key committed while no secondary was locked.
             (TxnStatus::Committed(..), Some(_), None) => false,
             // The secondary was unlocked without being written: it was rolled back, or its status
             // record was discarded (`Forgotten`). That loses a write if the primary has committed.
             (TxnStatus::RolledBack | TxnStatus::Forgotten, _, Some(index))
-                if self.secondaries[index].0.key == *key =>
+                if self.secondaries[index].lock.key == *key =>
             {
-                if self.secondaries[index].1.is_some() {
-                    self.lost_writes.push(self.secondaries[index].0.clone());
+                if self.secondaries[index].commit.is_some() && !self.secondaries[index].is_lost {
+                    self.lost_writes.push(self.secondaries[index].clone());
                     self.check_missed_write(
                         &|secondary, _| secondary == key,
                         "the owning group lost",

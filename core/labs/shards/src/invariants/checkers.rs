@@ -15,7 +15,8 @@ use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
 use crate::preload::{initial_copy, record_holders};
 use crate::replication::{
-    LostDelete, SurvivingLogs, lost_deletes, lost_keys, shard_contents, under_replicated,
+    LostDelete, SurvivingLogs, is_fully_connected, lost_deletes, lost_keys, shard_contents,
+    under_replicated,
 };
 use crate::{Config, Process, ReplicaState, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -112,13 +113,24 @@ impl ShardCheckers {
         }
         let is_recent = |time: &Time| cluster.now().since(*time) <= MAX_REPLICATION_DELAY;
         let keys = under_replicated(cluster, ledger).unwrap_or_default();
-        !keys.is_empty()
+        (!keys.is_empty() || self.has_stranded_secondary(cluster))
             && keys.iter().all(|key| {
                 key.replicating_groups.iter().any(|group| {
                     is_recent(&key.written_at)
                         || self.installed_at.get(group).is_some_and(is_recent)
                 })
             })
+    }
+
+    /// Whether an acknowledged write is still only a lock, in a group that lacks some member. The
+    /// write has no version yet, so its copies cannot be counted.
+    fn has_stranded_secondary(&self, cluster: ClusterView<'_, Process>) -> bool {
+        let mut groups =
+            self.atomicity.acknowledged_locks().filter_map(|lock| self.locks.group_of(lock));
+        groups.any(|group| {
+            let replicas = self.group_nodes.get(&group).map_or(0, |nodes| nodes.len());
+            !is_fully_connected(cluster, group, replicas)
+        })
     }
 
     fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
@@ -218,15 +230,18 @@ impl ShardCheckers {
         });
     }
 
-    /// Tells the ledger of committed transactions whose secondary write was lost. Such a write never
-    /// got a version, so it is recorded as the key's next one, which no replica has.
-    fn record_lost_writes(&mut self, now: Time, common: &mut CommonMetrics) {
-        for lock in self.atomicity.lost_writes.drain(..) {
+    /// Tells the ledger of acknowledged transactions whose secondary write was lost, and returns
+    /// whether there were any. Such a write never got a version, so it is recorded as the key's next
+    /// one, which no replica has.
+    fn record_lost_writes(&mut self, now: Time, common: &mut CommonMetrics) -> bool {
+        let lost_writes = self.atomicity.take_lost_writes();
+        for lock in &lost_writes {
             let previous = common.ledger.latest_ack(&lock.key).map_or(0, |ack| ack.version.0);
             let (key, value) = (lock.key.clone(), lock.value.clone());
             let item = Item { key, version: Version(previous + 1), value };
             common.ledger.record_acked_write(&item, now, now);
         }
+        !lost_writes.is_empty()
     }
 
     /// Tells the ledger which misplaced writes are lost. Returns whether its counts may have changed.
@@ -375,15 +390,15 @@ impl Monitor<Process> for ShardCheckers {
                 let before = violations(self);
                 self.on_applied(*group, result, meta);
                 // A split divides the locks without an event that says where each has gone.
-                if let ApplyResult::Adopted(transition) = result
-                    && matches!(transition.configuration.reason, ConfigChange::Split { .. })
-                    && self.atomicity.unresolved_secondary_count() > 0
+                let is_split = matches!(result, ApplyResult::Adopted(transition)
+                    if matches!(transition.configuration.reason, ConfigChange::Split { .. }));
+                if (is_split && self.atomicity.has_locked_secondary())
+                    || self.atomicity.has_doubtful_commit()
                 {
                     self.check_pending_writes(&SurvivingLogs::read(cluster).data_states());
                 }
-                let metrics_changed =
-                    self.report_misplaced_writes(common) || !self.atomicity.lost_writes.is_empty();
-                self.record_lost_writes(meta.at, common);
+                let mut metrics_changed = self.report_misplaced_writes(common);
+                metrics_changed |= self.record_lost_writes(meta.at, common);
                 self.has_lost_keys |=
                     common.ledger.lost() > 0 || self.misplaced_writes.has_discarded_write();
                 MonitorResult { violated: before != violations(self), metrics_changed }
@@ -408,7 +423,9 @@ impl Monitor<Process> for ShardCheckers {
                 outcome: Outcome::Written(item), ..
             }) => {
                 self.misplaced_writes.on_acknowledged(item);
-                let metrics_changed = self.report_misplaced_writes(common);
+                self.atomicity.on_acknowledged(item);
+                let mut metrics_changed = self.report_misplaced_writes(common);
+                metrics_changed |= self.record_lost_writes(meta.at, common);
                 MonitorResult { violated: false, metrics_changed }
             }
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),

@@ -96,6 +96,11 @@ impl LockChecker {
         }
     }
 
+    /// The group that holds `lock`; `None` if it has been released.
+    pub(super) fn group_of(&self, lock: &TxnLock) -> Option<GroupId> {
+        self.held.iter().find(|held| *held.lock == *lock).map(|held| held.group)
+    }
+
     pub(super) fn held_count(&self) -> usize {
         self.held.len()
     }
