@@ -12,6 +12,9 @@
 //! The exception is a request of several transactions, which the end may have cut in half. While
 //! such a request is open, a `final-audit` that fails on the final state proves nothing.
 //!
+//! A write buffer, a consumer or a saga finishes the workload's writes after the traffic has stopped.
+//! With such a part, a `final-audit` that fails right after the traffic is repeated on the final state.
+//!
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that the
 //! audit does not read, such as a promoted standby (see `diversion`).
 
@@ -20,10 +23,12 @@ use super::ledger::Ledger;
 use super::{Diversion, EvidenceGap, Violation};
 use crate::driver::error_text;
 use crate::script::Row;
+use crate::workloads::FINAL_AUDIT;
 use crate::{Outcome, TrafficEvent, Workload};
 use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
 use shardlab_sql::SqlResult;
+use shardlab_sql::parse::find_identifier;
 
 /// The evidence about one built-in dataset, or about one workload of templates.
 #[derive(Clone, Debug)]
@@ -80,6 +85,10 @@ pub(super) struct Audits {
     passed: u64,
     failed: u64,
     has_read_final_state: bool,
+    /// A part may finish the workload's writes after their requests have ended.
+    pub(super) has_background_work: bool,
+    /// The only violation is that of a `final-audit` on the final state.
+    pub(super) fails_only_final_audit: bool,
     /// The first one found.
     pub(super) violation: Option<Violation>,
 }
@@ -135,6 +144,11 @@ impl Audits {
                 self.failed += 1;
                 let failure = EvidenceGap::with_detail("the last audit failed", &**error);
                 self.update_current(|subject| subject.failure = Some(failure));
+            }
+            TrafficEvent::WrongResult { description }
+                if self.has_background_work && description.ends_with(FINAL_AUDIT) =>
+            {
+                self.is_audit_conclusive = false;
             }
             TrafficEvent::WrongResult { description } => {
                 self.report_current(time, description, vec![seq], foreign);
@@ -236,6 +250,8 @@ impl Audits {
                 }
                 Err(AuditError::Inconclusive(gap)) => _ = subject.failure.get_or_insert(gap),
                 Err(AuditError::Violated(problem)) => {
+                    self.fails_only_final_audit =
+                        self.violation.is_none() && problem.ends_with(FINAL_AUDIT);
                     let description = format!("at the end of the run, {problem}");
                     self.report(position, Violation { description, evidence: Vec::new() }, foreign);
                 }
@@ -248,25 +264,26 @@ impl Audits {
         workload: &Workload,
         query: &mut dyn FnMut(&str) -> SqlResult<Vec<Row>>,
     ) -> Result<(), AuditError> {
-        let (periodic, mut totals, mut premature) = (workload.audit(Some(0)), Vec::new(), None);
+        let (periodic, mut totals, mut final_problem) = (workload.audit(Some(0)), Vec::new(), None);
         for audit_query in workload.audit(None) {
             let rows = query(audit_query.sql()).map_err(|error| {
                 let reason = "the audit of the final state failed";
                 AuditError::Inconclusive(EvidenceGap::with_detail(reason, &*error_text(&error)))
             })?;
             let Err(problem) = audit_query.read(&rows, &mut totals) else { continue };
-            if self.clients_mid_request.is_empty()
-                || workload.is_built_in()
-                || periodic.contains(&audit_query)
-            {
+            if workload.is_built_in() || periodic.contains(&audit_query) {
                 return Err(AuditError::Violated(problem));
             }
-            let reason = "the `final-audit` fails, but the run ended in the middle of a request \
-                          of several transactions";
-            premature.get_or_insert(EvidenceGap::with_detail(reason, problem));
+            final_problem.get_or_insert(problem);
         }
         self.ledger.check(&totals).map_err(AuditError::Violated)?;
-        premature.map_or(Ok(()), |gap| Err(AuditError::Inconclusive(gap)))
+        let Some(problem) = final_problem else { return Ok(()) };
+        if self.clients_mid_request.is_empty() {
+            return Err(AuditError::Violated(problem));
+        }
+        let reason = "the `final-audit` fails, but the run ended in the middle of a request \
+                      of several transactions";
+        Err(AuditError::Inconclusive(EvidenceGap::with_detail(reason, problem)))
     }
 
     pub(super) fn pending_user_queries(&self) -> Vec<String> {
@@ -274,6 +291,11 @@ impl Audits {
             |subject: &&Subject| !subject.is_audited && !subject.workload.is_built_in();
         let Some(subject) = self.subjects.last().filter(is_pending) else { return Vec::new() };
         subject.workload.audit(None).iter().map(|query| query.sql().into()).collect()
+    }
+
+    pub(super) fn mentions(&self, name: &str) -> bool {
+        let mut queries = self.audited().flat_map(|subject| subject.workload.audit(None));
+        queries.any(|query| !find_identifier(query.sql(), name).is_empty())
     }
 
     fn audited(&self) -> impl Iterator<Item = &Subject> {

@@ -105,6 +105,35 @@ impl TrafficChecker {
         self.audits.diversions.insert(diversion);
     }
 
+    /// Whether an audit query of some workload names this table or view.
+    #[must_use]
+    pub fn audit_mentions(&self, name: &str) -> bool {
+        self.audits.mentions(name)
+    }
+
+    /// Reports a view. Any view may read a table whose writes have been diverted.
+    pub fn on_view(&mut self, view: &str) {
+        let through_view = |diversion: &Diversion| Diversion {
+            table: view.into(),
+            column: None,
+            ..diversion.clone()
+        };
+        let added: Vec<Diversion> = self.audits.diversions.iter().map(through_view).collect();
+        self.audits.diversions.extend(added);
+    }
+
+    /// Reports a part that finishes the workload's writes after their requests have ended.
+    pub fn on_background_work(&mut self) {
+        self.audits.has_background_work = true;
+    }
+
+    /// Whether the only violation is that of a `final-audit` on the final state, which work that the
+    /// end of the run cut short might have repaired.
+    #[must_use]
+    pub fn fails_only_final_audit(&self) -> bool {
+        self.audits.fails_only_final_audit && self.audits.violation.is_some()
+    }
+
     /// Whether the driver's own audits have left the final state of some tables unchecked.
     #[must_use]
     pub fn needs_final_state(&self) -> bool {

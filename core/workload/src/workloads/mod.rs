@@ -25,6 +25,8 @@ use shardlab_base::{number::pluralize, tagged};
 
 /// In thousandths.
 pub(crate) const YCSB_ZIPF_EXPONENT: u32 = 990;
+/// The name of the condition, with which the description of a failed `final-audit` ends.
+pub(crate) const FINAL_AUDIT: &str = "the workload's `final-audit`";
 /// Keeps each set-up statement short.
 const ROWS_PER_LOAD: u64 = 5_000;
 /// Columns through which an UPDATE returns the version that it replaced, and audits count writes.

@@ -1,6 +1,6 @@
 //! User workloads: weighted SQL texts with parameters such as `:k`.
 
-use super::{AuditQuery, transaction::Transaction};
+use super::{AuditQuery, FINAL_AUDIT, transaction::Transaction};
 use crate::script::{Interrupt, Script, Step};
 use crate::sql_text::{is_begin, is_end, parameter_names, split, split_template, substitute};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -76,8 +76,7 @@ impl Templates {
     pub(super) fn audit(&self, is_final: bool) -> Vec<AuditQuery> {
         let due = self.audits.iter().filter(|(_, only_final)| is_final || !only_final);
         due.map(|(sql, only_final)| {
-            let condition =
-                if *only_final { "the workload's `final-audit`" } else { "the workload's `audit`" };
+            let condition = if *only_final { FINAL_AUDIT } else { "the workload's `audit`" };
             AuditQuery::Violations(condition, sql.clone())
         })
         .collect()

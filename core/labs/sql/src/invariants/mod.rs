@@ -213,6 +213,9 @@ impl Checkers {
             SqlEvent::Acknowledged(trace) => self.commits.on_acknowledged(trace, meta.at)?,
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
             SqlEvent::Workload(event) => self.on_workload_event(meta, event),
+            SqlEvent::Deployed(deployment) if deployment.backlog_metric().is_some() => {
+                self.workload.on_background_work();
+            }
             SqlEvent::Part(_, event) => self.divert(diversion::announced_by(&**event)),
             _ => {}
         }
@@ -307,6 +310,9 @@ impl Checkers {
         let epoch = &self.commits.history.current;
         let author = epoch.author.as_ref().map_or("a schema change", |(_, client)| client);
         self.workload.invalidate_audits();
+        for view in catalog.views.keys() {
+            self.workload.on_view(view);
+        }
         for table in &epoch.overwritten {
             self.workload.on_write(meta.seq, meta.at, table, Writer::Other(author));
         }

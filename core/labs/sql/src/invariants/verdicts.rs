@@ -33,6 +33,35 @@ fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict
     cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(cluster.now), damaged)
 }
 
+/// Whether the `final-audit` that fails on the final state read the unfinished work of a part.
+fn is_audit_premature(cluster: Observed<'_, Process>) -> bool {
+    cluster.monitor.workload.fails_only_final_audit()
+        && cluster.metrics.parts.has_backlog(cluster.monitor.tables(cluster.now))
+}
+
+/// A counter of the write buffers whose tables an audit may read. Any view may read such a table.
+fn buffer_count(keyword: &str, cluster: Observed<'_, Process>) -> u64 {
+    let workload = &cluster.monitor.workload;
+    let views = &cluster.monitor.commits.history.current.catalog.views;
+    let reads_view = views.keys().any(|view| workload.audit_mentions(view));
+    let parts = cluster.metrics.parts.iter();
+    parts
+        .filter(|(deployment, _)| reads_view || workload.audit_mentions(&deployment.name))
+        .filter_map(|(_, observer)| observer.metric(keyword, cluster.now))
+        .map(|count| count.millionths.unsigned_abs() / 1_000_000)
+        .sum()
+}
+
+/// An audit cannot see the increments that a write buffer has acknowledged but not committed.
+fn buffer_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
+    if buffer_count("lost-increments", cluster) > 0 {
+        return Some(EvidenceGap::new("a write buffer has lost acknowledged increments"));
+    }
+    let unflushed = buffer_count("unflushed-writes", cluster);
+    (unflushed > 0 && unflushed == buffer_count("buffered-writes", cluster))
+        .then(|| EvidenceGap::new("no buffered increment reached the audited tables"))
+}
+
 impl Checkers {
     fn describe_commits(&self) -> String {
         let audit = self.audit.clone().unwrap_or_default();
@@ -108,8 +137,13 @@ impl SqlInvariant {
                 .then(|| EvidenceGap::new("no transaction committed a change to a row")),
             Self::CleanedUp => cluster.monitor.cleanup_gap().map(EvidenceGap::new),
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
-                let final_gap = || workload_gap.clone().filter(|_| workload.holds(invariant));
-                workload.evidence_gap(invariant).or_else(final_gap)
+                if is_audit_premature(cluster) {
+                    let reason = "the `final-audit` fails, but a write buffer, consumer or saga \
+                                  had unfinished work at the end";
+                    return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
+                }
+                let gap = workload.evidence_gap(invariant).or_else(|| workload_gap.clone());
+                gap.or_else(|| buffer_gap(cluster)).filter(|_| workload.holds(invariant))
             }
             Self::Workload(invariant) => workload.evidence_gap(invariant),
             Self::Part(keyword) => match part_verdict(keyword, cluster) {
@@ -136,9 +170,16 @@ impl SqlInvariant {
                 violations.unwrap_or_else(|| checkers.describe_commits())
             }
             Self::CleanedUp => checkers.describe_leftovers(),
-            Self::Workload(invariant) => {
-                describe_gap().unwrap_or_else(|| checkers.workload.describe(invariant))
-            }
+            Self::Workload(invariant) => describe_gap().unwrap_or_else(|| {
+                let text = checkers.workload.describe(invariant);
+                let unflushed = buffer_count("unflushed-writes", cluster);
+                let is_audit = invariant == TrafficInvariant::ConsistentTables;
+                if is_audit && unflushed > 0 && checkers.workload.holds(invariant) {
+                    format!("{text}; {} unchecked", pluralize(unflushed, "buffered increment"))
+                } else {
+                    text
+                }
+            }),
             Self::Part(keyword) => match part_verdict(keyword, cluster) {
                 Some(Verdict::Holds(text) | Verdict::Violated(text, _)) => text,
                 _ => describe_gap().unwrap_or_default(),
@@ -178,6 +219,9 @@ impl Invariant<Process> for SqlInvariant {
             Self::CorrectResults => results.violations.count == 0,
             Self::AtomicCommits => commits.violations.count == 0,
             Self::CleanedUp => cleanup.leftovers.count == 0,
+            Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
+                workload.holds(invariant) || is_audit_premature(cluster)
+            }
             Self::Workload(invariant) => workload.holds(invariant),
             Self::Part(keyword) => {
                 !matches!(part_verdict(keyword, cluster), Some(Verdict::Violated(..)))

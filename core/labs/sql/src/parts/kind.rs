@@ -97,6 +97,16 @@ impl Deployment {
         self.kind().command.0 == keyword && *self.name == *name
     }
 
+    /// For a part that finishes the workload's writes later, the metric that counts its remaining work.
+    pub(crate) fn backlog_metric(&self) -> Option<&'static str> {
+        match self.kind().command.0 {
+            "buffer" => Some("unflushed-writes"),
+            "consumer" => Some("consumer-backlog"),
+            "saga" => Some("sagas-open"),
+            _ => None,
+        }
+    }
+
     /// The keyword and the name, as in `cache posts`.
     pub(super) fn label(&self) -> String {
         alloc::format!("{} {}", self.kind().command.0, self.name)

@@ -226,6 +226,14 @@ impl Observers {
         })
     }
 
+    /// Whether a part has yet to finish some writes. A commit that a shard has not applied may add more.
+    pub(crate) fn has_backlog(&self, tables: Tables<'_>) -> bool {
+        let mut backlogs = self.iter().filter_map(|(deployment, observer)| {
+            observer.metric(deployment.backlog_metric()?, tables.now())
+        });
+        backlogs.any(|backlog| backlog.millionths > 0 || !tables.is_settled())
+    }
+
     /// The most severe verdict of the parts that have the invariant. `tables` has the rows that were
     /// committed, of which the shards have lost some in the `damaged` tables.
     pub(crate) fn verdict(

@@ -248,6 +248,10 @@ impl BufferObserver {
                 text += &format!(", {} {label}", pluralize(count, "increment"));
             }
         }
+        if self.flushes > self.committed_flushes {
+            let flushes = pluralize(self.flushes - self.committed_flushes, "flush");
+            text += &format!(", {flushes} found no row and committed nothing");
+        }
         text
     }
 

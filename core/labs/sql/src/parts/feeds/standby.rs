@@ -2,7 +2,9 @@
 //!
 //! `consistent-standby` compares checksums (see `progress`). Each transaction that moves the cursor
 //! must change the copy as the source changed over that span, and the final copy must equal the source
-//! as of the cursor, apart from the writes that it received after its promotion.
+//! as of the cursor, apart from the writes that it received after its promotion. Before the
+//! promotion, any other change to the filled copy is a violation, because the copy cannot equal the
+//! source both before and after it.
 
 use super::delta::{Checksum, Column, Delta, column_list, values_clause};
 use super::failover::{Follower, Monitor};
@@ -198,6 +200,8 @@ struct StandbyObserver {
     batch_changes: CowLog<(Timestamp, Checksum)>,
     /// The latest trace event at which a shard applied a batch.
     batch_seq: Option<u32>,
+    /// The first trace event at which another writer changed the filled copy before its promotion.
+    foreign_write_seq: Option<u32>,
     /// Whether the checksums could be compared after the latest schema change.
     is_comparable: bool,
     /// The violation that was evident when a schema change ended the comparison.
@@ -228,14 +232,23 @@ impl StandbyObserver {
         }
         // Timestamps cannot tell these writes from a late batch, because a shard that assigns its own
         // may commit them below the promotion.
-        if progress.promotion.is_none() || self.batch_seq == Some(meta.seq) {
+        if self.batch_seq == Some(meta.seq) {
             return;
         }
+        let mut foreign = Checksum::default();
         for change in changes {
-            if progress.is_change_of(&self.copy, shard, change) {
+            if !progress.is_change_of(&self.copy, shard, change) {
+                continue;
+            }
+            if progress.promotion.is_some() {
                 self.own_writes.add_change(change);
                 self.recovered_at.get_or_insert(meta.at);
+            } else {
+                foreign.add_change(change);
             }
+        }
+        if progress.cursor.is_backfilled() && foreign != Checksum::default() {
+            self.foreign_write_seq.get_or_insert(meta.seq);
         }
     }
 
@@ -286,6 +299,9 @@ impl StandbyObserver {
             let text =
                 format!("the batch at {timestamp} changed {copy} differently than its source");
             Verdict::Violated(text, None)
+        } else if self.foreign_write_seq.is_some() {
+            let text = format!("another writer changed {copy} while it followed its source");
+            Verdict::Violated(text, self.foreign_write_seq)
         } else if expected == copied {
             self.progress.verdict_on_match(format!("{rows} matched"), tables.now())
         } else {

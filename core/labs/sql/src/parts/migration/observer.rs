@@ -3,7 +3,8 @@
 //! The old column is gone by the end of a migration, so the observer notes the latest commit at each
 //! release that relies on the new column. `columns-agree` later reads the table at those snapshots,
 //! and requires the new column to hold the old value, converted to the new type. A new column starts
-//! out as NULL, so only a row with a value is evidence that anything was copied.
+//! out as NULL, so only a row with a value is evidence that anything was copied. The verdict mentions
+//! the values that do not survive a conversion back to the old type, such as 1.49 in an integer column.
 //!
 //! A shard that assigns its own timestamps can commit a later write below such a snapshot. The observer
 //! then keeps the row that this write replaced, and compares that instead.
@@ -136,6 +137,15 @@ impl MigrationObserver {
         });
         let Some(first) = different.next() else {
             let mut text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
+            let is_altered = |row: &Row| {
+                let original =
+                    cast(&row[target], table.columns[source].data_type, Dialect::Postgres);
+                original.is_ok_and(|original| original != row[source])
+            };
+            let altered = rows.iter().filter(|row| is_altered(row)).count();
+            if altered > 0 {
+                text += &format!(", but the new type changed {}", pluralize(altered, "value"));
+            }
             if self.release < Release::StopOld {
                 text += "; dual writes had not ended";
             }

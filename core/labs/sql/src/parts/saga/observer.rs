@@ -26,7 +26,7 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
@@ -38,6 +38,8 @@ struct Commit {
     timestamp: Timestamp,
     seq: u32,
     has_progress: bool,
+    /// It wrote to another table, as only a step or a compensation does.
+    has_effects: bool,
     /// The number of sagas whose step it changed.
     advances: usize,
 }
@@ -65,6 +67,7 @@ struct OpenSaga {
 #[derive(Clone, Debug)]
 pub(super) struct SagaObserver {
     spec: Rc<SagaSpec>,
+    catalog: Rc<Catalog>,
     /// The table that stores the sagas. The scenario may have named one of its partitions.
     table: Option<Rc<Table>>,
     columns: Option<ProgressColumns>,
@@ -72,6 +75,8 @@ pub(super) struct SagaObserver {
     last_commit: Timestamp,
     /// The unfinished sagas by row ID.
     open: Rc<BTreeMap<i64, OpenSaga>>,
+    /// The row IDs of the finished sagas in `table`.
+    finished: Rc<BTreeSet<i64>>,
     commits: CowLog<Commit>,
     completed: u64,
     compensated: u64,
@@ -96,6 +101,8 @@ impl SagaObserver {
             columns,
             open,
             commits,
+            catalog: Rc::default(),
+            finished: Rc::default(),
             table: None,
             failover: None,
             last_commit: Timestamp::ZERO,
@@ -137,13 +144,15 @@ impl SagaObserver {
             self.track_open(change.row_id, progress, now);
         } else if let Some(saga) = Rc::make_mut(&mut self.open).remove(&change.row_id) {
             self.slowest = self.slowest.max(Some(now.since(saga.first_seen)));
+            Rc::make_mut(&mut self.finished).extend(progress.map(|_| change.row_id));
         }
     }
 
     fn track_open(&mut self, row_id: i64, progress: Progress, now: Time) {
         let is_new = self.failover.is_none() && !self.open.contains_key(&row_id);
-        self.begun_midway +=
-            u64::from(is_new && progress.state == State::Running && progress.step > 0);
+        let has_finished = self.finished.contains(&row_id);
+        self.begun_midway += u64::from(is_new && !has_finished && progress.step > 0);
+        self.has_foreign_progress |= is_new && has_finished && progress.state == State::Running;
         let table_created_at = self.table.as_ref().map(|table| table.created_at);
         let new = OpenSaga { first_seen: now, progress, advanced_at: now, table_created_at };
         let saga = Rc::make_mut(&mut self.open).entry(row_id).or_insert(new);
@@ -230,7 +239,12 @@ impl SagaObserver {
         let settled = || self.commits.iter_from(0).filter(move |it| it.timestamp < settled_before);
         let recorded: BTreeSet<TxnId> =
             settled().filter(|it| it.has_progress).map(|it| it.txn).collect();
-        match settled().find(|it| !recorded.contains(&it.txn)) {
+        let advanced: BTreeSet<TxnId> =
+            settled().filter(|commit| commit.advances > 0).map(|commit| commit.txn).collect();
+        let is_unrecorded = |commit: &&Commit| {
+            !recorded.contains(&commit.txn) || commit.has_effects && !advanced.contains(&commit.txn)
+        };
+        match settled().find(is_unrecorded) {
             Some(it) => Verdict::Violated(
                 format!("transaction {} ran a step without recording it", it.txn),
                 Some(it.seq),
@@ -296,7 +310,12 @@ impl Observer for SagaObserver {
         match observation {
             Observation::Catalog(catalog) => {
                 self.last_commit = self.last_commit.max(catalog.version);
-                self.table = catalog.table(&self.spec.table);
+                let table = catalog.table(&self.spec.table);
+                let identity = |table: &Rc<Table>| table.created_at;
+                if table.as_ref().map(identity) != self.table.as_ref().map(identity) {
+                    self.finished = Rc::default();
+                }
+                (self.catalog, self.table) = (Rc::clone(catalog), table);
                 self.columns = self.table.as_deref().and_then(ProgressColumns::of);
             }
             // The first shard reports the changes to a reference table for all.
@@ -340,7 +359,15 @@ impl Observer for SagaObserver {
 
     fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
         let Some(timestamp) = changes.first().map(|it| it.timestamp) else { return };
-        let mut commit = Commit { txn, timestamp, seq: meta.seq, has_progress: false, advances: 0 };
+        let is_other_table = |name: &str| {
+            self.catalog.tables.contains_key(name)
+                && self.table.as_ref().is_some_and(|table| table.name != name)
+        };
+        // After a failover, a saga's earlier progress may be unknown, and so may its advance.
+        let has_effects =
+            self.failover.is_none() && changes.iter().any(|change| is_other_table(&change.table));
+        let mut commit =
+            Commit { txn, timestamp, seq: meta.seq, has_progress: false, has_effects, advances: 0 };
         for change in changes {
             if self.is_saga_row(change) {
                 let transition = self.check_transition(change, meta.seq);
@@ -357,8 +384,10 @@ impl Observer for SagaObserver {
     fn reload_rows(&mut self, tables: Tables<'_>) {
         let Some(table) = self.table.clone().filter(|_| self.failover.is_none()) else { return };
         let has_begun = self.commits.last().is_some();
+        let mut vanished = BTreeMap::clone(&self.open);
         for (_, row) in tables.rows(&table.name) {
             let Some(Value::Integer(row_id)) = row.last() else { continue };
+            vanished.remove(row_id);
             let progress = self.progress(Some(row)).filter(|progress| progress.is_open());
             let known = self.open.get(row_id).map(|saga| saga.progress);
             self.has_foreign_progress |= has_begun && progress != known;
@@ -366,6 +395,10 @@ impl Observer for SagaObserver {
                 self.track_open(*row_id, progress, tables.now());
             }
         }
+        // Dropping a partition deletes its sagas without a row event.
+        self.has_abandoned_saga |= vanished.values().any(|saga| {
+            saga.progress.is_half_done() && saga.table_created_at == Some(table.created_at)
+        });
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
