@@ -49,9 +49,9 @@ fn temporary_tables_are_dropped_after_other_transactions_end() {
 fn suspended_portals_share_one_memory_budget() {
     let server = TestServer::start();
     let mut client = server.connect();
-    // The result is charged 200 MB, but is cheap to compute, because its rows share one value.
+    // The result is charged 110 MB, but is cheap to compute, because its rows share one value.
     let large = "select s from (select '' s union all \
-                 select repeat('x', 1000000) from generate_series(1, 200)) q order by s";
+                 select repeat('x', 1000000) from generate_series(1, 110)) q";
     client.run("begin");
     client.send(&frame("P", format!("\0{large}\0\0\0").as_bytes()));
     let mut fetch_one_row = |portal: &str| {
@@ -59,8 +59,9 @@ fn suspended_portals_share_one_memory_budget() {
         let execute = frame("E", format!("{portal}\0\0\0\0\x01").as_bytes());
         client.exchange(&[bind, execute, frame("S", &[])].concat())
     };
-    assert!(fetch_one_row("a").ends_with("suspended, in block"));
-    assert!(fetch_one_row("b").ends_with("suspended, in block"));
-    assert_eq!(fetch_one_row("c"), "53200, failed");
+    for portal in ["a", "b", "c", "d"] {
+        assert!(fetch_one_row(portal).ends_with("suspended, in block"));
+    }
+    assert_eq!(fetch_one_row("e"), "53200, failed");
     server.stop();
 }

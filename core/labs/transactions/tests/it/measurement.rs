@@ -11,16 +11,21 @@ fn check(scenario: &str) {
 
 #[test]
 fn latency_includes_starved_clients() {
-    check(
+    let session = run_headless(
+        LABS,
         "network latency 1ms\n\
          node message 20us\n\
          database like locking, 1 rows, 32 clients increment, backoff 2ms..64ms\n\
          end 8s\n\
          expect latency > 100ms\n\
-         expect latency < 200ms\n\
          expect starved-transactions > 20\n\
          expect unfinished-transactions = 32",
     );
+    assert_holds(&session);
+    // An upper bound in an `expect` would be untested, because the starved clients are still waiting.
+    let metrics = session.final_metrics();
+    let latency = metrics.iter().find(|metric| metric.name == "latency").unwrap();
+    assert!(latency.value < 200_000, "{}", latency.formatted);
 }
 
 #[test]
