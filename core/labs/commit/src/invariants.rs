@@ -22,7 +22,7 @@ use shardlab_runtime::lab::{CheckInput, Invariant};
 pub(super) type FirstViolation = Option<(u32, String)>;
 
 /// An older lock counts as leaked.
-pub(super) const MAX_LOCK_AGE: Duration = Duration::seconds(1);
+const MAX_LOCK_AGE: Duration = Duration::seconds(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BankInvariant {

@@ -7,7 +7,7 @@ use super::Process;
 use super::atomicity_checker::AtomicityChecker;
 use super::audit_checker::AuditChecker;
 use super::display::txn_name;
-use super::invariants::{FirstViolation, MAX_LOCK_AGE};
+use super::invariants::FirstViolation;
 use super::ledger::{GlobalLedger, NodeState};
 use super::machine::ProcessConfig;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
@@ -182,14 +182,6 @@ impl BankMonitor {
         }
     }
 
-    /// Whether a shard has just lost a lock that was already orphaned. The atomicity checker does not
-    /// follow Calvin's locks, so it cannot report their loss.
-    fn has_forgotten_orphan(&self, now: Time, ledger: &GlobalLedger<'_>) -> bool {
-        self.locked_since.iter().any(|((shard, txn), since)| {
-            now.since(*since) > MAX_LOCK_AGE && ledger.has_forgotten(*shard, *txn)
-        })
-    }
-
     fn update_lock_ages(
         &mut self,
         now: Time,
@@ -274,8 +266,7 @@ impl Monitor<Process> for BankMonitor {
                     Fault::Wiped | Fault::Corrupted | Fault::UnsyncedWritesLost { .. }
                 ) {
                     self.audits.coverage.record_disk_loss(meta);
-                    self.has_lost_lock |= self.atomicity.has_lost_prepare()
-                        || self.has_forgotten_orphan(meta.at, ledger);
+                    self.has_lost_lock |= self.atomicity.has_lost_prepare();
                 }
                 if matches!(fault, Fault::Crashed | Fault::Halted)
                     && meta.node == ledger.settings.client_node
