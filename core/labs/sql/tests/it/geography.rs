@@ -69,8 +69,9 @@ fn moving_users_stay_reachable() {
     });
 }
 
+/// A deployed part cannot be changed, so the third command is refused.
 #[test]
-fn charges_follow_a_price_change() {
+fn charges_keep_to_the_first_declared_prices() {
     sweep_faults(["commits"], |_| {
         let body = "egress eu, to us 0.05
 egress us, to eu 0.01
