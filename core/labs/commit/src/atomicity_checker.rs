@@ -227,9 +227,7 @@ impl AtomicityChecker {
         let held_lock = is_calvin || record.prepared_shards.contains(&shard);
         match &event.kind {
             BankEventKind::Requested(transfer) => record.legs = transfer.legs.clone(),
-            // Calvin's prepares are not tracked: a shard that forgets one loses nothing, because it
-            // can re-execute the transfer from the sequencer's log.
-            BankEventKind::Prepared if !is_calvin => {
+            BankEventKind::Prepared => {
                 record.forget_prepare(shard);
                 record.prepared_shards.push(shard);
             }
@@ -342,7 +340,10 @@ impl AtomicityChecker {
             false => !record.applied_shards.is_empty(),
         };
         let is_undone_saga = applied_saga_legs == Some(0) && !ledger.is_in_flight(txn);
-        let has_lost_prepare = !record.lost_prepares.is_empty();
+        // A Calvin shard that forgets a prepare loses only its locks, because it can execute the
+        // transfer again from the sequencer's log.
+        let has_lost_prepare =
+            !record.lost_prepares.is_empty() && ledger.settings.protocol != Protocol::Calvin;
         let was_told_committed = record.reported_committed == Some(true);
 
         let partial_commit = if is_applied && record.has_aborted_shard {
