@@ -312,7 +312,11 @@ impl InspectionHooks for Spec {
 }
 
 impl MetricHooks for Spec {
-    fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
+    fn outage(
+        _: &QuorumMonitor,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
     }
 

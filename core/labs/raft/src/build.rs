@@ -328,7 +328,11 @@ impl MetricHooks for Spec {
             && replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
     }
 
-    fn outage(cluster: ClusterView<'_, Process>, _: &ReplicaLedger) -> Option<&'static str> {
+    fn outage(
+        _: &super::invariants::RaftMonitor,
+        cluster: ClusterView<'_, Process>,
+        _: &ReplicaLedger,
+    ) -> Option<&'static str> {
         let running = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
             Process::Replica(replica) => Some((node, replica.raft())),
             Process::Client(_) => None,

@@ -323,7 +323,11 @@ impl MetricHooks for Spec {
         super::replication::under_replicated(cluster, ledger)
     }
 
-    fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
+    fn outage(
+        _: &super::invariants::DiskFaultMonitor,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) -> Option<&'static str> {
         super::availability::outage(cluster, ledger)
     }
 }

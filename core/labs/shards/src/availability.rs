@@ -11,6 +11,7 @@
 //! or some handoff is blocked.
 
 use super::configuration::{CONTROLLER, ShardId};
+use super::invariants::ShardCheckers;
 use super::metrics::ledger_id;
 use super::server::Server;
 use super::store::GroupStore;
@@ -124,6 +125,7 @@ impl RunningGroups<'_, '_> {
 }
 
 pub(super) fn outage(
+    monitor: &ShardCheckers,
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
 ) -> Option<&'static str> {
@@ -148,6 +150,9 @@ pub(super) fn outage(
         } else {
             is_holder_down |= ledger.usage(ledger_id(*group)).keys > 0;
         }
+    }
+    if monitor.groups_with_acknowledged_locks().any(|group| !healthy_groups.contains(&group)) {
+        return Some(NO_QUORUM);
     }
     states.retain(|(group, _)| healthy_groups.contains(group));
     let handoffs = || states.iter().flat_map(|(_, state)| state.store.outgoing_shards());

@@ -371,8 +371,12 @@ impl MetricHooks for Spec {
         monitor.ended_while_replicating(cluster, ledger)
     }
 
-    fn outage(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> Option<&'static str> {
-        super::availability::outage(cluster, ledger)
+    fn outage(
+        monitor: &super::invariants::ShardCheckers,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) -> Option<&'static str> {
+        super::availability::outage(monitor, cluster, ledger)
     }
 
     fn record_processing(

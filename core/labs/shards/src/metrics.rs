@@ -544,11 +544,6 @@ impl MetricsCollector for ShardMetrics {
             }
             ApplyResult::Service(KvOutput::TxnStep(step)) => {
                 if let Some((item, _)) = step.written() {
-                    let is_secondary = step.lock.as_ref().is_some_and(|lock| !lock.is_primary());
-                    // A transaction is acknowledged when its primary key commits, so the client
-                    // never learns the version of the other (secondary) key. Count it as
-                    // acknowledged here.
-                    common.implicit_ack = is_secondary.then(|| item.clone());
                     self.record_operation(
                         (group, step.shard),
                         &Outcome::Written(Rc::new(item)),

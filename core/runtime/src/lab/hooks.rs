@@ -279,6 +279,7 @@ pub trait MetricHooks: Setup {
     /// The reason why some live key cannot be served now, even if a running node holds it. For
     /// example, its replicas may lack a quorum. The `available` invariant asks after every event.
     fn outage(
+        _monitor: &<Self::Process as Lab>::Monitor,
         _cluster: ClusterView<'_, Self::Process>,
         _ledger: &ReplicaLedger,
     ) -> Option<&'static str> {

@@ -181,6 +181,10 @@ impl RunMetrics {
         let Some(metrics) = self.clusters.get_mut(cluster) else { return false };
         let result =
             monitor.observe(event, world, nodes, cluster, &mut metrics.common, &mut metrics.lab);
+        if let Some(ack) = metrics.common.implicit_ack.take() {
+            let interval = (ack.written_at, event.at);
+            metrics.client.record_acked_write(&ack.item, interval, &mut metrics.common);
+        }
         self.revision += u64::from(result.metrics_changed);
         result.violated
     }
@@ -292,12 +296,6 @@ impl ClusterMetrics {
             lab_event => {
                 self.lab.record_event(node, at, seq, lab_event, &mut self.common);
                 self.client.check_stored_writes(at, &mut self.common);
-                // A lab may report a write that counts as acknowledged although no client learns
-                // its version, such as the commit of a transaction's secondary key.
-                if let Some(item) = self.common.implicit_ack.take() {
-                    let started_at = at;
-                    self.client.record_acked_write(&item, (started_at, at), &mut self.common);
-                }
             }
         }
     }

@@ -8,6 +8,9 @@
 //! The secondary's write exists only in its lock until it commits. If a wiped disk or a split loses
 //! that lock, no event says so, and the primary may still commit and be acknowledged. The checker
 //! therefore notes which locks are missing from the disks, and looks again when their primary commits.
+//!
+//! A client learns only the version of the primary. The secondary's write therefore counts as
+//! acknowledged once it has committed and the primary has been acknowledged, in either order.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::data::{MvccTimestamp, TxnLock, TxnStatus};
@@ -15,7 +18,10 @@ use crate::store::TxnStepResult;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::Time;
 use shardlab_runtime::client::Outcome;
+use shardlab_runtime::lab::EventMeta;
+use shardlab_runtime::metric::ImplicitAck;
 use shardlab_storage::{Item, Key, Version};
 
 /// The commit of a transaction's primary key, which decides the outcome.
@@ -40,9 +46,18 @@ struct Secondary {
     is_lost: bool,
 }
 
+/// A secondary key that has committed.
+#[derive(Clone, Debug)]
+struct CommittedSecondary {
+    secondary: Secondary,
+    write: ImplicitAck,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct AtomicityChecker {
     secondaries: Vec<Secondary>,
+    /// Committed secondaries, until they are acknowledged and the monitor takes them.
+    committed: Vec<CommittedSecondary>,
     /// Committed writes that were lost, until they are acknowledged and the monitor takes them.
     lost_writes: Vec<Secondary>,
     /// The first violation's message, and the trace sequence numbers of the commit and of the event
@@ -51,9 +66,10 @@ pub(super) struct AtomicityChecker {
 }
 
 impl AtomicityChecker {
-    pub(super) fn on_applied(&mut self, result: &ApplyResult, seq: u32) {
+    pub(super) fn on_applied(&mut self, result: &ApplyResult, meta: EventMeta) {
+        let seq = meta.seq;
         match result {
-            ApplyResult::Service(KvOutput::TxnStep(step)) => self.on_step(step, seq),
+            ApplyResult::Service(KvOutput::TxnStep(step)) => self.on_step(step, seq, meta.at),
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.check_missed_write(
                     &|key, commit_ts| commit_ts <= read.read_ts && read.covers(key),
@@ -88,7 +104,8 @@ impl AtomicityChecker {
 
     /// Records that a client was told of the write of `item`, which may be a primary key.
     pub(super) fn on_acknowledged(&mut self, item: &Item) {
-        for secondary in self.secondaries.iter_mut().chain(&mut self.lost_writes) {
+        let committed = self.committed.iter_mut().map(|committed| &mut committed.secondary);
+        for secondary in self.secondaries.iter_mut().chain(&mut self.lost_writes).chain(committed) {
             secondary.is_acknowledged |= secondary.lock.primary == item.key
                 && secondary.commit.is_some_and(|commit| commit.version == item.version);
         }
@@ -98,6 +115,14 @@ impl AtomicityChecker {
     pub(super) fn acknowledged_locks(&self) -> impl Iterator<Item = &Rc<TxnLock>> {
         let acknowledged = self.secondaries.iter().filter(|secondary| secondary.is_acknowledged);
         acknowledged.map(|secondary| &secondary.lock)
+    }
+
+    /// Removes and returns the write of a committed secondary whose transaction has been
+    /// acknowledged. One event concerns one transaction, so there is at most one such write.
+    pub(super) fn take_acknowledged_write(&mut self) -> Option<ImplicitAck> {
+        let index =
+            self.committed.iter().position(|committed| committed.secondary.is_acknowledged)?;
+        Some(self.committed.remove(index).write)
     }
 
     /// Removes and returns the lost locks whose transactions have been acknowledged.
@@ -151,7 +176,7 @@ impl AtomicityChecker {
 
     /// Checks one applied step of the commit protocol. `step.lock` is the lock that it acquired or
     /// released, if any.
-    fn on_step(&mut self, step: &TxnStepResult, seq: u32) {
+    fn on_step(&mut self, step: &TxnStepResult, seq: u32, now: Time) {
         let (txn_id, key) = ((step.request.client, step.request.op), &step.request.operation.key);
         let secondary_index =
             self.secondaries.iter().position(|secondary| secondary.lock.txn_id == txn_id);
@@ -173,11 +198,15 @@ impl AtomicityChecker {
                 self.secondaries[index].commit.replace(commit).is_none()
             }
             // The secondary must commit after the primary, with the same timestamp.
-            (TxnStatus::Committed(commit_ts, _), Some(_), Some(index)) => self
-                .secondaries
-                .remove(index)
-                .commit
-                .is_some_and(|commit| commit.timestamp == commit_ts),
+            (TxnStatus::Committed(commit_ts, _), Some(_), Some(index)) => {
+                let secondary = self.secondaries.remove(index);
+                let primary_ts = secondary.commit.map(|commit| commit.timestamp);
+                if let Some((item, _)) = step.written() {
+                    let write = ImplicitAck { item, written_at: now };
+                    self.committed.push(CommittedSecondary { secondary, write });
+                }
+                primary_ts == Some(commit_ts)
+            }
             // A key committed while no secondary was locked.
             (TxnStatus::Committed(..), Some(_), None) => false,
             // The secondary was unlocked without being written: it was rolled back, or its status

@@ -122,12 +122,16 @@ impl ShardCheckers {
             })
     }
 
+    /// The groups that hold an acknowledged write which is still only a lock, and which the ledger
+    /// therefore does not know.
+    pub(crate) fn groups_with_acknowledged_locks(&self) -> impl Iterator<Item = GroupId> {
+        self.atomicity.acknowledged_locks().filter_map(|lock| self.locks.group_of(lock))
+    }
+
     /// Whether an acknowledged write is still only a lock, in a group that lacks some member. The
     /// write has no version yet, so its copies cannot be counted.
     fn has_stranded_secondary(&self, cluster: ClusterView<'_, Process>) -> bool {
-        let mut groups =
-            self.atomicity.acknowledged_locks().filter_map(|lock| self.locks.group_of(lock));
-        groups.any(|group| {
+        self.groups_with_acknowledged_locks().any(|group| {
             let replicas = self.group_nodes.get(&group).map_or(0, |nodes| nodes.len());
             !is_fully_connected(cluster, group, replicas)
         })
@@ -256,6 +260,18 @@ impl ShardCheckers {
         is_news
     }
 
+    /// Reports the acknowledgements and losses that the ledger cannot learn from the trace. Returns
+    /// whether its counts may have changed.
+    fn report_writes(&mut self, now: Time, common: &mut CommonMetrics) -> bool {
+        common.implicit_ack = self.atomicity.take_acknowledged_write();
+        if let Some(ack) = &common.implicit_ack {
+            self.misplaced_writes.on_acknowledged(&ack.item);
+        }
+        let has_misplaced_write = self.report_misplaced_writes(common);
+        let has_lost_write = self.record_lost_writes(now, common);
+        has_misplaced_write || has_lost_write || common.implicit_ack.is_some()
+    }
+
     /// Marks a group's keys as lost if none of its nodes still has the group's replica on disk.
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for (group, machines) in self.group_nodes.iter() {
@@ -277,7 +293,7 @@ impl ShardCheckers {
 
     fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
         let seq = meta.seq;
-        self.atomicity.on_applied(result, seq);
+        self.atomicity.on_applied(result, meta);
         self.misplaced_writes.on_applied(group, result);
         match result {
             // The controller issued a new configuration, which groups adopt later.
@@ -397,8 +413,7 @@ impl Monitor<Process> for ShardCheckers {
                 {
                     self.check_pending_writes(&SurvivingLogs::read(cluster).data_states());
                 }
-                let mut metrics_changed = self.report_misplaced_writes(common);
-                metrics_changed |= self.record_lost_writes(meta.at, common);
+                let metrics_changed = self.report_writes(meta.at, common);
                 self.has_lost_keys |=
                     common.ledger.lost() > 0 || self.misplaced_writes.has_discarded_write();
                 MonitorResult { violated: before != violations(self), metrics_changed }
@@ -424,8 +439,7 @@ impl Monitor<Process> for ShardCheckers {
             }) => {
                 self.misplaced_writes.on_acknowledged(item);
                 self.atomicity.on_acknowledged(item);
-                let mut metrics_changed = self.report_misplaced_writes(common);
-                metrics_changed |= self.record_lost_writes(meta.at, common);
+                let metrics_changed = self.report_writes(meta.at, common);
                 MonitorResult { violated: false, metrics_changed }
             }
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),

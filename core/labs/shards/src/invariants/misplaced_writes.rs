@@ -64,12 +64,7 @@ impl MisplacedWrites {
             }) => self.on_write(ShardCopy { group, shard: *shard }, item),
             ApplyResult::Service(KvOutput::TxnStep(step)) => {
                 if let Some((item, _)) = step.written() {
-                    let item = Rc::new(item);
-                    self.on_write(ShardCopy { group, shard: step.shard }, &item);
-                    // The acknowledgement of a transaction's primary key covers its secondary too.
-                    if step.lock.as_ref().is_some_and(|lock| !lock.is_primary()) {
-                        self.on_acknowledged(&item);
-                    }
+                    self.on_write(ShardCopy { group, shard: step.shard }, &Rc::new(item));
                 }
             }
             ApplyResult::Installed(installed) => {

@@ -133,7 +133,7 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
 
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
         let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
-        L::Spec::outage(view, &cluster.metrics.common.ledger)
+        L::Spec::outage(&self.0, view, &cluster.metrics.common.ledger)
     }
 }
 
