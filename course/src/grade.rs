@@ -12,7 +12,7 @@ use crate::{Answer, Task};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SeedResult {
     pub seed: u64,
-    /// One result per goal, or the reason why the settings cannot run.
+    /// One result per goal, or the reason why the settings cannot be run to the end.
     pub goals: Result<Vec<GoalResult>, String>,
     /// The implicit invariants that the run violated, each with the checker's finding.
     pub violations: Vec<String>,
@@ -51,7 +51,14 @@ impl Task {
             .filter(|verdict| verdict.outcome() == Outcome::Failed)
             .map(|verdict| format!("`{}` ({})", verdict.text, verdict.measured))
             .collect();
-        SeedResult { seed, goals: Ok(goals), violations }
+        let result = SeedResult { seed, goals: Ok(goals), violations };
+        match session.truncation() {
+            // Goals such as `sometimes …` are met early, while the implicit invariants are still open.
+            Some(truncation) if result.passed() && !session.all_expectations_hold() => {
+                SeedResult { goals: Err(truncation.message()), ..result }
+            }
+            _ => result,
+        }
     }
 }
 

@@ -123,6 +123,45 @@ fn an_answer_cannot_inject_scenario_text() {
     assert_eq!(task.scenario(&forged, 1), task.scenario(&Answer::new(), 1));
 }
 
+/// The goal is met at once, but heartbeats reach the event limit long before the run ends.
+const ENDLESS_TASK: &str = r##"# Limits
+
+## Task
+
+```task
+kind = "design"
+scenario = '''
+sql s: 1 shard
+raft r: 9 nodes
+at 100ms ann: run "select ${n}"
+end 60min
+'''
+hints = ["Select the larger number."]
+solution = { n = "2" }
+explanation = "The goal asks for 2."
+wrong = [{ n = "1" }]
+
+[[controls]]
+name = "n"
+label = "Number"
+options = [{ label = "1" }, { label = "2" }]
+
+[[goals]]
+text = "The result is 2."
+expect = "sometimes result(ann) = 2"
+failure = "The result is not 2."
+```
+"##;
+
+#[test]
+fn an_answer_does_not_pass_while_implicit_invariants_are_undecided() {
+    let lesson = Document::parse(ENDLESS_TASK, &gallery_scenario).unwrap();
+    let task = lesson.sections.iter().find_map(Section::task).unwrap();
+    let result = task.grade(LABS, &task.solution, 1);
+    assert!(!result.passed());
+    assert!(result.goals.unwrap_err().contains("truncated"));
+}
+
 #[test]
 fn truncated_documents_do_not_panic() {
     let results = SAMPLE
