@@ -42,6 +42,12 @@ pub struct ClientObservations<'p> {
     pub input: &'p ErasedCheckInput<'p>,
 }
 
+impl ClientObservations<'_> {
+    fn can_serve_every_key(&self) -> bool {
+        self.common.ledger.unavailable() == 0 && self.input.outage().is_none()
+    }
+}
+
 impl ClientInvariant {
     #[must_use]
     pub fn from_keyword(keyword: &str) -> Option<Self> {
@@ -71,10 +77,9 @@ impl ClientInvariant {
     pub fn holds(self, cluster: &ClientObservations<'_>) -> bool {
         match self {
             Self::Available => {
-                cluster.common.ledger.unavailable() == 0
-                    && cluster.client.failed == 0
+                cluster.client.failed == 0
                     && cluster.client.rejected == 0
-                    && cluster.input.outage().is_none()
+                    && cluster.can_serve_every_key()
             }
             Self::Durable => cluster.common.ledger.lost() == 0,
             Self::Replicated => {
@@ -83,6 +88,19 @@ impl ClientInvariant {
             Self::Fresh => cluster.client.stale_reads == 0,
             // Decided by the history checker.
             Self::Linearizable => true,
+        }
+    }
+
+    /// Whether the invariant holds for the purpose of `eventually`. `holds` counts operations since
+    /// the start of the run, so it stays false even after the cluster has recovered.
+    #[must_use]
+    pub fn holds_again(self, cluster: &ClientObservations<'_>) -> bool {
+        match self {
+            Self::Available => {
+                cluster.client.was_last_op_answered() && cluster.can_serve_every_key()
+            }
+            Self::Fresh => cluster.client.was_last_read_fresh(),
+            Self::Durable | Self::Replicated | Self::Linearizable => self.holds(cluster),
         }
     }
 

@@ -97,6 +97,10 @@ pub struct ClientMetrics {
     /// Time from the overwrite of the returned value to the start of the read; zero for a fresh
     /// read.
     pub staleness: Histogram,
+    /// The number of answered operations when the latest operation failed or was rejected.
+    answers_at_last_failure: Option<u64>,
+    /// The value of `staleness_checked_reads` after the latest stale read.
+    checked_reads_at_last_stale_read: Option<u64>,
     /// Invocation time of the first operation.
     started_at: Option<Time>,
     /// Acknowledged writes per key, used to find when the value of a stale read was overwritten.
@@ -171,6 +175,7 @@ impl ClientMetrics {
             ClientEvent::Retried { .. } => self.retries += 1,
             ClientEvent::Rejected { kind, key } => {
                 self.rejected += 1;
+                self.answers_at_last_failure = Some(self.answered_count());
                 self.unanswered_reads += u64::from(kind.is_read());
                 self.first_rejected_seq.get_or_insert(seq);
                 common.series.bucket_mut(at).failed += 1;
@@ -228,6 +233,7 @@ impl ClientMetrics {
         let is_batch_refusal = is_refused && self.is_in_conditional_batch(node, &pending, now);
         if outcome.is_failure(pending.kind) && !is_batch_refusal {
             self.failed += 1;
+            self.answers_at_last_failure = Some(self.answered_count());
             self.unanswered_reads += u64::from(pending.kind.is_read());
             self.first_failed_seq.get_or_insert(seq);
             common.series.bucket_mut(now).failed += 1;
@@ -270,6 +276,7 @@ impl ClientMetrics {
         let is_stale = missed_write_at.is_some() && !pending.is_historical;
         if is_stale {
             self.stale_reads += 1;
+            self.checked_reads_at_last_stale_read = Some(self.staleness_checked_reads);
             self.first_stale_read_seq.get_or_insert(seq);
         }
         if pending.kind.is_read() && !is_refused {
@@ -525,6 +532,18 @@ impl ClientMetrics {
     pub fn has_stalled_op(&self, now: Time, timeout: Duration) -> bool {
         let ordinary_wait = self.latency.quantile(1_000).min(timeout);
         self.pending.values().any(|pending| now.since(pending.started_at) > ordinary_wait)
+    }
+
+    /// Whether an operation was answered after the latest failure, or there was no failure.
+    #[must_use]
+    pub fn was_last_op_answered(&self) -> bool {
+        self.answers_at_last_failure != Some(self.answered_count())
+    }
+
+    /// Whether a read was found fresh after the latest stale read, or no read was stale.
+    #[must_use]
+    pub fn was_last_read_fresh(&self) -> bool {
+        self.checked_reads_at_last_stale_read != Some(self.staleness_checked_reads)
     }
 
     #[must_use]

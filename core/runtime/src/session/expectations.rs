@@ -75,7 +75,7 @@ impl ExpectationChecker {
         let expectations = scenario.expectations.iter().chain(&*implicit);
         let resolved_invariants: Rc<[_]> = expectations
             .clone()
-            .map(|expectation| ResolvedInvariant::new(scenario, &expectation.assertion))
+            .map(|expectation| ResolvedInvariant::new(scenario, expectation))
             .collect();
         let monitors = expectations.zip(resolved_invariants.iter());
         let monitors = monitors.map(|(expectation, resolved)| {
@@ -172,6 +172,8 @@ impl ExpectationChecker {
         }
         let mut expectations = source.scenario.expectations.iter().chain(&*self.implicit);
         let Some(Expectation { assertion, .. }) = expectations.nth(index) else { return };
+        let restricted = assertion::restrict_to_worst_cluster(source, assertion);
+        let assertion = &*restricted;
         let resolved = self.resolved_invariants[index].as_ref();
         let Some(holds) = evaluate(source, assertion, resolved) else { return };
         if !is_evidence(source, operator, assertion, resolved, holds) {
@@ -235,7 +237,7 @@ impl ExpectationChecker {
         let expectation = source.scenario.expectations.get(expectation_index)?;
         evaluate(
             source,
-            &expectation.assertion,
+            &assertion::restrict_to_worst_cluster(source, &expectation.assertion),
             self.resolved_invariants.get(expectation_index)?.as_ref(),
         )
     }
@@ -272,9 +274,11 @@ impl ExpectationChecker {
             }
             let first_violation =
                 self.first_violations.iter().find(|(violated, _)| *violated == index);
+            let restricted = assertion::restrict_to_worst_cluster(source, &expectation.assertion);
             let input = VerdictInput {
                 source,
                 expectation,
+                assertion: &restricted,
                 resolved: self.resolved_invariants[index].as_ref(),
                 monitor,
                 first_violation: first_violation.map(|(_, measured)| &**measured),

@@ -5,6 +5,7 @@
 //! of its own. A *placement analysis* (`precomputes_placement`) is a lab that assigns keys to nodes
 //! without simulating machines. A cluster's `ledger` tracks which nodes hold each key.
 
+mod per_cluster;
 mod stalled;
 mod unanswered;
 mod unmeasured;

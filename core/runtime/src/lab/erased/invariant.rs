@@ -172,6 +172,10 @@ pub trait DynInvariant: Any + Debug {
     fn requires_operations(&self) -> bool;
     /// Whether the invariant holds so far. Always true for a cluster of another lab.
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool;
+    /// Like `holds`, but disregards failed or stale operations that a correct one has followed.
+    fn holds_again(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        self.holds(cluster)
+    }
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
     /// See [`Invariant::vacuous_detail`].
@@ -245,6 +249,10 @@ impl DynInvariant for ClientInvariant {
 
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         Self::holds(*self, &cluster.client())
+    }
+
+    fn holds_again(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        Self::holds_again(*self, &cluster.client())
     }
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {

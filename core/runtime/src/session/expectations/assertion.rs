@@ -1,9 +1,26 @@
 //! Evaluates an assertion on one state of a run, without its temporal operator or negation.
+//!
+//! An assertion names an invariant or compares a metric. An invariant must hold in every cluster
+//! that it targets. A metric is usually combined across clusters and then compared once, unless it
+//! describes a single row or statement. Either kind may be undefined, which differs from false.
+//!
+//! The truth value alone can mislead, because a metric only covers the requests that have ended.
+//! For example, a database answers one request in 2 ms and then crashes with six more waiting.
+//! `p99 < 1s` is true, but only because the slow requests are missing from it. This module
+//! therefore also works out what a result depends on: `bounded_operands` finds the operands that
+//! would overturn it by growing, and `stalled_operand` repeats the comparison with the worst outcome
+//! of the waiting requests. The module `verdict` reports such a fragile result as untested.
+//!
+//! Metrics are compared exactly, as integers in millionths of their unit. Only the text of a
+//! measurement is rounded.
 
 use crate::lab::metrics::ClusterMetrics;
 use crate::lab::{ErasedCheckInput, InvariantRef};
-use crate::scenario::{Assertion, Comparison, Expected, MetricName, Scenario};
+use crate::scenario::{
+    Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
+};
 use crate::session::metric_source::{MetricSource, Number};
+use alloc::borrow::Cow;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,12 +37,14 @@ pub(super) struct ResolvedInvariant {
     pub(super) invariant: InvariantRef,
     /// The targeted clusters that define the invariant.
     pub(super) cluster_ids: Vec<usize>,
+    /// Whether the expectation uses `eventually`, which asks whether the violations have stopped.
+    allows_recovery: bool,
 }
 
 impl ResolvedInvariant {
     /// Returns `None` for a metric assertion.
-    pub(super) fn new(scenario: &Scenario, assertion: &Assertion) -> Option<Self> {
-        let Assertion::Invariant(keyword, subject) = assertion else { return None };
+    pub(super) fn new(scenario: &Scenario, expectation: &Expectation) -> Option<Self> {
+        let Assertion::Invariant(keyword, subject) = &expectation.assertion else { return None };
         let names = scenario.cluster_names().enumerate();
         let targets =
             names.filter(|(_, name)| subject.as_deref().is_none_or(|subject| subject == *name));
@@ -34,6 +53,7 @@ impl ResolvedInvariant {
         Some(Self {
             invariant: scenario.labs.invariant(keyword)?,
             cluster_ids: supporting.collect(),
+            allows_recovery: matches!(expectation.quantifier, TemporalQuantifier::Eventually(_)),
         })
     }
 
@@ -68,7 +88,15 @@ impl ResolvedInvariant {
     pub(super) fn holds(&self, source: &MetricSource<'_>) -> Option<bool> {
         let mut inputs = self.inputs(source).peekable();
         inputs.peek()?;
-        Some(inputs.all(|cluster| self.invariant.holds(&cluster)))
+        Some(inputs.all(|cluster| match self.allows_recovery {
+            true => self.invariant.holds_again(&cluster),
+            false => self.invariant.holds(&cluster),
+        }))
+    }
+
+    /// Whether an earlier violation still counts against the invariant in some cluster.
+    pub(super) fn was_violated(&self, source: &MetricSource<'_>) -> bool {
+        self.inputs(source).any(|cluster| !self.invariant.holds(&cluster))
     }
 
     /// The first cluster that has not exercised the invariant.
@@ -109,6 +137,35 @@ fn is_inclusive(comparison: Comparison) -> bool {
         Comparison::AtMost | Comparison::Equal | Comparison::AtLeast | Comparison::InRange => true,
         Comparison::Less | Comparison::NotEqual | Comparison::Greater => false,
     }
+}
+
+/// Restricts a comparison of per-cluster metrics to a cluster in which it is false, or else to one
+/// in which it is undefined. Any other assertion is returned unchanged.
+pub(super) fn restrict_to_worst_cluster<'a>(
+    source: &MetricSource<'_>,
+    assertion: &'a Assertion,
+) -> Cow<'a, Assertion> {
+    let unchanged = Cow::Borrowed(assertion);
+    let Assertion::Metric { metric, comparison, expected } = assertion else { return unchanged };
+    if source.scenario.clusters.len() < 2
+        || !operands(assertion).any(|name| source.is_per_cluster(name))
+    {
+        return unchanged;
+    }
+    let in_cluster = |cluster: &str| {
+        let restrict =
+            |name: &MetricName| source.restrict(name, cluster).unwrap_or_else(|| name.clone());
+        let expected = match expected {
+            Expected::Metric(other) => Expected::Metric(restrict(other)),
+            Expected::Number(_) | Expected::Range(..) => expected.clone(),
+        };
+        Assertion::Metric { metric: restrict(metric), comparison: *comparison, expected }
+    };
+    let find_with_result = |result: Option<bool>| {
+        let mut restricted = source.scenario.cluster_names().map(in_cluster);
+        restricted.find(|candidate| evaluate(source, candidate, /* resolved */ None) == result)
+    };
+    find_with_result(Some(false)).or_else(|| find_with_result(None)).map_or(unchanged, Cow::Owned)
 }
 
 /// Evaluates an assertion on the current state. `None` if its subject or metric is undefined.

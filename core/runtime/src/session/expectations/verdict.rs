@@ -22,6 +22,8 @@ use shardlab_check::{Decision, PropertyMonitor, TemporalOperator};
 pub(super) struct VerdictInput<'a> {
     pub(super) source: &'a MetricSource<'a>,
     pub(super) expectation: &'a Expectation,
+    /// The expectation's assertion, restricted to the cluster that decides it, if there is one.
+    pub(super) assertion: &'a Assertion,
     pub(super) resolved: Option<&'a ResolvedInvariant>,
     pub(super) monitor: &'a PropertyMonitor,
     /// The measurement at the first violation of an `always` expectation.
@@ -70,7 +72,7 @@ impl VerdictInput<'_> {
             negated: self.expectation.negated,
             holds,
             reason: special_reason.unwrap_or_else(|| self.plain_reason(&reading, holds)),
-            short_reason: has_short_reason.then(|| describe_assertion(labs, self.assertion())),
+            short_reason: has_short_reason.then(|| describe_assertion(labs, self.assertion)),
             measured: String::from(self.earlier_violation(&reading).unwrap_or(&reading.measured)),
             at: decision.map(|decision| decision.at),
             evidence: self.evidence(decision),
@@ -78,12 +80,8 @@ impl VerdictInput<'_> {
         }
     }
 
-    fn assertion(&self) -> &Assertion {
-        &self.expectation.assertion
-    }
-
     fn reading(&self) -> Reading {
-        let holds = assertion::evaluate(self.source, self.assertion(), self.resolved);
+        let holds = assertion::evaluate(self.source, self.assertion, self.resolved);
         // A subject may disappear, as a node does that leaves. `always` and `sometimes` can still
         // be decided from the time in which it existed.
         let is_decided_by_past = self.monitor.has_samples()
@@ -91,18 +89,18 @@ impl VerdictInput<'_> {
                 self.monitor.operator(),
                 TemporalOperator::Always | TemporalOperator::Sometimes
             );
-        let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion())
+        let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion)
             .or_else(|| self.unknown_value_reason().filter(|_| !is_decided_by_past));
         let measured = match (holds, no_samples_reason) {
             (None, Some(_)) => String::from("no samples"),
-            _ => assertion::format_measurement(self.source, self.assertion(), self.resolved),
+            _ => assertion::format_measurement(self.source, self.assertion, self.resolved),
         };
         let is_undefined = holds.is_none() && no_samples_reason.is_none() && !is_decided_by_past;
         Reading { holds, is_undefined, no_samples_reason, measured }
     }
 
     fn unknown_value_reason(&self) -> Option<&'static str> {
-        assertion::operands(self.assertion())
+        assertion::operands(self.assertion)
             .find_map(|metric| self.source.unknown_value_reason(metric))
     }
 
@@ -144,6 +142,22 @@ impl VerdictInput<'_> {
         gap.or_else(|| self.unanswered_cluster(decision))
             .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unaudited_past(reading, decision))
+            .or_else(|| self.unproven_recovery(decision))
+    }
+
+    /// A few correct operations at the end of a run may be a mere pause between two violations.
+    fn unproven_recovery(&self, decision: Decision) -> Option<String> {
+        let TemporalOperator::Eventually(within) = self.monitor.operator() else { return None };
+        let has_deadline_passed =
+            within.is_some_and(|within| self.monitor.last_fault() + within <= self.source.now);
+        if !decision.holds || has_deadline_passed || !self.resolved?.was_violated(self.source) {
+            return None;
+        }
+        Some(format!(
+            "The invariant has held again since {}, but only a deadline (`within`) that passes \
+             during the run can show that the violations have stopped",
+            Duration(decision.at.0)
+        ))
     }
 
     /// A verdict that rests on the final state is unproven if stalled requests could overturn it.
@@ -152,7 +166,7 @@ impl VerdictInput<'_> {
         if is_decided_by_past || reading.holds != Some(decision.holds) {
             return None;
         }
-        let metric = assertion::stalled_operand(self.source, self.assertion(), decision.holds)?;
+        let metric = assertion::stalled_operand(self.source, self.assertion, decision.holds)?;
         if self.source.omits_most_operations(metric) {
             return Some(String::from(
                 "Most operations failed or were shed, and the metric leaves them out",
@@ -169,7 +183,7 @@ impl VerdictInput<'_> {
         let is_decided_by_past = self.monitor.decision(/* ended */ None).is_some();
         !is_decided_by_past
             && reading.holds.is_some_and(|holds| {
-                assertion::awaits_first_latency(self.source, self.assertion(), holds)
+                assertion::awaits_first_latency(self.source, self.assertion, holds)
             })
     }
 
@@ -207,7 +221,7 @@ impl VerdictInput<'_> {
     /// while one of them has left all its operations unanswered. Confirming `p99 < 1s` and refuting
     /// `p99 > 1s` both state such a bound.
     fn unanswered_cluster(&self, decision: Decision) -> Option<String> {
-        let bounded = assertion::bounded_operands(self.source, self.assertion(), decision.holds);
+        let bounded = assertion::bounded_operands(self.source, self.assertion, decision.holds);
         let name =
             bounded.into_iter().find_map(|metric| self.source.cluster_without_answers(metric))?;
         Some(format!("The metric has no samples in cluster {name}: no operation was answered"))
@@ -261,12 +275,12 @@ impl VerdictInput<'_> {
             }
             _ => return None,
         };
-        let description = keyword_description(self.source.scenario.labs, self.assertion());
+        let description = keyword_description(self.source.scenario.labs, self.assertion);
         Some(format!("{past}. Now {}: {description}.", reading.measured))
     }
 
     fn plain_reason(&self, reading: &Reading, holds: Option<bool>) -> String {
-        let (labs, assertion) = (self.source.scenario.labs, self.assertion());
+        let (labs, assertion) = (self.source.scenario.labs, self.assertion);
         let reason = match reading.is_undefined {
             true => undefined_reason(self.source, assertion),
             false => default_reason(labs, assertion, &reading.measured, holds),
@@ -278,7 +292,7 @@ impl VerdictInput<'_> {
     }
 
     fn evidence(&self, decision: Option<Decision>) -> Vec<u32> {
-        let mut evidence = assertion::evidence(self.source, self.assertion(), self.resolved);
+        let mut evidence = assertion::evidence(self.source, self.assertion, self.resolved);
         if evidence.is_empty() {
             // Fall back to the deciding event, unless it was the end of the run that decided.
             let deciding_seq = decision.map(|decision| decision.seq);
@@ -324,7 +338,14 @@ fn undefined_reason(source: &MetricSource<'_>, assertion: &Assertion) -> String 
         invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
             format!("No cluster of that name defines the invariant `{invariant}`.")
         }
-        keyword => format!("`{keyword}` is undefined in this scenario."),
+        keyword => match operand.and_then(|metric| metric.subject.as_deref()) {
+            Some(subject) => format!(
+                "`{keyword}` has no value for `{subject}`. Either the metric does not apply to \
+                 that kind of subject, as many apply only to whole clusters, or the subject does \
+                 not exist at the end of the run."
+            ),
+            None => format!("`{keyword}` is undefined in this scenario."),
+        },
     }
 }
 

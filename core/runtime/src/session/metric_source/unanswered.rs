@@ -42,7 +42,7 @@ impl MetricSource<'_> {
     }
 
     /// The value in millionths of the metric `keyword`, for the same subject as `name`.
-    fn value_for_subject(&self, keyword: &str, name: &MetricName) -> Option<i64> {
+    pub(super) fn value_for_subject(&self, keyword: &str, name: &MetricName) -> Option<i64> {
         let name = MetricName { keyword: keyword.into(), subject: name.subject.clone() };
         self.evaluate(&name).map(|number| number.millionths)
     }

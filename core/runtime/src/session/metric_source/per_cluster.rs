@@ -1,0 +1,54 @@
+//! Recognizes metrics that cannot be combined across clusters.
+//!
+//! A scripted statement runs in every cluster, so `result(ann)` has one value in each. Neither their
+//! sum nor their maximum is meaningful: if cluster `a` returns 2 and cluster `b` returns 1, then
+//! `result(ann) = 2` is false. Such a metric is therefore compared in each cluster separately.
+
+use super::MetricSource;
+use crate::scenario::MetricName;
+use alloc::format;
+use alloc::string::String;
+
+/// The metrics whose largest value would hide the cluster that did worst, even without a subject.
+const PER_CLUSTER_METRICS: [&str; 4] =
+    ["result", "cache-hits", "cache-hit-rate", "memory-hit-rate"];
+
+impl MetricSource<'_> {
+    /// Whether each cluster may have a value of its own. This is true of any metric of an object
+    /// other than a node, such as a row or a SQL client.
+    pub(in crate::session) fn is_per_cluster(&self, name: &MetricName) -> bool {
+        match name.subject.as_deref() {
+            None => PER_CLUSTER_METRICS.contains(&name.keyword.as_str()),
+            Some(subject) => {
+                self.scenario.cluster_names().all(|cluster| cluster != subject)
+                    && self.nodes.resolve(subject).is_empty()
+            }
+        }
+    }
+
+    /// Restricts a per-cluster metric to `cluster`, so that `result(ann)` becomes `result(b.ann)`.
+    /// Returns `None` for other metrics, and if that cluster has not measured this one.
+    pub(in crate::session) fn restrict(
+        &self,
+        name: &MetricName,
+        cluster: &str,
+    ) -> Option<MetricName> {
+        if !self.is_per_cluster(name) {
+            return None;
+        }
+        let subject = match &name.subject {
+            Some(object) => format!("{cluster}.{object}"),
+            None => String::from(cluster),
+        };
+        let restricted = MetricName { keyword: name.keyword.clone(), subject: Some(subject) };
+        let is_measured = match self.evaluate(&restricted) {
+            Some(_) => self.vacuous_reason(&restricted).is_none(),
+            // A statement that failed has no result, and another cluster's must not stand in.
+            None if name.keyword == "result" => {
+                self.value_for_subject("failed", &restricted).is_some_and(|failed| failed > 0)
+            }
+            None => false,
+        };
+        is_measured.then_some(restricted)
+    }
+}
