@@ -18,6 +18,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
+use shardlab_quorum::VersionVector;
 use shardlab_runtime::client::ScanRows;
 use shardlab_storage::{Key, Version};
 
@@ -126,6 +127,10 @@ impl QuorumChecker {
         let Some(state) = self.keys.get(read.key) else { return };
         let Some(last) = &state.last_write else { return };
         if state.pending_writes > 0 || !read.meets(&last.quorum, last.acked_seq, state) {
+            return;
+        }
+        // A key that never had a value is absent whether or not the read met its delete.
+        if state.applied_values == VersionVector::default() {
             return;
         }
         let is_observed = read.observes(last);
