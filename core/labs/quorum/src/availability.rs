@@ -1,16 +1,104 @@
-//! Finds a key that cannot be read or written at the cluster's default quorums.
+//! Finds a key that cannot be served at the consistency levels that the clients use.
 //!
-//! A key can be served if some running node, acting as coordinator, reaches R replicas that are not
-//! being rebuilt, and W nodes that may acknowledge a write. For example, with N = 3 and R = W = 2,
-//! a key is unavailable once two of its replicas are down, although the third still holds it.
+//! Availability is relative to a level. With N = 3, a key whose replicas are down but for one can
+//! still be read at `ONE`, but not at `QUORUM`, and a single crash already stops writes at `ALL`.
+//! The scenario's operations are therefore grouped into *request classes*, such as "reads at
+//! `ONE`". A class is *in use* until the scenario issues its last operation, and the classes of the
+//! very last operations stay in use until the run ends. Every class in use must be able to reach
+//! its quorum for every key, whether or not a client is asking at that moment.
+//!
+//! For example, a client writes x at `QUORUM`, two replicas crash, and the client reads x at `ONE`.
+//! The store is available, because nobody needs a majority after the first write. If another write
+//! at `QUORUM` followed the replicas' restart, the time without a majority would be an outage.
 
-use super::Process;
 use super::node::{Node, NodeConfig};
+use super::{Process, Spec};
 use alloc::collections::BTreeMap;
-use shardlab_base::NodeId;
-use shardlab_quorum::PreferenceList;
-use shardlab_runtime::lab::ClusterView;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, Time};
+use shardlab_quorum::{ConsistencyLevel, PreferenceList};
+use shardlab_runtime::client::OpKind;
+use shardlab_runtime::lab::{ClusterView, PlannedOperation};
 use shardlab_runtime::metric::ReplicaLedger;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Access {
+    Read,
+    Write,
+    Scan,
+}
+
+/// Operations that need the same nodes to respond.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RequestClass {
+    access: Access,
+    /// `None` stands for the cluster's default R or W.
+    level: Option<ConsistencyLevel>,
+    /// The client's region, if the level counts only the replicas of one region.
+    region: Option<u32>,
+}
+
+impl RequestClass {
+    /// The responses needed among `eligible_count` replicas, which are all that count at this level.
+    fn quorum(self, spec: &Spec, eligible_count: usize) -> usize {
+        match (self.level, self.access) {
+            (Some(level), _) => level.required_responses(eligible_count, eligible_count),
+            (None, Access::Write) => spec.write_quorum() as usize,
+            (None, Access::Read | Access::Scan) => spec.read_quorum() as usize,
+        }
+    }
+
+    /// Whether a hint on a fallback node can stand in for a replica.
+    fn counts_hints(self, spec: &Spec) -> bool {
+        let is_sloppy = self.level.map_or(spec.sloppy, |level| level == ConsistencyLevel::Any);
+        self.access == Access::Write && is_sloppy && spec.hinted_handoff
+    }
+}
+
+/// The request classes of a scenario, each with the time until which it is in use.
+#[derive(Clone, Debug, Default)]
+pub struct RequestClasses(BTreeMap<RequestClass, Time>);
+
+impl RequestClasses {
+    /// `region_of` maps the short name of a client to its region.
+    pub(super) fn new(
+        spec: &Spec,
+        operations: &[PlannedOperation],
+        region_of: impl Fn(&str) -> u32,
+    ) -> Self {
+        let mut classes: BTreeMap<RequestClass, Time> = BTreeMap::new();
+        let last_at = operations.iter().map(|operation| operation.until).max();
+        for operation in operations {
+            let level = operation.mode.as_ref().and_then(|mode| mode.get::<Process>()).copied();
+            let is_local = level.is_some_and(ConsistencyLevel::is_local);
+            let region = is_local.then(|| region_of(&operation.client));
+            let accesses: &[Access] = match operation.kind {
+                OpKind::Get => &[Access::Read],
+                OpKind::Scan(_) => &[Access::Scan],
+                // A delete reads the key first, to learn which siblings it removes.
+                OpKind::Delete if !spec.lww => &[Access::Read, Access::Write],
+                OpKind::Put | OpKind::Delete | OpKind::Cas | OpKind::Append => &[Access::Write],
+            };
+            let is_last = Some(operation.until) == last_at;
+            let until = if is_last { Time::NEVER } else { operation.until };
+            for &access in accesses {
+                let latest = classes.entry(RequestClass { access, level, region }).or_insert(until);
+                *latest = until.max(*latest);
+            }
+        }
+        if classes.is_empty() {
+            // Without clients, the cluster is held to its default R and W.
+            for access in [Access::Read, Access::Write] {
+                classes.insert(RequestClass { access, level: None, region: None }, Time::NEVER);
+            }
+        }
+        Self(classes)
+    }
+
+    fn in_use(&self, now: Time) -> impl Iterator<Item = RequestClass> {
+        self.0.iter().filter(move |(_, until)| now < **until).map(|(class, _)| *class)
+    }
+}
 
 /// The nodes of a cluster that are neither down nor paused.
 struct RunningNodes<'w> {
@@ -30,55 +118,86 @@ pub(super) fn outage(
     let nodes: BTreeMap<NodeId, &Node> = nodes.collect();
     // If no node is running, the ledger already counts every key as unavailable.
     let config = nodes.values().copied().next()?.config();
-    let layout = &config.layout;
     let is_ready = |id: NodeId| nodes.get(&id).is_some_and(|node| !node.is_rebuilding());
-    if layout.nodes().all(is_ready) && cluster.is_fully_connected() {
+    if config.layout.nodes().all(is_ready) && cluster.is_fully_connected() {
         return None;
     }
     let running = RunningNodes { cluster, config, nodes };
-    // This check follows every operation, and building a preference list per token is costly.
-    if running.can_serve_any_placement() {
-        return None;
-    }
-    let lacks_quorum = |position: u64| !running.can_serve(&layout.preference_list_at(position));
-    // There are usually far fewer tokens than keys, so the tokens are tried first.
-    let is_outage = layout.points().iter().any(|(token, _)| lacks_quorum(*token))
-        && ledger.live_versions().any(|(key, _)| lacks_quorum(key.position()));
-    is_outage.then_some("some key has too few reachable replicas for the default R and W")
+    let mut classes = config.request_classes.in_use(cluster.now());
+    let blocked = classes.find(|class| running.is_blocked(*class, ledger))?;
+    Some(match blocked.access {
+        Access::Read => "some key has too few reachable replicas for the clients' reads",
+        Access::Write => "some key has too few reachable replicas for the clients' writes",
+        Access::Scan => "too few nodes are reachable for the clients' scans",
+    })
 }
 
-impl RunningNodes<'_> {
-    /// Whether some coordinator would reach both quorums even if every node that it cannot use
-    /// were a replica of the same key.
-    fn can_serve_any_placement(&self) -> bool {
+impl<'w> RunningNodes<'w> {
+    /// Whether requests of this class cannot be served for some live key.
+    fn is_blocked(&self, class: RequestClass, ledger: &ReplicaLedger) -> bool {
+        // This check follows every operation, and building a preference list per token is costly.
+        if class.region.is_none() && self.can_serve_any_placement(class) {
+            return false;
+        }
+        // A scan covers the whole ring, so its coordinator always assumes the worst placement.
+        if class.access == Access::Scan {
+            return true;
+        }
+        let layout = &self.config.layout;
+        let lacks_quorum =
+            |position: u64| !self.can_serve(class, &layout.preference_list_at(position));
+        // There are usually far fewer tokens than keys, so the tokens are tried first.
+        layout.points().iter().any(|(token, _)| lacks_quorum(*token))
+            && ledger.live_versions().any(|(key, _)| lacks_quorum(key.position()))
+    }
+
+    /// The node `id`, if it is running and can exchange messages with `coordinator`.
+    fn reachable(&self, coordinator: NodeId, id: NodeId) -> Option<&'w Node> {
+        let is_connected = id == coordinator || !self.cluster.are_disconnected(coordinator, id);
+        self.nodes.get(&id).copied().filter(|_| is_connected)
+    }
+
+    /// Whether some coordinator would reach the quorum even if every node that it cannot use were a
+    /// replica of the same key.
+    fn can_serve_any_placement(&self, class: RequestClass) -> bool {
         let (spec, layout) = (&self.config.spec, &self.config.layout);
-        // Every position of the ring has the same number of replicas.
-        let replica_count = layout.preference_list_at(0).replicas.len();
-        let quorum = spec.read_quorum().max(spec.write_quorum()) as usize;
+        let replica_count = spec.replicas as usize;
+        let quorum = class.quorum(spec, replica_count);
         self.nodes.keys().any(|coordinator| {
             let is_usable = |id: &NodeId| {
-                self.nodes.get(id).is_some_and(|node| !node.is_rebuilding())
-                    && (id == coordinator || !self.cluster.are_disconnected(*coordinator, *id))
+                self.reachable(*coordinator, *id).is_some_and(|node| !node.is_rebuilding())
             };
             let unusable_count = layout.nodes().filter(|id| !is_usable(id)).count();
             replica_count.saturating_sub(unusable_count) >= quorum
         })
     }
 
-    fn can_serve(&self, preference: &PreferenceList) -> bool {
-        let spec = &self.config.spec;
-        let reachable = |coordinator: NodeId, id: NodeId| {
-            let is_connected = id == coordinator || !self.cluster.are_disconnected(coordinator, id);
-            self.nodes.get(&id).copied().filter(|_| is_connected)
-        };
-        self.nodes.keys().any(|coordinator| {
-            let replicas =
-                || preference.replicas.iter().filter_map(|id| reachable(*coordinator, *id));
-            let readers = replicas().filter(|node| node.has_rebuilt_from(&preference.replicas));
-            let fallbacks = preference.fallbacks.iter().filter(|_| spec.sloppy);
-            let fallbacks = fallbacks.filter_map(|id| reachable(*coordinator, *id));
-            readers.count() >= spec.read_quorum() as usize
-                && replicas().count() + fallbacks.count() >= spec.write_quorum() as usize
+    /// Whether some node that a client would ask to coordinate can reach the quorum.
+    fn can_serve(&self, class: RequestClass, preference: &PreferenceList) -> bool {
+        let (spec, layout) = (&self.config.spec, &self.config.layout);
+        let PreferenceList { replicas, fallbacks } = preference;
+        // A client whose region has no replica asks those of the other regions.
+        let has_replica = |region: &u32| replicas.iter().any(|id| layout.region(*id) == *region);
+        let home_region = class.region.filter(has_replica);
+        let is_local = class.region.is_some();
+        let asks_fallbacks = class.level == Some(ConsistencyLevel::Any) || spec.sloppy && !is_local;
+        let candidates = replicas.iter().chain(fallbacks.iter().filter(|_| asks_fallbacks));
+        let mut coordinators = candidates.copied().filter(|id| {
+            self.nodes.contains_key(id) && home_region.is_none_or(|home| layout.region(*id) == home)
+        });
+        coordinators.any(|coordinator| {
+            let is_eligible =
+                |id: &NodeId| !is_local || layout.region(*id) == layout.region(coordinator);
+            let eligible: Vec<NodeId> = replicas.iter().copied().filter(is_eligible).collect();
+            // A replica that is being rebuilt accepts writes, but refuses reads.
+            let responds = |id: &&NodeId| {
+                self.reachable(coordinator, **id).is_some_and(|node| {
+                    class.access == Access::Write || node.has_rebuilt_from(replicas)
+                })
+            };
+            let hint_holders = fallbacks.iter().filter(|_| class.counts_hints(spec));
+            let response_count = eligible.iter().chain(hint_holders).filter(responds).count();
+            response_count >= class.quorum(spec, eligible.len())
         })
     }
 }

@@ -7,6 +7,7 @@
 //! all labs (simulated systems) share. A node's `short_name` lacks the cluster prefix: `n1`, not
 //! `a.n1`. An operation's *mode* is its `by` clause, which in this lab names a consistency level.
 
+use super::availability::RequestClasses;
 use super::invariants::QuorumMonitor;
 use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::metrics::QuorumMetrics;
@@ -112,7 +113,10 @@ impl Setup for Spec {
         }
         let layout = Rc::new(Layout::new(&nodes, common.replicas as usize));
         let bugs: Vec<_> = builder.bugs().collect();
-        let config = Rc::new(self.node_config(layout.clone(), &bugs));
+        let mut config = self.node_config(layout.clone(), &bugs);
+        let region_of = |client: &str| node_location(client, builder).region;
+        config.request_classes = RequestClasses::new(self, &builder.planned_operations(), region_of);
+        let config = Rc::new(config);
         for (node, ..) in nodes {
             builder.install(node, Config::Node(config.clone()));
         }

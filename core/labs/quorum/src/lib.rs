@@ -21,7 +21,7 @@
 
 extern crate alloc;
 
-mod availability;
+pub mod availability;
 pub mod bugs;
 pub mod build;
 pub mod display;

@@ -23,6 +23,7 @@ mod rebuild;
 mod scan;
 mod tombstone_gc;
 
+use super::availability::RequestClasses;
 use super::bugs::Bug;
 use super::layout::Layout;
 use super::machine::{Durable, Process, ProcessContext};
@@ -52,6 +53,8 @@ pub struct NodeConfig {
     pub layout: Rc<Layout>,
     pub spec: Spec,
     pub bugs: Rc<[Bug]>,
+    /// The consistency levels by which `available` judges the cluster. Nodes never read this.
+    pub request_classes: RequestClasses,
 }
 
 #[derive(Clone, Debug)]

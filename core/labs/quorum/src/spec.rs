@@ -3,6 +3,7 @@
 //! The cluster is Dynamo-style. A *hint* is a write kept for an unreachable replica, and *siblings*
 //! are concurrent values of one key. A `Layout` maps keys to their replicas.
 
+use super::availability::RequestClasses;
 use super::bugs::Bug;
 use super::layout::Layout;
 use super::node::NodeConfig;
@@ -269,7 +270,8 @@ impl Spec {
 
     #[must_use]
     pub fn node_config(&self, layout: Rc<Layout>, bugs: &[Bug]) -> NodeConfig {
-        NodeConfig { layout, spec: *self, bugs: bugs.into() }
+        let request_classes = RequestClasses::default();
+        NodeConfig { layout, spec: *self, bugs: bugs.into(), request_classes }
     }
 }
 

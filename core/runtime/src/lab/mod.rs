@@ -36,7 +36,7 @@ pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
 pub use registry::{Bug, Registration, Registry};
 pub use setup::{
     BuildContext, Builder, Capabilities, ClientOperation, ClusterSpec, CommonConfig, JoiningNode,
-    ScenarioActivity, Setup, TopologyChange,
+    PlannedOperation, ScenarioActivity, Setup, TopologyChange,
 };
 
 use alloc::format;

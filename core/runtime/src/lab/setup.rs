@@ -6,7 +6,7 @@
 //! To *preload* is to store keys before the run starts.
 
 use super::{Bug, Config, Lab, OperationMode, Process, Request, Spec};
-use crate::client::Op;
+use crate::client::{Op, OpKind};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,7 +15,7 @@ use core::marker::PhantomData;
 use core::ops::{Deref, DerefMut};
 use shardlab_base::machine::Machine;
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::{BudgetRef, Duration, NodeId, Role};
+use shardlab_base::{BudgetRef, Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
 use shardlab_placement::failure_domain::FailureDomain;
 use shardlab_placement::job::PlacementInput;
@@ -155,6 +155,17 @@ pub enum ClientOperation {
     Batch(Rc<[Op]>, Option<OperationMode>),
 }
 
+/// A kind of operation that one statement of the scenario makes its clients issue.
+#[derive(Clone, Debug)]
+pub struct PlannedOperation {
+    /// The short name of the client; for traffic, that of its first client.
+    pub client: String,
+    pub kind: OpKind,
+    pub mode: Option<OperationMode>,
+    /// The latest time at which the statement may issue the operation, or `Time::NEVER`.
+    pub until: Time,
+}
+
 /// For labs without operation modes. Cannot be constructed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoMode(());
@@ -180,6 +191,8 @@ pub trait BuildContext {
     /// The longest round-trip time between two of `nodes`, which must be registered. Uses the median
     /// latencies that untimed statements set, and ignores faults.
     fn max_round_trip(&self, nodes: &[NodeId]) -> Duration;
+    /// The operations that the scenario's clients will send to the cluster.
+    fn planned_operations(&self) -> Vec<PlannedOperation>;
     fn short_name(&self, node: NodeId) -> String;
     fn full_name(&self, short_name: &str) -> String;
     /// A node's initial placement weight, in hundredths.

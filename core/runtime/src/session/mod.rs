@@ -33,6 +33,7 @@ pub mod lifecycle;
 pub mod metric_source;
 mod metrics;
 mod name;
+mod planned_operations;
 mod playback;
 mod round_trip;
 pub mod run;

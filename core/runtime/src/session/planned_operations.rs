@@ -1,0 +1,95 @@
+//! Lists the operations that a scenario's clients will issue, for checkers that must look ahead.
+
+use super::name::resolve_prefix;
+use super::script::Script;
+use crate::client::OpKind;
+use crate::client::workload::WritePattern;
+use crate::lab::PlannedOperation;
+use crate::scenario::{Command, Scenario, TrafficSpec, When};
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+
+/// The operations of the cluster with index `cluster`, without those that follow the end of the run.
+pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<PlannedOperation> {
+    let scenario = &script.scenario;
+    let Some(spec) = scenario.cluster(cluster) else { return Vec::new() };
+    let mut planned = Vec::new();
+    for statement in &scenario.statements {
+        let (first_at, last_at) = match statement.when {
+            When::Start => (Time::ZERO, Time::ZERO),
+            When::At(at) => (at, at),
+            When::Every { from, until, .. } => (from, until.unwrap_or(Time::NEVER)),
+            When::On { from, .. } => (from, Time::NEVER),
+        };
+        if first_at > script.end {
+            continue;
+        }
+        let (client, kinds, mode) = match &statement.command {
+            Command::Get { client, .. } => (client, Vec::from([OpKind::Get]), None),
+            Command::Put { client, .. } => (client, Vec::from([OpKind::Put]), None),
+            Command::Delete { client, .. } => (client, Vec::from([OpKind::Delete]), None),
+            Command::Batch { client, ops, mode } => {
+                (client, ops.iter().map(|op| op.kind).collect(), mode.clone())
+            }
+            Command::Traffic(traffic)
+                if traffic.cluster.as_ref().is_none_or(|name| *name == spec.name) =>
+            {
+                let until = traffic_end(scenario, traffic, last_at);
+                planned.extend(traffic_kinds(traffic).map(|kind| PlannedOperation {
+                    client: format!("{}1", traffic.name),
+                    kind,
+                    mode: None,
+                    until,
+                }));
+                continue;
+            }
+            _ => continue,
+        };
+        let (clusters, short_name) = resolve_prefix(scenario, client);
+        if clusters.contains(&cluster) {
+            planned.extend(kinds.into_iter().map(|kind| PlannedOperation {
+                client: short_name.into(),
+                kind,
+                mode: mode.clone(),
+                until: last_at,
+            }));
+        }
+    }
+    planned
+}
+
+/// The kinds of operation that have a share in the traffic.
+fn traffic_kinds(traffic: &TrafficSpec) -> impl Iterator<Item = OpKind> {
+    let shares = [
+        (OpKind::Get, traffic.get_ppm),
+        (OpKind::Put, traffic.put_ppm),
+        (OpKind::Append, traffic.append_ppm),
+        (OpKind::Cas, traffic.compare_and_swap_ppm),
+        (OpKind::Scan(1), traffic.scan_ppm),
+    ];
+    let has_deletes = shares.iter().map(|(_, ppm)| ppm).sum::<u32>() < 1_000_000;
+    let reads_before_writing = traffic.write_pattern == WritePattern::ReadModifyWrite;
+    let kinds = shares.into_iter().filter(|(_, ppm)| *ppm > 0).map(|(kind, _)| kind);
+    kinds
+        .chain(has_deletes.then_some(OpKind::Delete))
+        .chain(reads_before_writing.then_some(OpKind::Get))
+}
+
+/// The first time after `started_at` at which a statement stops or replaces the traffic.
+fn traffic_end(scenario: &Scenario, traffic: &TrafficSpec, started_at: Time) -> Time {
+    let ends_traffic = |command: &Command| match command {
+        Command::StopTraffic(name) => *name == traffic.name,
+        Command::Traffic(next) => {
+            next.name == traffic.name
+                && next.cluster == traffic.cluster
+                && next.clients >= traffic.clients
+        }
+        _ => false,
+    };
+    let ends = scenario.statements.iter().filter_map(|statement| match statement.when {
+        When::At(at) if at > started_at && ends_traffic(&statement.command) => Some(at),
+        _ => None,
+    });
+    ends.min().unwrap_or(Time::NEVER)
+}
