@@ -6,6 +6,7 @@
 
 use super::message::AnalyzerEvent;
 use super::report::PlacementReport;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{
@@ -18,6 +19,8 @@ use shardlab_runtime::metric::CommonMetrics;
 #[derive(Clone, Debug, Default)]
 pub struct PlacementMetrics {
     pub report: Option<Rc<PlacementReport>>,
+    /// The nodes that have left at some time. A report lists only the current members.
+    removed_nodes: BTreeSet<Rc<str>>,
 }
 
 impl MetricsCollector for PlacementMetrics {
@@ -34,6 +37,7 @@ impl MetricsCollector for PlacementMetrics {
         match event {
             AnalyzerEvent::Analyzed(report) => {
                 self.report = Some(report.clone());
+                self.removed_nodes.extend(report.removed_node.clone());
                 common.last_rebalance_seq = Some(seq);
             }
         }
@@ -49,8 +53,10 @@ impl MetricsCollector for PlacementMetrics {
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
-        let needs_keys =
-            matches!(metric, "moved" | "moved-keys" | "balance" | "load-cv" | "hottest");
+        let needs_keys = matches!(
+            metric,
+            "moved" | "moved-keys" | "balance" | "load-cv" | "hottest" | "fan-out"
+        );
         let is_empty = self.report.as_deref().is_some_and(|report| report.keys == 0);
         (needs_keys && is_empty).then_some("no key was placed")
     }
@@ -59,13 +65,17 @@ impl MetricsCollector for PlacementMetrics {
     // nodes exist in the report and not in the simulator.
     fn object_metric(&self, metric: &str, name: &str, _: Time) -> Option<Number> {
         let report = self.report.as_deref()?;
-        let load = report.nodes.iter().find(|load| *load.name == *name)?;
-        let keys = u64::from(load.keys);
+        let load = report.nodes.iter().find(|load| *load.name == *name);
+        let (keys, key_space_ppm) = match load {
+            Some(load) => (u64::from(load.keys), load.key_space_ppm),
+            None if self.removed_nodes.contains(name) => (0, 0),
+            None => return None,
+        };
         match metric {
             "keys" => Some(Number::count(keys)),
             "share" => Some(Number::fraction(fraction_millionths(keys, u64::from(report.keys)))),
             // The node's fraction of the key space, as opposed to its share of the actual keys.
-            "arc" => Some(Number::fraction(i64::from(load.key_space_ppm))),
+            "arc" => Some(Number::fraction(i64::from(key_space_ppm))),
             _ => None,
         }
     }

@@ -115,7 +115,8 @@ impl Setup for Spec {
         let bugs: Vec<_> = builder.bugs().collect();
         let mut config = self.node_config(layout.clone(), &bugs);
         let region_of = |client: &str| node_location(client, builder).region;
-        config.request_classes = RequestClasses::new(self, &builder.planned_operations(), region_of);
+        config.request_classes =
+            RequestClasses::new(self, &builder.planned_operations(), region_of);
         let config = Rc::new(config);
         for (node, ..) in nodes {
             builder.install(node, Config::Node(config.clone()));

@@ -401,7 +401,7 @@ impl MetricSource<'_> {
     fn node_metric(&self, keyword: &str, name: &str) -> Option<Number> {
         let nodes = self.nodes.resolve(name);
         if nodes.is_empty() {
-            return self.object_metric(keyword, name);
+            return self.object_metric(keyword, name).or_else(|| self.sum_over_set(keyword, name));
         }
         if matches!(keyword, "queue" | "busy" | "disk-queue" | "nic-queue") {
             return self.queue_or_utilization_metric(keyword, nodes.into_iter());
@@ -436,6 +436,14 @@ impl MetricSource<'_> {
             }),
             _ => lab_value,
         }
+    }
+
+    /// Sums a metric over a set of nodes that are not simulated, as in a placement analysis.
+    fn sum_over_set(&self, keyword: &str, name: &str) -> Option<Number> {
+        let members = self.scenario.resolve_nodes(name).into_iter();
+        members.filter_map(|member| self.object_metric(keyword, member)).reduce(|total, value| {
+            Number { millionths: total.millionths.saturating_add(value.millionths), ..total }
+        })
     }
 
     /// The highest queue length or utilization among `nodes`; `None` if that cost is not simulated.
