@@ -131,6 +131,8 @@ pub enum Message {
     ConfirmEpoch {
         request_id: u32,
         epoch: u32,
+        /// A reading of the sender's `VersionClock`.
+        version_time: Time,
     },
     EpochConfirmed {
         request_id: u32,
@@ -193,7 +195,7 @@ tagged!(Message {
     23 OfferReply { request_id, missing },
     24 Scan { op, epoch, from, count },
     25 ScanReply { op, epoch, rows },
-    26 ConfirmEpoch { request_id, epoch },
+    26 ConfirmEpoch { request_id, epoch, version_time },
     27 EpochConfirmed { request_id },
 });
 

@@ -282,7 +282,8 @@ impl Storage {
                     ctx,
                 );
             }
-            Message::ConfirmEpoch { request_id, epoch } => {
+            Message::ConfirmEpoch { request_id, epoch, version_time } => {
+                self.version_clock.observe(version_time, ctx.now);
                 self.on_confirm_epoch(from, request_id, epoch, ctx);
             }
             Message::EpochConfirmed { request_id } => {

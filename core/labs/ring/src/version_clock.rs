@@ -14,6 +14,11 @@
 //! The controller is thus at least as far as any node was at its last acknowledgement, and the
 //! node's lease ends before the controller suspects it. The `version_floor` that the controller
 //! sets at that moment exceeds the timestamps of the writes that the node has left behind.
+//!
+//! While the controller is down, there are no heartbeats, and a fast clock can run far ahead of the
+//! others. But the leases expire too, so a node must ask the other owners to confirm its epoch
+//! before it stores a write. That request also carries a reading, which keeps the owners' later
+//! writes above this one.
 
 use shardlab_base::Time;
 

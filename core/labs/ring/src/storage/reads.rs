@@ -89,8 +89,9 @@ impl Storage {
         }
         self.last_request_id = self.last_request_id.wrapping_add(1);
         let (request_id, epoch) = (self.last_request_id, self.cluster_map.epoch);
+        let version_time = self.version_clock.read(ctx.now);
         for &witness in &witnesses {
-            ctx.send(witness, Message::ConfirmEpoch { request_id, epoch });
+            ctx.send(witness, Message::ConfirmEpoch { request_id, epoch, version_time });
         }
         self.pending_requests
             .insert(request_id, PendingRequest { request, unconfirmed_witnesses: witnesses });
