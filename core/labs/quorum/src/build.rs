@@ -141,7 +141,10 @@ impl Setup for Spec {
 
     fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
         for item in &batch.items {
-            durable.records.put(Record::preloaded(item.clone()));
+            // As in the other labs, a key that is loaded twice keeps its first value.
+            if durable.records.get(&item.key).is_none() {
+                durable.records.put(Record::preloaded(item.clone()));
+            }
         }
     }
 

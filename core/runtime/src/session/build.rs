@@ -13,6 +13,7 @@ use super::script::{Script, is_environment_setting};
 use crate::lab::{Bug, BuildContext, Config, PlannedOperation, Process, Request};
 use crate::scenario::ast::{DiskChange, LocationSpec};
 use crate::scenario::{ClusterSpec, Command, Scenario, When};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -224,7 +225,10 @@ impl BuildContext for ClusterBuilder<'_> {
                 Item::preloaded(&String::from_utf8_lossy(&key), value)
             })
         });
-        let items: Vec<Item> = all_items.take(limit).collect();
+        // A key that is loaded twice keeps its first value, which the checked history starts from.
+        let mut seen_keys = BTreeSet::new();
+        let items: Vec<Item> =
+            all_items.take(limit).filter(|item| seen_keys.insert(item.key.clone())).collect();
         self.run.loaded_keys =
             items.iter().take(MAX_INTERNED_KEYS).map(|item| item.key.clone()).collect();
         items
