@@ -167,7 +167,7 @@ impl ClientInvariant {
                 let lost_earlier =
                     clusters.iter().any(|cluster| cluster.common.first_lost_seq.is_some());
                 match (lost_now, lost_earlier) {
-                    (0, true) => String::from("keys were lost earlier, though none is lost now"),
+                    (0, true) => String::from("0 keys lost, after an earlier loss"),
                     (lost_now, _) => format!("{} lost", pluralize(lost_now, "key")),
                 }
             }
