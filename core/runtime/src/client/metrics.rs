@@ -11,6 +11,7 @@ use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
@@ -45,6 +46,8 @@ struct PendingOp {
     key: Key,
     /// The key's newest acknowledged write when the operation started.
     latest_ack: Option<LatestAck>,
+    /// The number of writes that had been acknowledged when the operation started.
+    prior_ack_count: u64,
 }
 
 impl PendingOp {
@@ -84,6 +87,9 @@ pub struct ClientMetrics {
     pub first_rejected_seq: Option<u32>,
     /// Writes invoked.
     pub writes: u64,
+    /// Whether any write was an append or a compare-and-swap. If such a write is executed twice,
+    /// the store can hold a value that no acknowledgement shows.
+    has_conditional_writes: bool,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.
@@ -138,6 +144,7 @@ impl ClientMetrics {
                 let (kind, latest_ack) = (*kind, common.ledger.latest_ack(key));
                 self.started_at.get_or_insert(at);
                 self.writes += u64::from(!kind.is_read());
+                self.has_conditional_writes |= matches!(kind, OpKind::Cas | OpKind::Append);
                 let is_delete = kind == OpKind::Delete || *value == Some(Value::Tombstone);
                 if is_delete {
                     self.pending_deletes.begin(key);
@@ -165,6 +172,7 @@ impl ClientMetrics {
                     is_historical,
                     key,
                     latest_ack,
+                    prior_ack_count: self.write_history.ack_count(),
                 };
                 self.pending.insert((node, *op_id), pending);
             }
@@ -319,12 +327,7 @@ impl ClientMetrics {
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
         match found {
-            // The read returned the right version, but not the value that was written.
-            Some(item)
-                if ledger.is_altered(item)
-                    && ledger.latest_ack(key) == Some(latest_ack)
-                    && !self.may_be_unacknowledged(item) =>
-            {
+            Some(item) if self.has_altered_value(item, latest_ack, ledger) => {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
             Some(item) if item.version > latest_ack.version => self.replay_stale_since(item, at),
@@ -344,6 +347,32 @@ impl ClientMetrics {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
         }
+    }
+
+    /// Whether a read returned a sufficiently recent version, but not the value that was written.
+    /// `latest_ack` is the key's newest acknowledged write when the read began.
+    fn has_altered_value(
+        &self,
+        item: &Item,
+        latest_ack: LatestAck,
+        ledger: &ReplicaLedger,
+    ) -> bool {
+        if !ledger.is_replicated_log() {
+            return false;
+        }
+        let digest = StableHasher::of(&item.value);
+        let is_unexpected = match item.version.cmp(&latest_ack.version) {
+            Ordering::Less => false,
+            Ordering::Equal => latest_ack.value_digest.is_some_and(|acked| acked != digest),
+            Ordering::Greater => {
+                !self.has_conditional_writes && !self.write_history.contains_value(item)
+            }
+        };
+        // A write that overlaps the read explains its own value. After a fork, it may even have the
+        // same version as the earlier write.
+        is_unexpected
+            && !self.may_be_unacknowledged(item)
+            && ledger.latest_ack(&item.key).is_none_or(|ack| ack.value_digest != Some(digest))
     }
 
     /// Like `stale_since`, for an item whose version is above every acknowledged one.
@@ -425,7 +454,7 @@ impl ClientMetrics {
         let (mut is_checked, mut missed_at) = (false, Vec::new());
         for key in common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key)) {
             let latest_ack = common.ledger.latest_ack(&key).and_then(|current| {
-                self.write_history.latest_ack_before(&key, pending.started_at, current)
+                self.write_history.latest_ack_before(&key, pending.prior_ack_count, current)
             });
             let found = rows.get(&key);
             let is_excused = found.is_none() && self.pending_deletes.may_be_absent(&key);

@@ -34,6 +34,8 @@ pub struct LatestAck {
     pub is_tombstone: bool,
     /// The latest start time among the key's acknowledged writes.
     pub last_write_start: Time,
+    /// The hash of the value, if it is known.
+    pub value_digest: Option<u64>,
 }
 
 /// The state of those acknowledged writes of a key that its highest version does not replace.

@@ -18,6 +18,8 @@ struct AckedWrite {
     older_versions_stale_since: Time,
     started_at: Time,
     acked_at: Time,
+    /// The value of `WriteHistory::ack_count` after this acknowledgement; zero for a preloaded key.
+    ack_number: u64,
     is_tombstone: bool,
     /// The hash of the value; `None` for a preloaded one.
     value_digest: Option<u64>,
@@ -58,9 +60,19 @@ impl Keyed for KeyHistory {
 
 /// The acknowledged versions of all keys that were written in the run.
 #[derive(Clone, Debug, Default)]
-pub struct WriteHistory(CowMap<KeyHistory>);
+pub struct WriteHistory {
+    keys: CowMap<KeyHistory>,
+    ack_count: u64,
+}
 
 impl WriteHistory {
+    /// The number of acknowledgements so far. Unlike a time, it tells which of them precede a read
+    /// that a client starts in the very instant in which its previous write is acknowledged.
+    #[must_use]
+    pub fn ack_count(&self) -> u64 {
+        self.ack_count
+    }
+
     /// Records an acknowledged write. `previous_ack` is the key's latest one before it.
     pub fn record_acked_write(
         &mut self,
@@ -69,7 +81,8 @@ impl WriteHistory {
         started_at: Time,
         now: Time,
     ) {
-        if self.0.get(&item.key).is_none() {
+        self.ack_count += 1;
+        if self.keys.get(&item.key).is_none() {
             // This is the key's first write in the run, so any earlier version was preloaded.
             // Record it as written at time zero.
             let write = |newest: LatestAck| AckedWrite {
@@ -77,13 +90,14 @@ impl WriteHistory {
                 older_versions_stale_since: Time::ZERO,
                 started_at: Time::ZERO,
                 acked_at: Time::ZERO,
+                ack_number: 0,
                 is_tombstone: newest.is_tombstone,
                 value_digest: None,
             };
             let writes = Rc::new(previous_ack.map(write).into_iter().collect());
-            self.0.put(KeyHistory { key: item.key.clone(), writes });
+            self.keys.put(KeyHistory { key: item.key.clone(), writes });
         }
-        let Some(history) = self.0.get_mut(&item.key) else { return };
+        let Some(history) = self.keys.get_mut(&item.key) else { return };
         let index = history.writes.partition_point(|write| write.version < item.version);
         let is_tombstone = item.value == Value::Tombstone;
         let value_digest = Some(StableHasher::of(&item.value));
@@ -101,6 +115,7 @@ impl WriteHistory {
             older_versions_stale_since,
             started_at,
             acked_at: now,
+            ack_number: self.ack_count,
             is_tombstone,
             value_digest,
         };
@@ -123,7 +138,7 @@ impl WriteHistory {
     ) -> Option<Time> {
         let is_older_version = found < newest.version;
         // A key without history was only preloaded, at time zero.
-        let Some(history) = self.0.get(key) else {
+        let Some(history) = self.keys.get(key) else {
             return is_older_version.then_some(Time::ZERO);
         };
         // A write that was lost before it got a version, such as a transaction's secondary key, is
@@ -153,7 +168,7 @@ impl WriteHistory {
     #[must_use]
     pub fn value_overwritten_at(&self, item: &Item, at: Time) -> Option<Time> {
         let digest = Some(StableHasher::of(&item.value));
-        let writes = &self.0.get(&item.key)?.writes;
+        let writes = &self.keys.get(&item.key)?.writes;
         let same_value = writes.iter().filter(|write| write.value_digest == digest);
         let value_acked_at = same_value.map(|write| write.acked_at).max()?;
         let later_writes = writes
@@ -162,24 +177,38 @@ impl WriteHistory {
         later_writes.map(|write| write.acked_at).min()
     }
 
-    /// The newest write of `key` that was acknowledged before `at`. `current` is the newest one now.
+    /// Whether some acknowledged write stored the value of `item`, under any version.
     #[must_use]
-    pub fn latest_ack_before(&self, key: &Key, at: Time, current: LatestAck) -> Option<LatestAck> {
-        let writes = self.0.get(key).map_or(&[][..], |history| history.writes.as_slice());
-        if writes.iter().all(|write| write.acked_at < at) {
+    pub fn contains_value(&self, item: &Item) -> bool {
+        let digest = Some(StableHasher::of(&item.value));
+        let Some(history) = self.keys.get(&item.key) else { return false };
+        history.writes.iter().rev().any(|write| write.value_digest == digest)
+    }
+
+    /// The newest write of `key` among the first `ack_count` acknowledgements. `current` is the
+    /// newest one now.
+    #[must_use]
+    pub fn latest_ack_before(
+        &self,
+        key: &Key,
+        ack_count: u64,
+        current: LatestAck,
+    ) -> Option<LatestAck> {
+        let writes = self.keys.get(key).map_or(&[][..], |history| history.writes.as_slice());
+        if writes.iter().all(|write| write.ack_number <= ack_count) {
             return Some(current);
         }
-        let mut earlier = writes.iter().filter(|write| write.acked_at < at);
+        let mut earlier = writes.iter().filter(|write| write.ack_number <= ack_count);
         let last_write_start = earlier.clone().map(|write| write.started_at).max()?;
-        let AckedWrite { version, is_tombstone, .. } = *earlier.next_back()?;
-        Some(LatestAck { version, is_tombstone, last_write_start })
+        let AckedWrite { version, is_tombstone, value_digest, .. } = *earlier.next_back()?;
+        Some(LatestAck { version, is_tombstone, last_write_start, value_digest })
     }
 
     /// Whether a read may find `key` absent: some acknowledged delete is followed by no write
     /// acknowledged by `at`. `last_write_start` is the latest start time of those writes.
     #[must_use]
     pub fn explains_absence(&self, key: &Key, (last_write_start, at): (Time, Time)) -> bool {
-        let Some(history) = self.0.get(key) else { return false };
+        let Some(history) = self.keys.get(key) else { return false };
         let mut deletes = history
             .writes
             .iter()
@@ -194,7 +223,7 @@ impl WriteHistory {
     /// state before any write.
     #[must_use]
     pub fn superseded_at(&self, key: &Key, found: Option<Version>, newest: Version) -> Time {
-        let Some(history) = self.0.get(key) else { return Time::ZERO };
+        let Some(history) = self.keys.get(key) else { return Time::ZERO };
         let mut tombstones = history
             .writes
             .iter()
@@ -220,8 +249,12 @@ mod tests {
     #[test]
     fn staleness_starts_at_first_newer_ack() {
         let mut history = WriteHistory::default();
-        let loaded =
-            LatestAck { version: Version(1), is_tombstone: false, last_write_start: Time::ZERO };
+        let loaded = LatestAck {
+            version: Version(1),
+            is_tombstone: false,
+            last_write_start: Time::ZERO,
+            value_digest: None,
+        };
         history.record_acked_write(&item(3, Some("a")), Some(loaded), Time(30), Time(30));
         history.record_acked_write(&item(7, Some("c")), None, Time(60), Time(60));
         // Version 5 is acknowledged after version 7.
@@ -277,6 +310,7 @@ mod tests {
             version: Version(7),
             is_tombstone: false,
             last_write_start: Time(started_at),
+            value_digest: None,
         };
         let stale_since = |found, last_write_start, at| {
             history.stale_since(&key, Version(found), newest(last_write_start), Time(at))

@@ -27,7 +27,9 @@ impl ReplicaLedger {
         let entry = self.entries.get(key)?;
         let LedgerEntry { highest_acked_version: version, is_tombstone, last_write_start, .. } =
             *entry;
-        (version > Version(0)).then_some(LatestAck { version, is_tombstone, last_write_start })
+        let value_digest = entry.acked_value_digest;
+        let latest_ack = LatestAck { version, is_tombstone, last_write_start, value_digest };
+        (version > Version(0)).then_some(latest_ack)
     }
 
     /// Number of live keys: acknowledged and not deleted.

@@ -33,6 +33,12 @@ impl ReplicaLedger {
         }
     }
 
+    /// Whether the store is a replicated log, in which a version identifies a single value.
+    #[must_use]
+    pub fn is_replicated_log(&self) -> bool {
+        self.logs.is_some()
+    }
+
     /// Records that the replicas of a log may hold different entries at one index from now on.
     pub fn record_possible_fork(&mut self) {
         self.may_have_forked = true;
