@@ -1,12 +1,12 @@
 //! One row of the price matrix: the price of sending data from a region to each of the others.
 
 use super::{Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Verdict};
+use crate::Spec;
 use crate::bugs::Bug;
 use crate::geography::{Geography, RegionId};
 use crate::invariants::Tables;
-use crate::{Spec, SqlEvent};
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -100,34 +100,28 @@ impl PartSpec for Egress {
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
-        Box::new(ChargeChecker { spec: self, superseded: None, checked: 0, violation: None })
+        Box::new(ChargeChecker { spec: self, is_in_effect: false, checked: 0, violation: None })
     }
 }
 
 #[derive(Clone, Debug)]
 struct ChargeChecker {
     spec: Rc<Egress>,
-    /// The routes that later commands have repriced. `None` until this one takes effect.
-    superseded: Option<BTreeSet<(RegionId, RegionId)>>,
+    /// Whether the prices have been set. They never change, because a second `egress` for the same
+    /// region is refused.
+    is_in_effect: bool,
     checked: u64,
     violation: Option<String>,
 }
 
 impl Observer for ChargeChecker {
     fn observe(&mut self, _: EventMeta, observation: Observation<'_>) {
-        match (observation, &mut self.superseded) {
-            (Observation::Own(_), routes) => *routes = Some(BTreeSet::new()),
-            (Observation::Other(SqlEvent::Part(_, payload)), Some(routes)) => {
-                routes.extend(payload.get::<Prices>().iter().flat_map(|it| it.0.keys()));
-            }
-            _ => {}
-        }
+        self.is_in_effect |= matches!(observation, Observation::Own(_));
     }
 
     fn on_charge(&mut self, Charge { route, price }: Charge, geography: &Geography) {
         let (from, to) = (&geography.names[route.0], &geography.names[route.1]);
-        let is_current = self.superseded.as_ref().is_some_and(|it| !it.contains(&route));
-        if !is_current || **from != *self.spec.from {
+        if !self.is_in_effect || **from != *self.spec.from {
             return;
         }
         let Some((_, declared)) = self.spec.prices.iter().rfind(|it| it.0 == *to) else { return };
