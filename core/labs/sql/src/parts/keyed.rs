@@ -95,9 +95,11 @@ pub(super) fn compared_value(text: &str, data_type: Type) -> Option<Value> {
     cast(&Value::text(text), data_type.without_precision(), Dialect::Postgres).ok()
 }
 
-/// Gives equal values the same text, including the intervals `1 day` and `24 hours`.
+/// Gives equal values the same text, including the intervals `1 day` and `24 hours`. A REAL is
+/// widened, because it prints like a DOUBLE PRECISION from which it differs.
 fn key_term(value: Value) -> Value {
     match value {
+        Value::Float4(number) => Value::Real(number.into()),
         Value::Interval(interval) => Value::text(&format!("{} us", interval.total_micros())),
         other => normalize(other),
     }
@@ -138,12 +140,18 @@ impl KeyWatcher {
         })
     }
 
-    /// Follows all keys on the same columns. Returns `key` as the database would print it.
-    pub(super) fn watch(&mut self, key: &Key) -> Key {
+    /// Follows all keys on the same columns. Returns the key of the rows that `equalities` select.
+    pub(super) fn watch(&mut self, equalities: &Equalities) -> Key {
+        let key = Key::new(equalities);
         self.column_sets.insert(key.columns());
-        let typed = key.0.iter().map(|(name, text)| {
+        let typed = equalities.iter().map(|(name, literal)| {
             let table = self.catalog.tables.get(&*self.table)?;
-            let data_type = table.columns[table.column_position(name)?].data_type;
+            let data_type = match table.columns[table.column_position(name)?].data_type {
+                // An unquoted number is compared in double precision, so `0.1` selects no REAL.
+                Type::Float4 if !matches!(literal, Value::Text(_)) => Type::Real,
+                other => other,
+            };
+            let text = literal.to_text(Dialect::Postgres);
             // `id = 1.0` selects the integer 1.
             let text = match text.trim_end_matches('0').strip_suffix('.') {
                 Some(whole) if data_type.is_integer() => whole,
@@ -151,7 +159,7 @@ impl KeyWatcher {
             };
             Some((name.clone(), key_term(compared_value(text, data_type)?)))
         });
-        typed.collect::<Option<Equalities>>().map_or_else(|| key.clone(), |it| Key::new(&it))
+        typed.collect::<Option<Equalities>>().map_or(key, |terms| Key::new(&terms))
     }
 
     pub(super) fn attribute(&self, shard: usize, change: &Change) -> BTreeMap<Key, KeyedChange> {
@@ -174,13 +182,13 @@ impl KeyWatcher {
         for (side, row) in [change.before.as_ref(), change.after.row()].into_iter().enumerate() {
             let Some(row) = row else { continue };
             for columns in &self.column_sets {
-                let key = Key::new(
-                    &columns
-                        .iter()
-                        .map(|it| (it.clone(), key_term(field(table, row, it))))
-                        .collect(),
-                );
-                changes.entry(key).or_insert_with(empty).images[side] = Some(Rc::clone(row));
+                let term = |name: &String| (name.clone(), key_term(field(table, row, name)));
+                let terms: Equalities = columns.iter().map(term).collect();
+                // No equality selects a NULL, although its text is that of the empty string.
+                if !terms.values().any(Value::is_null) {
+                    let change = changes.entry(Key::new(&terms)).or_insert_with(empty);
+                    change.images[side] = Some(Rc::clone(row));
+                }
             }
         }
         changes

@@ -4,7 +4,7 @@ use super::CacheSpec;
 use super::invalidator::{Invalidator, RETRANSMIT, written_rows};
 use super::protocol::{Event, Fill, Message, Query};
 use crate::parts::keyed::Key;
-use crate::parts::shape::{Operation, Shape};
+use crate::parts::shape::{Equalities, Operation, Shape};
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -22,6 +22,8 @@ const LEASE_RETRY: Duration = Duration::millis(10);
 struct Read {
     call: Call,
     query: Query,
+    /// The terms of the key with their types, from which the checker tells which rows they select.
+    equalities: Equalities,
     node: NodeId,
     /// After this time, the read stops waiting for another reader's lease.
     deadline: Time,
@@ -56,12 +58,14 @@ impl Client {
         Self { spec, last_id, reads, fetches, unresponsive, invalidator }
     }
 
-    fn start_read(&mut self, call: Call, key: Key, cx: &mut PartContext<'_, '_>) {
+    fn start_read(&mut self, call: Call, equalities: Equalities, cx: &mut PartContext<'_, '_>) {
+        let key = Key::new(&equalities);
         let nodes = &cx.config.caches;
         let node = nodes[jump(StableHasher::of(&key.to_string()), nodes.len() as u32) as usize];
         let query = Query { sql: call.sql.text(), key };
         let deadline = cx.now() + cx.config.statement_timeout().scaled(50);
-        self.get(self.last_id, Read { call, query, node, deadline, is_backing_off: false }, cx);
+        let read = Read { call, query, equalities, node, deadline, is_backing_off: false };
+        self.get(self.last_id, read, cx);
     }
 
     fn get(&mut self, id: u64, read: Read, cx: &mut PartContext<'_, '_>) {
@@ -90,7 +94,7 @@ impl Client {
             return cx.trace(Event::Coalesced(key));
         }
         let replica_lag = cx.config.spec.max_staleness.unwrap_or_default();
-        cx.trace(Event::Fetching { read: id, key, replica_lag });
+        cx.trace(Event::Fetching { read: id, equalities: read.equalities.clone(), replica_lag });
         cx.forward(&read.call, read.call.sql.clone(), id);
         self.fetches.insert(id, Fetch { read, lease, coalesced: Vec::new() });
     }
@@ -119,7 +123,7 @@ impl Part for Client {
             Some(Shape { operation: Operation::Select(_), is_point: true, equalities, .. })
                 if may_be_stale =>
             {
-                self.start_read(call, Key::new(&equalities), cx);
+                self.start_read(call, equalities, cx);
                 None
             }
             shape if self.spec.invalidates => {

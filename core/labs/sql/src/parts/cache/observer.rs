@@ -5,6 +5,7 @@ use super::protocol::{Event, Fill, Written};
 use super::{CacheSpec, INVARIANT};
 use crate::invariants::Tables;
 use crate::parts::keyed::Key;
+use crate::parts::shape::Equalities;
 use crate::parts::{Observation, Observer, Verdict};
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -79,8 +80,8 @@ impl CacheObserver {
 
     fn on_event(&mut self, meta: EventMeta, event: &Event) {
         match event {
-            Event::Fetching { read, key, replica_lag } => {
-                self.on_fetching(meta.at, *read, key, *replica_lag);
+            Event::Fetching { read, equalities, replica_lag } => {
+                self.on_fetching(meta.at, *read, equalities, *replica_lag);
             }
             Event::Fetched(fill) => self.update_fetch(fill, |it| it.fetched_at = meta.at),
             Event::Stored(fill) => self.on_stored(meta, fill),
@@ -93,8 +94,8 @@ impl CacheObserver {
         }
     }
 
-    fn on_fetching(&mut self, at: Time, read: u64, key: &Key, replica_lag: Duration) {
-        let key = self.history.watcher.watch(key);
+    fn on_fetching(&mut self, at: Time, read: u64, equalities: &Equalities, replica_lag: Duration) {
+        let key = self.history.watcher.watch(equalities);
         self.fetches.insert(
             read,
             Fetch { key, replica_lag, started_at: at, fetched_at: at, stored_at: at },

@@ -2,6 +2,7 @@
 
 use crate::parts::Payload;
 use crate::parts::keyed::Key;
+use crate::parts::shape::Equalities;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -151,7 +152,7 @@ pub(super) enum Event {
     /// `replica_lag` is the staleness that the database itself may have.
     Fetching {
         read: u64,
-        key: Key,
+        equalities: Equalities,
         replica_lag: Duration,
     },
     Fetched(Rc<Fill>),
@@ -172,7 +173,9 @@ impl Payload for Event {
 
     fn describe(&self) -> String {
         match self {
-            Self::Fetching { key, .. } => format!("fetches {key} from the database"),
+            Self::Fetching { equalities, .. } => {
+                format!("fetches {} from the database", Key::new(equalities))
+            }
             Self::Fetched(fill) => format!("fetched {}", fill.key),
             Self::Coalesced(key) => format!("joins the running fetch of {key}"),
             Self::Served(key) => format!("read {key} from the cache"),
