@@ -10,7 +10,7 @@ use super::{
     ShardStore, TableWrite,
 };
 use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, protocol_error, restart_error};
-use crate::value::Value;
+use crate::value::{Row, Value};
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
@@ -25,6 +25,8 @@ pub struct Effects {
     pub ended: Option<Outcome>,
     /// The writes that the command committed.
     pub changes: Vec<Rc<Change>>,
+    /// The rows that a pushed-down UPDATE computed and left uncommitted. No request contains them.
+    pub uncommitted_rows: Vec<Row>,
 }
 
 impl ShardStore {

@@ -128,6 +128,11 @@ impl ShardStore {
             ));
         }
         effects.rows_processed += rows.len() as u64;
+        if !modification.commit {
+            effects
+                .uncommitted_rows
+                .extend(write.rows.iter().filter_map(|(_, new)| new.row()).cloned());
+        }
         self.txn_mut(context).write(&write, context.seq);
         Ok(self.complete_write(context, modification.commit, receipt, effects))
     }

@@ -17,7 +17,8 @@ use crate::geography::Geography;
 use crate::invariants::Tables;
 use crate::parts::renames::FollowedTable;
 use crate::parts::{Observation, Observer, Verdict};
-use crate::{Message, Process};
+use crate::service::{AppliedCall, LogOutput};
+use crate::{Message, Process, SqlEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -29,8 +30,10 @@ use shardlab_raft::EntryId;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::{ClusterView, EventMeta};
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::shard::ShardRequest;
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, Type};
 use shardlab_sql::{Dialect, Value};
@@ -147,6 +150,17 @@ impl Checker {
         }
     }
 
+    /// A transaction can read the rows of its UPDATE before it commits them, or roll them back.
+    fn learn_uncommitted(&mut self, applied: &AppliedCall) {
+        if let ShardRequest::Modify(modification) = &applied.call.request
+            && applied.call.context.schema_version >= self.columns_version
+        {
+            for row in &applied.effects.uncommitted_rows {
+                self.learn(Some(modification.table.name.as_str()), row);
+            }
+        }
+    }
+
     /// Whether the message carries new rows that have the table's present columns.
     fn has_current_rows(&self, message: &Message) -> bool {
         match message {
@@ -209,19 +223,32 @@ impl Checker {
 impl Observer for Checker {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         self.last_seq = meta.seq;
-        let Observation::Committed { changes, .. } = observation else { return };
-        for change in changes {
-            change.visit_values(&mut |table, row| {
-                self.learn(table, row);
-                self.check(meta.node, Medium::Disk, table, row);
-            });
+        match observation {
+            Observation::Committed { changes, .. } => {
+                for change in changes {
+                    change.visit_values(&mut |table, row| {
+                        self.learn(table, row);
+                        self.check(meta.node, Medium::Disk, table, row);
+                    });
+                }
+            }
+            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
+                result: ApplyResult::Service(LogOutput::Shard(applied)),
+                ..
+            })) => self.learn_uncommitted(applied),
+            _ => {}
         }
     }
 
     fn on_sent(&mut self, message: &Message, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
-        let is_request = matches!(message, Message::Statement(_) | Message::Shard(..));
-        let medium = if is_request { Medium::Request } else { Medium::OtherMessage };
+        let medium = match message {
+            Message::Statement(_) | Message::Shard(..) => Medium::Request,
+            Message::ShardReply(reply) if matches!(reply.response, ShardResponse::Receipt(_)) => {
+                Medium::Request
+            }
+            _ => Medium::OtherMessage,
+        };
         let has_current_rows = self.has_current_rows(message);
         let is_readable = visit_message(message, &mut |table, values| {
             if has_current_rows {

@@ -17,7 +17,8 @@ use shardlab_sql::Value;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Medium {
-    /// A statement, or a request to a shard.
+    /// A statement, a request to a shard, or the receipt for a write. A shard sends the receipt
+    /// before it reports the rows that it wrote.
     Request,
     OtherMessage,
     Disk,
