@@ -101,7 +101,7 @@ impl Deployment {
     pub(crate) fn backlog_metric(&self) -> Option<&'static str> {
         match self.kind().command.0 {
             "buffer" => Some("unflushed-writes"),
-            "consumer" => Some("consumer-backlog"),
+            "consumer" | "standby" => Some("consumer-backlog"),
             "saga" => Some("sagas-open"),
             _ => None,
         }

@@ -229,7 +229,10 @@ impl Observers {
     /// Whether a part has yet to finish some writes. A commit that a shard has not applied may add more.
     pub(crate) fn has_backlog(&self, tables: Tables<'_>) -> bool {
         let mut backlogs = self.iter().filter_map(|(deployment, observer)| {
-            observer.metric(deployment.backlog_metric()?, tables.now())
+            // A promoted standby has given up its backlog.
+            let promotions = observer.metric("standby-promotions", tables.now());
+            let is_working = promotions.is_none_or(|count| count.millionths == 0);
+            observer.metric(deployment.backlog_metric()?, tables.now()).filter(|_| is_working)
         });
         backlogs.any(|backlog| backlog.millionths > 0 || !tables.is_settled())
     }
