@@ -72,7 +72,8 @@ impl ForeignWrites {
         });
     }
 
+    /// An unfinished set-up counts too, because it may have loaded only some of the tables.
     pub(super) fn first(&self, dataset: &str) -> Option<&ForeignWrite> {
-        self.first.get(dataset)
+        self.first.get(dataset).or_else(|| self.by_setup.get(dataset))
     }
 }
