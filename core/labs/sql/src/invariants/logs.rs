@@ -10,13 +10,17 @@
 //! and its final state matches that commit. The writes of open transactions are therefore followed
 //! too: a transaction must not commit after losing one, unless it has repeated or rolled back the write.
 //! A staged schema change counts as a write, and is followed beyond its commit, which changes no row.
+//!
+//! Following the writes also shows when a shard executes a part's write twice, which the part's observer
+//! cannot tell from the committed rows.
 
 use super::Check;
 use super::commits::CommitChecker;
 use crate::Process;
 use crate::message::ShardCall;
+use crate::parts::PartId;
 use crate::service::{AppliedCall, LogCommand, SqlService};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -67,6 +71,8 @@ pub(super) struct Logs {
     groups: BTreeMap<GroupId, GroupLog>,
     /// The writes of open transactions, and all that are lost, by the commit that must include them.
     writes: BTreeMap<ShardCommit, Vec<Write>>,
+    /// The transactions of parts in which a shard has executed a write twice.
+    repetitions: BTreeMap<TxnId, PartId>,
 }
 
 impl Logs {
@@ -125,6 +131,12 @@ impl Logs {
             log.commits.push((log.last, commit));
         }
         let mut writes = self.writes.remove(&commit).unwrap_or_default();
+        if leaves_intents(applied)
+            && writes.iter().any(|write| write.seq == context.seq && !write.is_lost)
+            && let Some(part) = PartId::of_session(&context.txn.client)
+        {
+            self.repetitions.insert(commit.txn, part);
+        }
         let is_schema_change = matches!(call.request, ShardRequest::StageSchema { .. });
         let is_write = is_schema_change || call.request.is_write();
         writes.retain(|write| {
@@ -187,6 +199,13 @@ impl Logs {
             }
         }
         Ok(())
+    }
+
+    /// The parts that have committed a write which a shard executed twice.
+    pub(super) fn parts_with_repeated_writes(&self, commits: &CommitChecker) -> BTreeSet<PartId> {
+        let committed =
+            self.repetitions.iter().filter(|(txn, _)| commits.commit_timestamp(**txn).is_some());
+        committed.map(|(_, part)| *part).collect()
     }
 
     /// The calls in the running replicas' logs that no replica has applied yet.

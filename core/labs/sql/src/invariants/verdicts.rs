@@ -30,7 +30,8 @@ pub enum SqlInvariant {
 fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict> {
     let none = BTreeSet::new();
     let damaged = cluster.monitor.audit.as_ref().map_or(&none, |audit| &audit.damaged_tables);
-    cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(cluster.now), damaged)
+    let repeating = cluster.monitor.logs.parts_with_repeated_writes(&cluster.monitor.commits);
+    cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(cluster.now), damaged, &repeating)
 }
 
 /// Whether the `final-audit` that fails on the final state read the unfinished work of a part.

@@ -25,7 +25,7 @@ impl PartId {
     }
 
     /// The inverse of `session_name`.
-    pub(super) fn of_session(name: &str) -> Option<Self> {
+    pub(crate) fn of_session(name: &str) -> Option<Self> {
         name.strip_prefix("part ")?.split_once(' ')?.0.parse().ok().map(Self)
     }
 }

@@ -238,18 +238,23 @@ impl Observers {
     }
 
     /// The most severe verdict of the parts that have the invariant. `tables` has the rows that were
-    /// committed, of which the shards have lost some in the `damaged` tables.
+    /// committed, of which the shards have lost some in the `damaged` tables. The `repeating` parts have
+    /// committed a write that a shard executed twice, which is harmless only if it is idempotent.
     pub(crate) fn verdict(
         &self,
         keyword: &str,
         tables: Tables<'_>,
         damaged: &BTreeSet<String>,
+        repeating: &BTreeSet<PartId>,
     ) -> Option<Verdict> {
-        let verdicts = self.iter().filter_map(|(_, observer)| {
+        let verdicts = self.iter().enumerate().filter_map(|(index, (_, observer))| {
             let is_undermined = damaged.iter().any(|table| observer.relies_on_rows(table));
             Some(match observer.verdict(keyword, tables)? {
                 Verdict::Holds(_) if is_undermined => {
                     Verdict::Untested("the shards have lost committed data")
+                }
+                Verdict::Holds(_) if repeating.contains(&PartId(index as u16)) => {
+                    Verdict::Untested("a shard executed one of the part's writes twice")
                 }
                 verdict => verdict,
             })
