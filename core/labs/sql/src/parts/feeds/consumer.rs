@@ -168,6 +168,8 @@ impl PartSpec for Consumer {
             is_source_rewritten: false,
             earlier_violation: None,
             reads_standby: false,
+            standby: None,
+            standby_changes: 0,
         })
     }
 }
@@ -201,6 +203,9 @@ struct ConsumerObserver {
     earlier_violation: Option<Verdict>,
     /// A standby replaced the source before the backfill, so the consumer may have read either table.
     reads_standby: bool,
+    /// The promoted standby of the source. The consumer's feed lacks the changes to it.
+    standby: Option<Rc<str>>,
+    standby_changes: usize,
 }
 
 impl ConsumerObserver {
@@ -268,7 +273,11 @@ impl Observer for ConsumerObserver {
                 Some(FeedEvent::Committed { attempt }) => self.on_committed(attempt),
                 _ => {}
             },
-            Observation::Committed { .. } => {
+            Observation::Committed { changes, .. } => {
+                if let Some(standby) = &self.standby {
+                    let missed = changes.iter().filter(|change| change.table == *standby);
+                    self.standby_changes += missed.count();
+                }
                 self.on_committed(self.progress.cursor.attempt);
                 if self.progress.cursor.position != position {
                     self.check_moves(move_count, meta.seq);
@@ -279,6 +288,7 @@ impl Observer for ConsumerObserver {
                     && *event.from == *self.progress.source
                 {
                     self.reads_standby |= !self.progress.cursor.is_backfilled();
+                    self.standby = Some(Rc::clone(&event.to));
                 }
             }
             _ => {}
@@ -318,7 +328,11 @@ impl Observer for ConsumerObserver {
         }
         let Subscription { name, source, .. } = &self.spec.subscription;
         let rows = pluralize(self.delivered.rows, "row");
-        let matched = format!("the batches of {name} add up to the {rows} of {source}");
+        let mut matched = format!("the batches of {name} add up to the {rows} of {source}");
+        if self.standby_changes > 0 {
+            let changes = pluralize(self.standby_changes, "change");
+            matched += &format!(", but its feed lacks {changes} to the promoted standby");
+        }
         self.earlier_violation
             .clone()
             .or_else(|| self.progress.evidence_gap(tables).map(Verdict::Untested))
