@@ -10,8 +10,9 @@ use crate::parse::schema::PartitionStrategy;
 use crate::plan::{Expr, Function};
 use crate::shard::partition_hash;
 use crate::value::Type;
-use crate::{SqlError, SqlResult, SqlState, Value};
-use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
+use crate::{Dialect, Settings, SqlError, SqlResult, SqlState, Value};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, string::String, vec, vec::Vec};
 
 /// The name of the root table within its tree.
 pub(crate) const ROOT: &str = "";
@@ -219,6 +220,13 @@ impl PartitionTree {
             .for_each(|it| it.parent = new.into());
     }
 
+    /// Removes the partitions that contain one of `leaves`. The others keep their names, so that
+    /// queries of them still run, but their bounds are no longer meaningful.
+    pub fn remove_containing(&mut self, leaves: &BTreeSet<String>) {
+        let old = self.clone();
+        self.partitions.retain(|name, _| !leaves.iter().any(|leaf| old.is_within(leaf, name)));
+    }
+
     /// Removes the partition `name` with its descendants.
     pub(crate) fn split_off(&mut self, name: &str) -> Self {
         let old = self.clone();
@@ -230,6 +238,17 @@ impl PartitionTree {
 }
 
 impl Table {
+    /// The deepest partition that contains `row`. `None` if the table has no partitions.
+    #[must_use]
+    pub fn leaf_partition(&self, row: &[Value]) -> Option<&str> {
+        if self.partitions.partitions.is_empty() {
+            return None;
+        }
+        let meter = Settings::default().meter();
+        let executor = Executor::scalar(Dialect::Postgres, &meter);
+        self.partitions.route(row, &executor).ok()
+    }
+
     /// The name by which the statement refers to the table.
     pub(crate) fn relation_name(&self) -> &String {
         self.target_partition.as_ref().unwrap_or(&self.name)

@@ -8,16 +8,22 @@
 //! the catalog. A query that still runs on that copy reads none of them. This test leaves views,
 //! partitions and aliases to the SQL engine, whereas they would mislead a search of the query's text.
 //! Whatever happens to the tables after a workload's last audit does not affect its copy.
+//!
+//! A partition has no entry of its own in the catalog. A filled table with partitions is therefore
+//! renamed instead of removed, and keeps only its empty partitions.
 
 use super::history::Epoch;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Time};
 use shardlab_sql::Cluster;
-use shardlab_sql::catalog::Catalog;
+use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
+use shardlab_sql::value::Row;
 use shardlab_workload::Workload;
 
 /// The latest audit of one workload.
@@ -32,8 +38,9 @@ struct Scope {
 #[derive(Clone, Debug, Default)]
 pub(super) struct AuditScopes {
     workload: Option<Rc<Workload>>,
-    /// The tables that have had a row since `workload` started, by `Table::created_at`.
-    filled: BTreeSet<Timestamp>,
+    /// The tables that have had a row since `workload` started, by `Table::created_at`, each with the
+    /// partitions that held these rows.
+    filled: BTreeMap<Timestamp, BTreeSet<String>>,
     current: Option<Rc<Scope>>,
     earlier: Vec<Rc<Scope>>,
 }
@@ -49,8 +56,10 @@ impl AuditScopes {
         self.note_filled_tables(epoch);
     }
 
-    pub(super) fn on_write(&mut self, table: &str, epoch: &Epoch) {
-        self.filled.extend(epoch.tables.get(table).map(|versions| versions.table.created_at));
+    pub(super) fn on_write(&mut self, change: &Change, epoch: &Epoch) {
+        if let Some(versions) = epoch.tables.get(&*change.table) {
+            self.note_rows(&versions.table, change.before.iter().chain(change.after.row()));
+        }
     }
 
     /// Notes that `queries`, if there are any, have just run on the tables of `epoch`.
@@ -60,13 +69,31 @@ impl AuditScopes {
         }
         self.note_filled_tables(epoch);
         let mut empty_tables = Catalog::clone(&epoch.catalog);
-        empty_tables.tables.retain(|_, table| !self.filled.contains(&table.created_at));
+        for (name, table) in &epoch.catalog.tables {
+            let Some(leaves) = self.filled.get(&table.created_at) else { continue };
+            empty_tables.tables.remove(name);
+            if !leaves.is_empty() {
+                let mut root = Table { name: format!("filled {name}"), ..Table::clone(table) };
+                Rc::make_mut(&mut root.partitions).remove_containing(leaves);
+                empty_tables.tables.insert(root.name.clone(), Rc::new(root));
+            }
+        }
         self.current = Some(Rc::new(Scope { queries, empty_tables }));
     }
 
     fn note_filled_tables(&mut self, epoch: &Epoch) {
-        let filled = epoch.tables.values().filter(|versions| versions.rows().next().is_some());
-        self.filled.extend(filled.map(|versions| versions.table.created_at));
+        for versions in epoch.tables.values() {
+            self.note_rows(&versions.table, versions.rows());
+        }
+    }
+
+    fn note_rows<'r>(&mut self, table: &Table, rows: impl Iterator<Item = &'r Row>) {
+        for row in rows {
+            let leaves = self.filled.entry(table.created_at).or_default();
+            // Without partitions, further rows tell nothing new.
+            let Some(leaf) = table.leaf_partition(row) else { return };
+            leaves.insert(leaf.into());
+        }
     }
 
     /// Whether the last audit of some workload read only tables that had stayed empty.

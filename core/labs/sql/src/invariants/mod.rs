@@ -276,7 +276,7 @@ impl Checkers {
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
-            self.audit_scopes.on_write(&change.table, &self.commits.history.current);
+            self.audit_scopes.on_write(change, &self.commits.history.current);
             self.divert(diversion::shown_by(change, &self.commits.history.current.catalog));
         }
         let decision =
