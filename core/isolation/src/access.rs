@@ -5,7 +5,7 @@
 //! follow the deleter. The log therefore lists the tombstone of a deleted row even after garbage
 //! collection has removed it from the table.
 
-use super::{Filter, Key, TransactionId, Value};
+use super::{Filter, Key, Statement, TransactionId, Value};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
@@ -24,9 +24,9 @@ pub struct Access {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AccessKind {
-    /// The versions visible to a read, whether or not they matched the filter. Unlisted keys were
-    /// seen as absent.
-    Read(Filter, Vec<(Key, VersionId)>),
+    /// The versions visible to a statement, whether or not they matched its filter. Unlisted keys
+    /// were seen as absent. An update or delete logs this after its writes.
+    Read(Statement, Vec<(Key, VersionId)>),
     /// A new version; `None` is a tombstone.
     Write(Key, VersionId, Option<Value>),
     /// A version discarded by a rollback to a savepoint.
@@ -61,6 +61,7 @@ impl AccessLog {
     pub(super) fn record_read(
         &mut self,
         txn: TransactionId,
+        statement: Statement,
         filter: Filter,
         mut visible: Vec<(Key, VersionId)>,
     ) {
@@ -71,7 +72,7 @@ impl AccessLog {
                 visible.push((key, tombstone));
             }
         }
-        self.record(txn, AccessKind::Read(filter, visible));
+        self.record(txn, AccessKind::Read(statement, visible));
     }
 
     /// Notes that garbage collection has left nothing of a row before this tombstone.

@@ -163,7 +163,8 @@ impl Engine {
             let versions =
                 active_statement.read_versions.drain(..).map(|((key, _), version)| (key, version));
             let is_covered = |(key, _): &(Key, VersionId)| filter.covers_key(*key);
-            self.access_log.record_read(id, filter, versions.filter(is_covered).collect());
+            let visible = versions.filter(is_covered).collect();
+self.access_log.record_read(id, active_statement.statement, filter, visible);
         }
     }
 

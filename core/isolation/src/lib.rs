@@ -77,7 +77,7 @@ pub use read_only::ReadOnlyMode;
 pub use savepoint::{SavepointName, SavepointOp};
 pub use statement::{
     Assignment, Filter, Key, KeySet, Statement, StatementOutput, StatementStatus, TxnError, Value,
-    WaitPolicy,
+    WaitPolicy, read_filter,
 };
 pub use transaction::TransactionId;
 

@@ -127,7 +127,8 @@ pub enum Statement {
 }
 
 /// The predicate a statement reads. Writes read the rows they target.
-pub(super) fn read_filter(statement: Statement) -> Option<Filter> {
+#[must_use]
+pub fn read_filter(statement: Statement) -> Option<Filter> {
     match statement {
         Statement::Read(filter)
         | Statement::Lock(filter, _)

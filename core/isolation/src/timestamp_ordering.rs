@@ -78,7 +78,6 @@ impl Engine {
             };
             active_statement.result_rows = rows.iter().filter_map(row).collect();
         }
-        self.log_read(id, &mut active_statement);
         // A serializable writer could later commit at a timestamp below this reader's snapshot and
         // so change what the snapshot contains. A repeatable-read reader does not wait for intents,
         // so it pushes their writers instead.
@@ -99,6 +98,7 @@ impl Engine {
             }
         }
         active_statement.result_rows.sort();
+        self.log_read(id, &mut active_statement);
         StatementStatus::Done(match statement {
             Statement::Read(_) | Statement::Lock(..) => {
                 StatementOutput::Rows(active_statement.result_rows.into())

@@ -50,6 +50,8 @@ pub struct StatementRead<F> {
     pub predicate: F,
     /// Visible versions as (key, number). Other keys were seen as absent.
     pub visible: Vec<(Symbol, u64)>,
+    /// False if the reader learned only which rows match, and nothing else of their values.
+    pub uses_values: bool,
 }
 
 /// A committed transaction's final version of a key.
@@ -368,23 +370,25 @@ impl ExactChecker<'_> {
             statement_index,
             premise_txn: seen.and_then(|it| it.writer),
         };
-        if let Some(seen) = seen.filter(|seen| is_match(seen)) {
+        let seen_match = seen.filter(|seen| is_match(seen));
+        if let Some(seen) = seen_match.filter(|_| statement.uses_values) {
             self.add_dependency((seen.writer, reader), EdgeKind::Wr, evidence(seen.value));
             if let Some(next) = future.first() {
                 self.add_dependency((reader, next.writer), EdgeKind::Rw, evidence(seen.value));
             }
             return;
         }
-        // No row matched: the reader follows the write that removed the last match and precedes the
-        // next write that matches.
+        // The reader knows only whether the row matched. It follows the last write that changed this
+        // and precedes the next one. A row that has always matched began to do so with its insert.
+        let has_other_result = |version: &InstalledVersion| is_match(version) != seen_match.is_some();
         let newest_first = || uninstalled.iter().chain(past.iter().rev());
         let mut pairs = newest_first().zip(newest_first().skip(1));
-        if let Some((removal, _)) =
-            pairs.find(|(after, before)| is_match(before) && !is_match(after))
-        {
-            self.add_dependency((removal.writer, reader), EdgeKind::Wr, evidence(removal.value));
+        let last_change = pairs.find(|(_, before)| has_other_result(before)).map(|(after, _)| after);
+        let insert = seen_match.map(|seen| past.first().unwrap_or(seen));
+        if let Some(change) = last_change.or(insert) {
+            self.add_dependency((change.writer, reader), EdgeKind::Wr, evidence(change.value));
         }
-        if let Some(next) = future.iter().find(|it| is_match(it)) {
+        if let Some(next) = future.iter().find(|version| has_other_result(version)) {
             self.add_dependency((reader, next.writer), EdgeKind::PredicateRw, evidence(next.value));
         }
     }
@@ -425,7 +429,7 @@ impl ExactChecker<'_> {
                 *max_version = version.number.max(*max_version);
             }
         }
-        for statement in statements.iter().filter(|statement| statement.keys.is_some()) {
+        for statement in statements.iter().filter(|read| read.keys.is_some() && read.uses_values) {
             let max_version = max_versions.get(statement.reader as usize).copied().unwrap_or(0);
             for (key, number) in
                 statement.visible.iter().filter(|(_, number)| *number < max_version)

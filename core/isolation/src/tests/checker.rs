@@ -14,7 +14,7 @@
 use super::{RandomRun, has_serial_order, random_run, random_run_with_bugs};
 use crate::{
     AccessKind, Assignment, Bug, Bugs, Engine, Filter, IsolationLevel, Statement, StatementOutput,
-    StatementStatus, TransactionId, TxnError, VersionId,
+    StatementStatus, TransactionId, TxnError, VersionId, read_filter,
 };
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -75,10 +75,11 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
                     is_retained,
                 });
             }
-            AccessKind::Read(filter, seen) => {
+            AccessKind::Read(statement, seen) => {
+let filter = read_filter(*statement).expect("every statement selects rows");
                 let seen: Vec<_> =
                     seen.iter().map(|(key, version_id)| (symbol(*key), *version_id)).collect();
-                reads.extend(txn_index.map(|txn_index| (txn_index, *filter, seen)));
+                reads.extend(txn_index.map(|txn_index| (txn_index, filter, seen)));
             }
             AccessKind::Undo(..) => {}
         }
@@ -98,7 +99,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
     };
     let to_read = |(txn_index, filter, visible): (u32, Filter, _)| {
         let (keys, matches) = (lookup_keys(filter), matches(filter));
-        StatementRead { reader: txn_index, keys, predicate: matches, visible }
+        StatementRead { reader: txn_index, keys, predicate: matches, visible, uses_values: true }
     };
     let reads: Vec<_> = reads.into_iter().map(to_read).collect();
     // No transaction has a return time (`OPEN`), so the checker infers no real-time order.

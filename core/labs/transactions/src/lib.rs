@@ -53,6 +53,7 @@ mod serve;
 mod session_clients;
 pub mod spec;
 pub mod step;
+mod undone_writes;
 pub mod verdict;
 pub mod view_model;
 mod window;

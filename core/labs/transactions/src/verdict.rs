@@ -12,6 +12,7 @@ use super::classify::classify_anomalies;
 use super::history::{History, StepRecord, TransactionStatus};
 use super::message::{StepError, StepResult};
 use super::step::{RowPredicate, SessionStep};
+use super::undone_writes::step_uses_values;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -22,7 +23,7 @@ use shardlab_check::isolation::{
     self, Anomaly, DependencyEdge, DependencyKind, StatementRead, TxnHistory, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
-use shardlab_isolation::{Assignment, SKIPPED_VERSION};
+use shardlab_isolation::SKIPPED_VERSION;
 
 /// Isolation anomalies, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -149,7 +150,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         });
     }
     let mut predicate_reads = Vec::new();
-    for step in history.steps.iter().filter(|step| !is_undone_blind_write(history, step)) {
+    for step in &history.steps {
         // `examined` lists the row versions that the step looked at, whether or not they matched.
         let (Some(txn_index), Some(seen)) = (step.transaction, &step.outcome.examined) else {
             continue;
@@ -188,6 +189,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             keys,
             predicate: matcher(predicate, skipped, &decoded),
             visible,
+ uses_values: step_uses_values(history, txn_index, step),
         });
     }
     let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &predicate_reads);
@@ -208,24 +210,6 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         realtime_cycle_description,
         hit_work_limit: report.hit_work_limit,
     }
-}
-
-/// Whether the step set a row to a constant and was then rolled back to a savepoint, and the row has
-/// always existed. The engine logs such a step as a read of the version that it replaced. The
-/// session learned only that the row exists, however, which is true in every serial order.
-fn is_undone_blind_write(history: &History, step: &StepRecord) -> bool {
-    let (Some(txn), SessionStep::Write(RowPredicate::Named(_), Assignment::To(_)), [written]) =
-        (step.transaction, &step.outcome.step, &step.outcome.writes[..])
-    else {
-        return false;
-    };
-    let version_index = history.version_index(txn, written.version);
-    let is_undone =
-        version_index.is_some_and(|index| history.versions[index].rollback_step.is_some());
-    let row_versions = || history.versions.iter().filter(|version| version.row == written.row);
-    is_undone
-        && row_versions().next().is_some_and(|first| first.writer.is_none())
-        && row_versions().all(|version| version.value.is_some())
 }
 
 /// Whether the step tried to change a row. One that found no row to change has only read.

@@ -6,6 +6,7 @@
 
 use super::classify::classify_anomalies;
 use super::row_catalog::{BEFORE_INSERT, RowCatalog};
+use super::undone_writes::read_uses_values;
 use super::verdict::IsolationVerdict;
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
@@ -14,7 +15,7 @@ use shardlab_check::isolation::{
     StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
-use shardlab_isolation::{AccessKind, Filter, Key, SKIPPED_VERSION, Value, VersionId};
+use shardlab_isolation::{AccessKind, Filter, Key, SKIPPED_VERSION, Statement, Value, VersionId, read_filter};
 
 /// A transaction of a client or a scripted session, as the engine's access log describes it.
 #[derive(Clone, Debug, Default)]
@@ -26,14 +27,18 @@ pub(super) struct WorkloadTxn {
 /// One statement's read.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LoggedRead<'t> {
+    pub(super) statement: Statement,
     pub(super) filter: Filter,
     /// The versions that the statement examined, whether or not they matched.
     pub(super) visible: &'t [(Key, VersionId)],
+    /// The last version written since the previous read. If the statement is an update or delete that
+    /// matched a row, the version is its own.
+    pub(super) last_write: Option<VersionId>,
 }
 
 impl WorkloadTxn {
     /// Whether a rollback to a savepoint undid the version.
-    fn rolled_back(&self, version: VersionId) -> bool {
+    pub(super) fn rolled_back(&self, version: VersionId) -> bool {
         self.accesses
             .iter()
             .any(|access| matches!(access, AccessKind::Undo(_, id) if *id == version))
@@ -59,9 +64,14 @@ impl WorkloadTxn {
     }
 
     pub(super) fn reads(&self) -> impl Iterator<Item = LoggedRead<'_>> {
-        self.accesses.iter().filter_map(|access| match access {
-            AccessKind::Read(filter, visible) => Some(LoggedRead { filter: *filter, visible }),
-            AccessKind::Write(..) | AccessKind::Undo(..) => None,
+        let mut last_write: Option<VersionId> = None;
+        self.accesses.iter().filter_map(move |access| match access {
+            AccessKind::Read(statement, visible) => Some(LoggedRead { statement: *statement, filter: read_filter(*statement)?, visible, last_write: last_write.take() }),
+            AccessKind::Write(_, version, _) => {
+                last_write = Some(*version);
+                None
+            }
+            AccessKind::Undo(..) => None,
         })
     }
 
@@ -158,6 +168,7 @@ impl HistoryBuilder<'_> {
             keys: (!tests_values).then_some(keys),
             predicate: ReadCondition { value_filter: tests_values.then_some(read.filter), ignored },
             visible,
+            uses_values: read_uses_values(txn, read),
         }
     }
 }
@@ -191,11 +202,11 @@ pub(super) fn check_window(window: &[&WorkloadTxn], catalog: &RowCatalog) -> Iso
     let HistoryBuilder { symbols, values, versions, .. } = builder;
     let values = &values;
     let with_closure = |statement: StatementRead<ReadCondition>| {
-        let StatementRead { reader, keys, predicate: condition, visible } = statement;
+        let StatementRead { reader, keys, predicate: condition, visible, uses_values } = statement;
         let predicate = move |row: Symbol, value: Symbol| {
             values.get(&value).is_some_and(|value| condition.matches(row, *value))
         };
-        StatementRead { reader, keys, predicate, visible }
+        StatementRead { reader, keys, predicate, visible, uses_values }
     };
     let statements: Vec<_> = statements.into_iter().map(with_closure).collect();
     let versions: Vec<Version> = versions.into_values().collect();

@@ -1,0 +1,53 @@
+//! Decides how much a transaction has learned from a write that it rolled back to a savepoint.
+//!
+//! The engine logs every write as a read of the version that it replaced. After a rollback to a
+//! savepoint, however, the session is left with a row count, which shows only that the row matched.
+//! For example, T1 runs `write x = x + 1` and rolls it back, T2 commits a new value of x, and T1 then
+//! writes x again. No update is lost, because T1 would have seen the same results after T2.
+//!
+//! The exception is an increment whose result the transaction inspects before the rollback, since
+//! that result reveals the old value.
+
+use super::history::{History, StepRecord};
+use super::step::{RowPredicate, SessionStep};
+use super::window::{LoggedRead, WorkloadTxn};
+use shardlab_isolation::{Assignment, Filter, Statement, VersionId};
+
+/// Whether the results or writes of `txn` depend on the values that its `step` examined.
+pub(super) fn step_uses_values(history: &History, txn: u32, step: &StepRecord) -> bool {
+    let is_undone = |id: VersionId| {
+        let index = history.version_index(txn, id);
+        index.is_some_and(|index| history.versions[index].rollback_step.is_some())
+    };
+    if !step.outcome.writes.last().is_some_and(|written| is_undone(written.version)) {
+        return true;
+    }
+    let inspects_values = |other: &&StepRecord| match &other.outcome.step {
+        SessionStep::Write(rows, _) | SessionStep::Remove(rows) => {
+            matches!(rows, RowPredicate::Value(_) | RowPredicate::MultipleOf(_))
+        }
+        other_step => matches!(other_step, SessionStep::Read(..)),
+    };
+    let has_examined =
+        |row: &str| step.outcome.examined.iter().flatten().any(|(name, _)| **name == *row);
+    let own_steps = history.steps.iter().filter(|other| other.transaction == Some(txn));
+    let mut inspected =
+        own_steps.filter(inspects_values).flat_map(|other| other.outcome.examined.iter().flatten());
+    matches!(step.outcome.step, SessionStep::Write(_, Assignment::By(_)))
+        && inspected.any(|(row, id)| has_examined(row) && is_undone(*id))
+}
+
+/// Like `step_uses_values`, for a database with workload clients.
+pub(super) fn read_uses_values(txn: &WorkloadTxn, read: LoggedRead<'_>) -> bool {
+    let is_query =
+        |read: &LoggedRead<'_>| matches!(read.statement, Statement::Read(_) | Statement::Lock(..));
+    if is_query(&read) || !read.last_write.is_some_and(|version| txn.rolled_back(version)) {
+        return true;
+    }
+    let inspects_values = |other: &LoggedRead<'_>| {
+        is_query(other) || matches!(other.filter, Filter::ValueEquals(_) | Filter::MultipleOf(_))
+    };
+    let mut inspected = txn.reads().filter(inspects_values).flat_map(|other| other.visible);
+    matches!(read.statement, Statement::Update(_, Assignment::By(_)))
+        && inspected.any(|(key, id)| read.filter.covers_key(*key) && txn.rolled_back(*id))
+}
