@@ -9,7 +9,7 @@ use super::level::DatabaseProduct;
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
     AccessLog, DatabaseEvent, ExecutionTime, NamedRow, SavepointRollback, StepError, StepOutcome,
-    StepResult, WrittenVersion,
+    StepResult, WoundedTxn, WrittenVersion,
 };
 use super::serve::ClientConnection;
 use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
@@ -32,6 +32,8 @@ use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId};
 struct Session {
     name: Arc<str>,
     transaction: Option<TransactionId>,
+    /// Whether `transaction` was open according to the session's latest trace event.
+    is_reported_open: bool,
     /// Needed only by the planted bug that reuses an aborted transaction's timestamp.
     previous_txn: Option<TransactionId>,
     /// The first transaction since the last commit. Retries inherit its age, so that wound-wait and
@@ -243,6 +245,7 @@ impl Database {
         self.sessions.push(Session {
             name,
             transaction,
+            is_reported_open: false,
             previous_txn,
             first_attempt: None,
             blocked_step,
@@ -333,11 +336,32 @@ impl Database {
                     self.report_step(index, step, result, /* begin_level */ None, ctx);
                 }
             }
+            self.report_wounded_sessions(ctx);
             let is_ready = |it: &Session| it.blocked_step.is_none() && !it.queue.is_empty();
             let Some(index) = self.sessions.iter().position(is_ready) else { return };
             if let Some(step) = self.sessions[index].queue.pop_front() {
                 self.execute_step(index, step, ctx);
             }
+        }
+    }
+
+    /// Traces the transactions that were aborted between two of their steps. The next step would not
+    /// always reveal such an abort, because it may be a rollback or may never come.
+    fn report_wounded_sessions(&mut self, ctx: Ctx<'_, '_>) {
+        for session in self.sessions.iter_mut().filter(|session| session.is_reported_open) {
+            let Some(id) = session.transaction.filter(|id| !self.engine.is_open(*id)) else {
+                continue;
+            };
+            session.is_reported_open = false;
+            if let Some(access_log) = &mut self.access_log {
+                access_log.ended.push((id, /* is_committed */ false));
+            }
+            // The fence keeps the event behind those of earlier steps.
+            if !self.early_ack {
+                ctx.fence();
+            }
+            let victim = WoundedTxn { session: session.name.clone(), transaction: id.0 };
+            ctx.trace(DatabaseEvent::Wounded(Rc::new(victim)));
         }
     }
 
@@ -481,6 +505,7 @@ impl Database {
         let session = &mut self.sessions[session_index];
         let transaction = session.transaction;
         let is_open = transaction.is_some_and(|id| self.engine.is_open(id));
+        session.is_reported_open = is_open;
         let ends_txn = matches!(step, SessionStep::Commit | SessionStep::Abort);
         let aborts_txn =
             matches!(result, StepResult::Failed(_)) && transaction.is_some() && !is_open;

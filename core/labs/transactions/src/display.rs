@@ -273,6 +273,10 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             let text = format!("{} rolls back its writes to {rows}", rollback.session);
             EventDescription::new(TimelineLane::Protocol, "savepoint-rollback", text)
         }
+        DatabaseEvent::Wounded(victim) => {
+            let text = format!("{} is aborted by wound-wait while idle", victim.session);
+            EventDescription::new(TimelineLane::Protocol, "wounded", text)
+        }
         DatabaseEvent::AttemptEnded(attempt) => {
             let TxnAttempt { client, outcome, is_retry, conflict, .. } = &**attempt;
             let retry_suffix = if *is_retry { " (retry)" } else { "" };
@@ -298,6 +302,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
         | DatabaseEvent::AttemptEnded(_)
         | DatabaseEvent::RolledBackToSavepoint(_)
         | DatabaseEvent::CommitStarted(_)
+        | DatabaseEvent::Wounded(_)
         | DatabaseEvent::CommitRecovered(..) => None,
         DatabaseEvent::StepExecuted(outcome) => match event_kind(outcome) {
             kind @ ("blocked" | "committed" | "aborted") => Some((kind, node)),
@@ -320,6 +325,7 @@ pub fn marker(event: &DatabaseEvent) -> TimelineMarker {
         | DatabaseEvent::RolledBackToSavepoint(_)
         | DatabaseEvent::Raft(_)
         | DatabaseEvent::CommitStarted(_)
+        | DatabaseEvent::Wounded(_)
         | DatabaseEvent::CommitRecovered(..) => TimelineMarker::Hidden,
         DatabaseEvent::StepExecuted(outcome) => match &outcome.result {
             StepResult::Blocked(_) | StepResult::Failed(_) => TimelineMarker::LabelledWithNode,

@@ -12,6 +12,7 @@
 //! sum with the changes that the workload intended.
 
 use super::message::{DatabaseEvent, SavepointRollback, StepOutcome, StepResult, WrittenVersion};
+use super::step::SessionStep;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
@@ -42,6 +43,8 @@ pub struct TxnRecord {
     /// Index of the latest step when the transaction ended.
     pub end_step: Option<u32>,
     pub status: TransactionStatus,
+    /// The database aborted the transaction, as opposed to its session or a crash.
+    pub(super) is_forced_abort: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -130,6 +133,7 @@ impl History {
                 self.roll_back(rollback);
                 false
             }
+            DatabaseEvent::Wounded(victim) => self.record_wound(victim.transaction),
             DatabaseEvent::AttemptEnded(_)
             | DatabaseEvent::CommitStarted(_)
             | DatabaseEvent::Raft(_) => false,
@@ -160,6 +164,15 @@ impl History {
                 );
             }
         }
+    }
+
+    /// Aborts the transaction with the engine's `id`. Returns true if it is known.
+    fn record_wound(&mut self, id: u32) -> bool {
+        let Some(position) = self.transaction_position(id) else { return false };
+        let end_step = Some(self.last_step());
+        let txn = &mut self.transactions[position];
+        (txn.status, txn.end_step, txn.is_forced_abort) = (TransactionStatus::Aborted, end_step, true);
+        true
     }
 
     /// Marks the versions undone by the latest step's rollback to a savepoint.
@@ -360,6 +373,7 @@ impl History {
             answered_at_start: start_step,
             end_step: None,
             status: TransactionStatus::Open,
+            is_forced_abort: false,
         });
         self.transactions.len() - 1
     }
@@ -438,6 +452,7 @@ impl History {
         match txn_index.map(|txn_index| &mut self.transactions[txn_index]) {
             Some(txn) if txn.status == TransactionStatus::Open => {
                 (txn.status, txn.end_step) = (status, Some(current_step));
+                txn.is_forced_abort = status == TransactionStatus::Aborted && outcome.step != SessionStep::Abort;
                 self.has_session_deletion |= status == TransactionStatus::Committed
                     && self
                         .versions

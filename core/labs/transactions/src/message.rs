@@ -198,9 +198,18 @@ pub enum DatabaseEvent {
     CommitRecovered(Index, Rc<CommitRecord>),
     /// An unreplicated database issued a commit's write, which is not durable yet.
     CommitStarted(Rc<PendingCommit>),
+    /// Wound-wait aborted an idle session's transaction. The session has not been told yet.
+    Wounded(Rc<WoundedTxn>),
 }
 
-tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBackToSavepoint(payload), 5 Raft(payload), 6 CommitRecovered(index, record), 7 CommitStarted(commit) });
+tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBackToSavepoint(payload), 5 Raft(payload), 6 CommitRecovered(index, record), 7 CommitStarted(commit), 8 Wounded(victim) });
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct WoundedTxn {
+    pub session: Arc<str>,
+    /// Engine transaction ID.
+    pub transaction: u32,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SavepointRollback {

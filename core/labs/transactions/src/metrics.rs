@@ -13,7 +13,7 @@ use super::online_checker::OnlineChecker;
 use super::step::{RowPredicate, SessionStep};
 use super::verdict::{IsolationVerdict, check_history, depends_on_open_transaction};
 use super::workload_metrics::{self, WorkloadMetrics};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
@@ -127,11 +127,8 @@ impl DatabaseMetrics {
             }
             // Aborts that the database imposed, as opposed to requested rollbacks and timeouts.
             "forced-aborts" => {
-                // Later statements of an aborted transaction fail too, and must not count again.
-                let failed_steps = steps().filter(|step| step.outcome.aborts_txn);
-                let victims: BTreeSet<u32> =
-                    failed_steps.filter_map(|step| step.transaction).collect();
-                victims.len() as u64 + workload_count(aborted)
+                let victims = self.history.transactions.iter().filter(|txn| txn.is_forced_abort);
+                victims.filter(|txn| is_selected(&txn.session)).count() as u64 + workload_count(aborted)
             }
             "lock-waits" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
             _ => return None,
@@ -220,7 +217,7 @@ impl MetricsCollector for DatabaseMetrics {
             DatabaseEvent::CommitRecovered(index, _) if *index <= self.reported_index => return,
             DatabaseEvent::CommitRecovered(index, _) => self.reported_index = *index,
             // A deposed leader may belatedly report what its successor already found in the log.
-            DatabaseEvent::WorkloadCommitted(_) | DatabaseEvent::RolledBackToSavepoint(_)
+            DatabaseEvent::WorkloadCommitted(_) | DatabaseEvent::RolledBackToSavepoint(_) | DatabaseEvent::Wounded(_)
                 if !is_primary =>
             {
                 return;
@@ -360,6 +357,7 @@ impl MetricsCollector for DatabaseMetrics {
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
             | DatabaseEvent::CommitStarted(_)
+            | DatabaseEvent::Wounded(_)
             | DatabaseEvent::CommitRecovered(..) => None,
         }
     }

@@ -92,6 +92,7 @@ impl OnlineChecker {
             DatabaseEvent::AttemptEnded(_)
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
+            | DatabaseEvent::Wounded(_)
             | DatabaseEvent::CommitStarted(_) => false,
         }
     }

@@ -47,6 +47,7 @@ impl WorkloadMetrics {
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
             | DatabaseEvent::CommitStarted(_)
+            | DatabaseEvent::Wounded(_)
             | DatabaseEvent::CommitRecovered(..) => return,
         };
         let statements = u64::from(*statements);
