@@ -164,7 +164,7 @@ impl Engine {
                 active_statement.read_versions.drain(..).map(|((key, _), version)| (key, version));
             let is_covered = |(key, _): &(Key, VersionId)| filter.covers_key(*key);
             let visible = versions.filter(is_covered).collect();
-self.access_log.record_read(id, active_statement.statement, filter, visible);
+            self.access_log.record_read(id, active_statement.statement, filter, visible);
         }
     }
 

@@ -304,7 +304,7 @@ fn time_checker(count: u32) -> f64 {
             } else {
                 let visible = newest.get(&key).map(|number| (key, *number)).into_iter().collect();
                 reads.push(StatementRead {
-uses_values: true,
+                    uses_values: true,
                     reader: txn,
                     keys: Some(vec![key]),
                     predicate: matches_all,

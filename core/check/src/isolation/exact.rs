@@ -380,10 +380,12 @@ impl ExactChecker<'_> {
         }
         // The reader knows only whether the row matched. It follows the last write that changed this
         // and precedes the next one. A row that has always matched began to do so with its insert.
-        let has_other_result = |version: &InstalledVersion| is_match(version) != seen_match.is_some();
+        let has_other_result =
+            |version: &InstalledVersion| is_match(version) != seen_match.is_some();
         let newest_first = || uninstalled.iter().chain(past.iter().rev());
         let mut pairs = newest_first().zip(newest_first().skip(1));
-        let last_change = pairs.find(|(_, before)| has_other_result(before)).map(|(after, _)| after);
+        let last_change =
+            pairs.find(|(_, before)| has_other_result(before)).map(|(after, _)| after);
         let insert = seen_match.map(|seen| past.first().unwrap_or(seen));
         if let Some(change) = last_change.or(insert) {
             self.add_dependency((change.writer, reader), EdgeKind::Wr, evidence(change.value));

@@ -76,7 +76,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
                 });
             }
             AccessKind::Read(statement, seen) => {
-let filter = read_filter(*statement).expect("every statement selects rows");
+                let filter = read_filter(*statement).expect("every statement selects rows");
                 let seen: Vec<_> =
                     seen.iter().map(|(key, version_id)| (symbol(*key), *version_id)).collect();
                 reads.extend(txn_index.map(|txn_index| (txn_index, filter, seen)));

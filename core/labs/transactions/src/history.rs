@@ -171,7 +171,8 @@ impl History {
         let Some(position) = self.transaction_position(id) else { return false };
         let end_step = Some(self.last_step());
         let txn = &mut self.transactions[position];
-        (txn.status, txn.end_step, txn.is_forced_abort) = (TransactionStatus::Aborted, end_step, true);
+        (txn.status, txn.end_step, txn.is_forced_abort) =
+            (TransactionStatus::Aborted, end_step, true);
         true
     }
 
@@ -452,7 +453,8 @@ impl History {
         match txn_index.map(|txn_index| &mut self.transactions[txn_index]) {
             Some(txn) if txn.status == TransactionStatus::Open => {
                 (txn.status, txn.end_step) = (status, Some(current_step));
-                txn.is_forced_abort = status == TransactionStatus::Aborted && outcome.step != SessionStep::Abort;
+                txn.is_forced_abort =
+                    status == TransactionStatus::Aborted && outcome.step != SessionStep::Abort;
                 self.has_session_deletion |= status == TransactionStatus::Committed
                     && self
                         .versions

@@ -128,7 +128,8 @@ impl DatabaseMetrics {
             // Aborts that the database imposed, as opposed to requested rollbacks and timeouts.
             "forced-aborts" => {
                 let victims = self.history.transactions.iter().filter(|txn| txn.is_forced_abort);
-                victims.filter(|txn| is_selected(&txn.session)).count() as u64 + workload_count(aborted)
+                victims.filter(|txn| is_selected(&txn.session)).count() as u64
+                    + workload_count(aborted)
             }
             "lock-waits" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
             _ => return None,
@@ -217,7 +218,9 @@ impl MetricsCollector for DatabaseMetrics {
             DatabaseEvent::CommitRecovered(index, _) if *index <= self.reported_index => return,
             DatabaseEvent::CommitRecovered(index, _) => self.reported_index = *index,
             // A deposed leader may belatedly report what its successor already found in the log.
-            DatabaseEvent::WorkloadCommitted(_) | DatabaseEvent::RolledBackToSavepoint(_) | DatabaseEvent::Wounded(_)
+            DatabaseEvent::WorkloadCommitted(_)
+            | DatabaseEvent::RolledBackToSavepoint(_)
+            | DatabaseEvent::Wounded(_)
                 if !is_primary =>
             {
                 return;

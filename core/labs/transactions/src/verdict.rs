@@ -189,7 +189,7 @@ pub fn check_history(history: &History) -> IsolationVerdict {
             keys,
             predicate: matcher(predicate, skipped, &decoded),
             visible,
- uses_values: step_uses_values(history, txn_index, step),
+            uses_values: step_uses_values(history, txn_index, step),
         });
     }
     let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &predicate_reads);

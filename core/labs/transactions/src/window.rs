@@ -15,7 +15,9 @@ use shardlab_check::isolation::{
     StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
-use shardlab_isolation::{AccessKind, Filter, Key, SKIPPED_VERSION, Statement, Value, VersionId, read_filter};
+use shardlab_isolation::{
+    AccessKind, Filter, Key, SKIPPED_VERSION, Statement, Value, VersionId, read_filter,
+};
 
 /// A transaction of a client or a scripted session, as the engine's access log describes it.
 #[derive(Clone, Debug, Default)]
@@ -66,7 +68,12 @@ impl WorkloadTxn {
     pub(super) fn reads(&self) -> impl Iterator<Item = LoggedRead<'_>> {
         let mut last_write: Option<VersionId> = None;
         self.accesses.iter().filter_map(move |access| match access {
-            AccessKind::Read(statement, visible) => Some(LoggedRead { statement: *statement, filter: read_filter(*statement)?, visible, last_write: last_write.take() }),
+            AccessKind::Read(statement, visible) => Some(LoggedRead {
+                statement: *statement,
+                filter: read_filter(*statement)?,
+                visible,
+                last_write: last_write.take(),
+            }),
             AccessKind::Write(_, version, _) => {
                 last_write = Some(*version);
                 None
