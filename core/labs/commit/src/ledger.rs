@@ -255,16 +255,13 @@ impl<'w> GlobalLedger<'w> {
         self.nodes.iter().any(|it| it.address == shard && !it.state.has_seen(txn))
     }
 
-    /// For a shard known to have applied `txn`: whether it has lost all record of it, whichever
-    /// protocol applied it.
+    /// For a shard known to have applied `txn`: whether it has lost the write. A shard that has lost
+    /// only its commit record is prepared again, and can still learn the outcome.
+    ///
+    /// Attempt numbers cannot tell, because a shard may keep a later attempt of the same client.
     pub(super) fn has_lost_write(&self, shard: NodeId, txn: AttemptId) -> bool {
-        let remembers = |state: &DurableState| {
-            let last_begun = state.last_begun_attempt.get(&txn.client);
-            state.has_seen(txn)
-                || last_begun.is_some_and(|last| *last >= txn.attempt)
-                || state.saga_steps.range((txn, 0)..=(txn, u32::MAX)).next().is_some()
-        };
-        self.nodes.iter().any(|node| node.address == shard && !remembers(&node.state))
+        self.state_of(shard).is_some_and(|state| !state.prepared.contains_key(&txn))
+            && !self.has_applied(shard, txn)
     }
 
     /// Whether any balance is negative. A share of the shared account may be, but not their sum.

@@ -102,6 +102,11 @@ impl BankNode {
         }
         ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout.scaled(IN_DOUBT_TIMEOUT_PERCENT));
         self.send_vote(from, txn, TransferOutcome::Committed, ctx);
+        if self.has_bug(Bug::PrepareUnlogged) {
+            // The checkers rely on the order of a shard's events. Without a write to wait for, this
+            // one would overtake the event of a commit that the shard has already applied.
+            ctx.fence();
+        }
         self.emit(txn, BankEventKind::Prepared, ctx);
     }
 

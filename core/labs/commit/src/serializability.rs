@@ -99,6 +99,8 @@ impl SerializabilityChecker {
         let accounts: Vec<u32> = local_legs.iter().map(|leg| leg.account).collect();
         let anomaly = match event.kind {
             BankEventKind::Prepared => {
+                // A shard that has lost a prepare reads the balances again when it repeats it.
+                self.reads.retain(|read| read.txn != txn || !accounts.contains(&read.account));
                 self.reads.extend(accounts.iter().map(|account| PreparedRead {
                     txn,
                     account: *account,
