@@ -329,7 +329,7 @@ impl MetricHooks for Spec {
     }
 
     fn outage(
-        _: &super::invariants::RaftMonitor,
+        _: &RaftMonitor,
         cluster: ClusterView<'_, Process>,
         _: &ReplicaLedger,
     ) -> Option<&'static str> {

@@ -84,8 +84,9 @@ impl ShardMetrics {
             // If a migration was blocking writes to this key, this success ends the measured wait.
             self.end_migration_wait(&item.key, at);
             // The ledger tracks which nodes store each key. It treats a whole Raft group as one
-            // node, whose ID is `ledger_id(group)`.
-            common.ledger.record_replica(ledger_id(group), item, at);
+            // node, whose ID is `ledger_id(group)`. A delete is lost if a migration leaves its
+            // tombstone behind, because the target then keeps the value that it had copied.
+            common.ledger.record_versioned_replica(ledger_id(group), item, at);
         }
     }
 
