@@ -4,14 +4,19 @@
 //! then need only satisfy the weakest of them. Each phase at a stronger level is also checked on its
 //! own (see `projection`), so that a few READ COMMITTED transactions cannot excuse an anomaly among
 //! serializable ones.
+//!
+//! A cache answers a query for one row with a value that may be as old as its TTL. That is no fault of
+//! the database, so such a query is exempt from real-time order, as a follower read is. A history that
+//! must be serializable gets no exemption.
 
 use super::foreign_writes::ForeignWrites;
 use super::projection::Projection;
 use super::{EvidenceGap, Violation};
 use crate::script::join;
 use crate::{Access, Effects, Isolation, Outcome, TrafficEvent};
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
-use alloc::{collections::BTreeMap, format, rc::Rc, vec::Vec};
+use alloc::{format, rc::Rc, vec::Vec};
 use core::cell::OnceCell;
 use shardlab_base::{cow_log::CowLog, number::pluralize};
 use shardlab_check::isolation::{
@@ -54,6 +59,8 @@ pub(super) struct Histories {
     phases: Vec<Phase>,
     /// The weakest level declared for each dataset.
     levels: BTreeMap<&'static str, Isolation>,
+    /// The datasets that have a cache in front of one of their tables.
+    pub(super) cached_datasets: BTreeSet<&'static str>,
     open: BTreeMap<u64, Attempt>,
     ended: CowLog<Attempt>,
     access_count: usize,
@@ -115,12 +122,20 @@ impl Histories {
             _ => TxnOutcome::Aborted,
         };
         self.access_count += effects.accesses.len();
-        self.ended.push(Attempt {
-            end_seq: Some(seq),
-            outcome,
-            effects: effects.clone(),
-            ..attempt
-        });
+        let mut effects = Rc::clone(effects);
+        if self.may_be_cache_hit(attempt.phase, &effects) {
+            Rc::make_mut(&mut effects).may_be_stale = true;
+        }
+        self.ended.push(Attempt { end_seq: Some(seq), outcome, effects, ..attempt });
+    }
+
+    fn may_be_cache_hit(&self, phase: usize, effects: &Effects) -> bool {
+        let is_point_read =
+            matches!(effects.accesses[..], [Access::Read { .. } | Access::ReadList { .. }]);
+        is_point_read
+            && self.phases.get(phase).is_some_and(|phase| {
+                phase.level < Isolation::Serializable && self.cached_datasets.contains(phase.dataset)
+            })
     }
 
     pub(super) fn verdict(&self, foreign: &ForeignWrites) -> &Verdict {

@@ -10,8 +10,8 @@ mod projection;
 pub use diversion::Diversion;
 pub use foreign_writes::Writer;
 
-use crate::TrafficEvent;
 use crate::script::Row;
+use crate::{TrafficEvent, Workload};
 use alloc::{format, string::String, vec::Vec};
 use audits::Audits;
 use foreign_writes::ForeignWrites;
@@ -120,6 +120,11 @@ impl TrafficChecker {
         };
         let added: Vec<Diversion> = self.audits.diversions.iter().map(through_view).collect();
         self.audits.diversions.extend(added);
+    }
+
+    /// Reports that a cache may answer the workload's point reads of `table` from now on.
+    pub fn on_cache(&mut self, table: &str) {
+        self.histories.cached_datasets.extend(Workload::dataset_of_table(table));
     }
 
     /// Reports a part that finishes the workload's writes after their requests have ended.

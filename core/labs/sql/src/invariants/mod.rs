@@ -216,6 +216,9 @@ impl Checkers {
             SqlEvent::Deployed(deployment) if deployment.backlog_metric().is_some() => {
                 self.workload.on_background_work();
             }
+            SqlEvent::Deployed(deployment) if deployment.kind().command.0 == "cache" => {
+                self.workload.on_cache(&deployment.name);
+            }
             SqlEvent::Part(_, event) => self.divert(diversion::announced_by(&**event)),
             _ => {}
         }
