@@ -50,6 +50,13 @@ pub(crate) fn is_end(sql: &str) -> bool {
     starts_with_keyword(sql, &["commit", "end", "rollback", "abort"]) && !has_phrase(sql, &["to"])
 }
 
+/// Whether the statement is PREPARE TRANSACTION, COMMIT PREPARED or ROLLBACK PREPARED.
+pub(crate) fn controls_prepared_transaction(sql: &str) -> bool {
+    [["prepare", "transaction"], ["commit", "prepared"], ["rollback", "prepared"]]
+        .iter()
+        .any(|phrase| scan(sql).at(phrase))
+}
+
 /// Replaces each `:name`. As in psql, strings, quoted names, comments and `::` casts are left alone.
 pub fn substitute<'s>(sql: &'s str, mut value_of: impl FnMut(&'s str) -> String) -> String {
     let (mut output, mut copied) = (String::with_capacity(sql.len()), 0);

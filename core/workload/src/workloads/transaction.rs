@@ -1,7 +1,7 @@
 //! The transactions of a template.
 
 use crate::script::{Interrupt, Script, Step};
-use crate::sql_text::{is_begin, is_end};
+use crate::sql_text::{controls_prepared_transaction, is_begin, is_end};
 use alloc::{string::String, vec, vec::Vec};
 use shardlab_sql::parse::scanner::{has_phrase, starts_with_keyword};
 
@@ -17,6 +17,10 @@ impl Transaction {
     /// outside a block commits on its own.
     pub(super) fn group(statements: Vec<String>) -> Result<Vec<Self>, &'static str> {
         const UNBALANCED: &str = "each BEGIN needs a COMMIT to form one transaction";
+        // A client ends each block with a plain COMMIT, which would leave the transaction prepared.
+        if statements.iter().any(|sql| controls_prepared_transaction(sql)) {
+            return Err("a template cannot use prepared transactions; send them with `run`");
+        }
         if !statements.iter().any(|sql| is_begin(sql) || is_end(sql)) {
             return Ok(vec![Self { body: statements, ..Self::default() }]);
         }

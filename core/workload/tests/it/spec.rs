@@ -27,6 +27,8 @@ fn errors_name_the_problem() {
         ("\"select :k\"", "needs a distribution"),
         ("\"select ':k'\", k unique", "no template uses"),
         ("\"begin; select 1\"", "one transaction"),
+        ("\"begin; prepare transaction 'x'; commit prepared 'x'\"", "prepared transactions"),
+        ("\"select 1; prepare transaction 'x'\"", "prepared transactions"),
         ("80% \"select 1\", 30% \"select 2\"", "100%"),
     ] {
         let message = try_parse(text).unwrap_err();
