@@ -116,6 +116,12 @@ impl ShardStore {
         Rc::make_mut(history).record(change.row_id, change.timestamp, change);
     }
 
+    /// The version of the latest schema change that has committed here.
+    #[must_use]
+    pub fn schema_version(&self) -> Timestamp {
+        self.state.schema_version
+    }
+
     /// The newest snapshot that a follower can serve.
     #[must_use]
     pub fn closed_timestamp(&self) -> Timestamp {

@@ -134,7 +134,8 @@ impl Histories {
             matches!(effects.accesses[..], [Access::Read { .. } | Access::ReadList { .. }]);
         is_point_read
             && self.phases.get(phase).is_some_and(|phase| {
-                phase.level < Isolation::Serializable && self.cached_datasets.contains(phase.dataset)
+                phase.level < Isolation::Serializable
+                    && self.cached_datasets.contains(phase.dataset)
             })
     }
 

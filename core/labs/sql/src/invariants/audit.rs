@@ -71,6 +71,19 @@ fn check_catalog(history: &History, metadata: Option<&Metadata>) -> Check {
     Err(format!("no controller's disk has the catalog that was committed at {committed}"))
 }
 
+/// Every schema change commits on all shards, so a shard with an older version has lost one. The rows
+/// need not show that loss, as after CREATE INDEX. `copies` must have been settled.
+pub(super) fn check_schema_versions(history: &History, copies: &ShardCopies) -> Check {
+    let catalog = &history.current.catalog;
+    for (shard, stores) in copies.range(..catalog.layout.shard_count()) {
+        if stores.iter().any(|store| store.schema_version() < catalog.version) {
+            let version = catalog.version;
+            return Err(format!("s{shard} lost the schema change that was committed at {version}"));
+        }
+    }
+    Ok(())
+}
+
 fn check_survival(versions: &TableVersions, copies: &ShardCopies) -> Check {
     let mut lost = versions.latest().filter(|(_, shard, _)| !copies.contains_key(shard));
     let Some((_, first, _)) = lost.next() else { return Ok(()) };

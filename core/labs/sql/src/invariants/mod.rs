@@ -392,7 +392,8 @@ impl Monitor<Process> for Checkers {
             .damaged_tables
             .extend(kept_writes.is_err().then(|| String::from(commits::UNKNOWN_TABLE)));
         let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
-        settled.violations.record(self.disk_fault_seq, kept_writes);
+        let kept_schema = audit::check_schema_versions(&settled.history, &copies);
+        settled.violations.record(self.disk_fault_seq, kept_writes.and(kept_schema));
         self.results.finish(&settled);
         let tables = FinalTables {
             history: &settled.history,

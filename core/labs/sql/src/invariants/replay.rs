@@ -1,4 +1,13 @@
-//! The statements that `results` collects, and that `reference` runs again.
+//! Describes the work of checking one scripted query or transaction.
+//!
+//! A result cannot be checked when it arrives, because some shard may still have to apply a commit that
+//! the statement saw. `results` therefore records the statements and their outcomes as a [`Replay`].
+//! Once the history is complete up to the replay's horizon, `reference` runs the statements again on a
+//! single-node database that holds the same snapshot.
+//!
+//! For example, `begin; update t set v = 0; select sum(v) from t; commit` becomes one replay of two
+//! steps, because the query must see the update. Its horizon is the commit timestamp, so that the rows
+//! which the shards committed can be compared too. A lone query needs only its snapshot.
 
 use super::client_state::Prepared;
 use super::commits::CommitChecker;
