@@ -6,6 +6,7 @@
 
 use super::MetricSource;
 use crate::scenario::MetricName;
+use crate::session::name::resolve_prefix;
 use alloc::format;
 use alloc::string::String;
 
@@ -15,12 +16,15 @@ const PER_CLUSTER_METRICS: [&str; 4] =
 
 impl MetricSource<'_> {
     /// Whether each cluster may have a value of its own. This is true of any metric of an object
-    /// other than a node, such as a row or a SQL client.
+    /// other than a node, such as a row or a SQL client, unless its name already selects a cluster.
     pub(in crate::session) fn is_per_cluster(&self, name: &MetricName) -> bool {
         match name.subject.as_deref() {
             None => PER_CLUSTER_METRICS.contains(&name.keyword.as_str()),
             Some(subject) => {
-                self.scenario.cluster_names().all(|cluster| cluster != subject)
+                let (_, short_name) = resolve_prefix(self.scenario, subject);
+                let has_cluster_prefix = short_name != subject;
+                !has_cluster_prefix
+                    && self.scenario.cluster_names().all(|cluster| cluster != subject)
                     && self.nodes.resolve(subject).is_empty()
             }
         }
