@@ -17,6 +17,7 @@ use crate::metric::CommonMetrics;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::Time;
 use shardlab_base::number::pluralize;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -101,6 +102,20 @@ impl ClientInvariant {
             }
             Self::Fresh => cluster.client.was_last_read_fresh(),
             Self::Durable | Self::Replicated | Self::Linearizable => self.holds(cluster),
+        }
+    }
+
+    /// Whether the cluster may have recovered unnoticed. Only a correct operation makes
+    /// `holds_again` true, so a failure up to `deadline` lingers until a client tries again.
+    #[must_use]
+    pub fn may_have_recovered(self, cluster: &ClientObservations<'_>, deadline: Time) -> bool {
+        let is_outdated = |violation: Option<Time>| violation.is_none_or(|at| at <= deadline);
+        match self {
+            Self::Available => {
+                is_outdated(cluster.client.last_failure_at) && cluster.can_serve_every_key()
+            }
+            Self::Fresh => is_outdated(cluster.client.last_stale_read_at),
+            Self::Durable | Self::Replicated | Self::Linearizable => false,
         }
     }
 

@@ -107,6 +107,12 @@ pub struct ClientMetrics {
     answers_at_last_failure: Option<u64>,
     /// The value of `staleness_checked_reads` after the latest stale read.
     checked_reads_at_last_stale_read: Option<u64>,
+    /// When the latest operation failed or was rejected.
+    pub last_failure_at: Option<Time>,
+    /// When the latest stale read was answered.
+    pub last_stale_read_at: Option<Time>,
+    /// Whether any read, even a historical one, covered a key with an acknowledged write.
+    has_read_written_key: bool,
     /// Invocation time of the first operation.
     started_at: Option<Time>,
     /// Acknowledged writes per key, used to find when the value of a stale read was overwritten.
@@ -183,6 +189,7 @@ impl ClientMetrics {
             ClientEvent::Retried { .. } => self.retries += 1,
             ClientEvent::Rejected { kind, key } => {
                 self.rejected += 1;
+                self.last_failure_at = Some(at);
                 self.answers_at_last_failure = Some(self.answered_count());
                 self.unanswered_reads += u64::from(kind.is_read());
                 self.first_rejected_seq.get_or_insert(seq);
@@ -234,6 +241,8 @@ impl ClientMetrics {
         let is_excused =
             *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
         self.staleness_checked_reads += u64::from(is_checked && is_read_result && !is_excused);
+        self.has_read_written_key |=
+            pending.kind == OpKind::Get && is_read_result && pending.latest_ack.is_some();
         let is_refused = *outcome == Outcome::Refused;
         if is_refused && !pending.kind.is_read() {
             self.last_refused_write = Some((node, now));
@@ -241,6 +250,7 @@ impl ClientMetrics {
         let is_batch_refusal = is_refused && self.is_in_conditional_batch(node, &pending, now);
         if outcome.is_failure(pending.kind) && !is_batch_refusal {
             self.failed += 1;
+            self.last_failure_at = Some(now);
             self.answers_at_last_failure = Some(self.answered_count());
             self.unanswered_reads += u64::from(pending.kind.is_read());
             self.first_failed_seq.get_or_insert(seq);
@@ -284,6 +294,7 @@ impl ClientMetrics {
         let is_stale = missed_write_at.is_some() && !pending.is_historical;
         if is_stale {
             self.stale_reads += 1;
+            self.last_stale_read_at = Some(now);
             self.checked_reads_at_last_stale_read = Some(self.staleness_checked_reads);
             self.first_stale_read_seq.get_or_insert(seq);
         }
@@ -468,6 +479,7 @@ impl ClientMetrics {
             ));
         }
         self.staleness_checked_reads += u64::from(is_checked && !pending.is_historical);
+        self.has_read_written_key |= is_checked;
         missed_at.into_iter().min()
     }
 
@@ -596,6 +608,9 @@ pub fn vacuous_reason<'m>(
             (sum(|m| m.answered_count() + m.failed + m.rejected), "no operation completed")
         }
         "stale-reads" => (sum(|m| m.staleness_checked_reads), NO_CHECKED_READS),
+        _ if name.starts_with("staleness") && sum(|m| m.read_latency.sample_count()) > 0 => {
+            (sum(|m| u64::from(m.has_read_written_key)), NO_CHECKED_READS)
+        }
         _ if is_read_metric(name) => {
             (sum(|m| m.read_latency.sample_count()), "no read was answered")
         }

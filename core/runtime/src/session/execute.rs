@@ -347,6 +347,8 @@ fn apply_change(
     let (Some(spec), states) = (script.scenario.cluster(cluster), run.clusters.clone()) else {
         return;
     };
+    // A cluster needs time to settle after a change of its topology, as it does after a fault.
+    run.expectation_checker.record_fault(&script.scenario, Some(cluster), run.world.now());
     if let (Some(state), Some(mut builder)) =
         (states.get(cluster), ClusterBuilder::new(run, script, cluster, out))
     {

@@ -54,6 +54,9 @@ pub struct ExpectationChecker {
     implicit: Rc<[Expectation]>,
     /// One per expectation; tracks its temporal operator, such as `always`.
     temporal_monitors: Vec<PropertyMonitor>,
+    /// Like `temporal_monitors`, but these assume that a cluster has recovered unless something
+    /// shows otherwise. They follow only the invariants of `eventually` expectations.
+    optimistic_monitors: Vec<PropertyMonitor>,
     /// One entry per expectation; `None` for metric assertions.
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
     /// Expectation index and measurement at the first violation of each `always` expectation.
@@ -81,6 +84,7 @@ impl ExpectationChecker {
         let monitors = monitors.map(|(expectation, resolved)| {
             PropertyMonitor::new(temporal_operator(expectation, resolved.as_ref()))
         });
+        let monitors: Vec<_> = monitors.collect();
         let followed_metrics: Vec<&str> = scenario
             .expectations
             .iter()
@@ -89,7 +93,8 @@ impl ExpectationChecker {
             .map(|metric| metric.keyword.as_str())
             .collect();
         Self {
-            temporal_monitors: monitors.collect(),
+            optimistic_monitors: monitors.clone(),
+            temporal_monitors: monitors,
             resolved_invariants,
             implicit,
             first_violations: Vec::new(),
@@ -103,10 +108,13 @@ impl ExpectationChecker {
     /// Restarts the deadlines of the `eventually` expectations that a fault in `cluster` concerns.
     /// `None` stands for a fault that concerns all clusters, such as a change to every link.
     pub fn record_fault(&mut self, scenario: &Scenario, cluster: Option<usize>, at: Time) {
-        for (monitor, expectation) in self.temporal_monitors.iter_mut().zip(&scenario.expectations)
-        {
+        for (index, expectation) in scenario.expectations.iter().enumerate() {
             if cluster.is_none_or(|cluster| concerns(scenario, &expectation.assertion, cluster)) {
-                monitor.record_fault(at);
+                for monitors in [&mut self.temporal_monitors, &mut self.optimistic_monitors] {
+                    if let Some(monitor) = monitors.get_mut(index) {
+                        monitor.record_fault(at);
+                    }
+                }
             }
         }
     }
@@ -184,6 +192,11 @@ impl ExpectationChecker {
             self.first_violations.push((index, measured.into()));
         }
         monitor.observe(source.now, seq, holds);
+        if let (TemporalOperator::Eventually(within), Some(invariant)) = (operator, resolved) {
+            let deadline = monitor.last_fault() + within.unwrap_or(Duration::ZERO);
+            let may_hold = holds || invariant.may_have_recovered(source, deadline);
+            self.optimistic_monitors[index].observe(source.now, seq, may_hold);
+        }
     }
 
     /// The conjuncts of an expectation that hold only vacuously, each with the reason.
@@ -281,6 +294,7 @@ impl ExpectationChecker {
                 assertion: &restricted,
                 resolved: self.resolved_invariants[index].as_ref(),
                 monitor,
+                optimistic_monitor: &self.optimistic_monitors[index],
                 first_violation: first_violation.map(|(_, measured)| &**measured),
                 end_seq,
                 truncated,

@@ -28,7 +28,7 @@ at 2s join a.n4\nat 8s crash b.n1\n";
     // The first two IDs already collide, so `unique` is true only while it is vacuous.
     let colliding = "ids auto-increment, 2 shards, 100/s each\nend 1s\n";
     for (scenario, expectation, holds) in [
-        (two_rings, "eventually moved-keys(a) > 0 within 100ms", false),
+        (two_rings, "eventually moved-keys(a) > 0 within 1ms", false),
         (two_rings, "eventually moved-keys(a) > 0 within 8s", true),
         (preloaded, "always replicated", true),
         (colliding, "sometimes unique", false),

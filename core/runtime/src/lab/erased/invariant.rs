@@ -18,7 +18,7 @@ use core::any::Any;
 use core::fmt::Debug;
 use core::ops::DerefMut;
 use dyn_clone::DynClone;
-use shardlab_base::{NodeId, NodeTable};
+use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{Event, SimEventKind, World};
 
 // `handle!` declares a wrapper around a trait object, with `get::<L>()` to downcast to the type
@@ -176,6 +176,10 @@ pub trait DynInvariant: Any + Debug {
     fn holds_again(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         self.holds(cluster)
     }
+    /// Whether nothing contradicts the invariant but operations that ended by `deadline`.
+    fn may_have_recovered(&self, _cluster: &ErasedCheckInput<'_>, _deadline: Time) -> bool {
+        false
+    }
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
     /// See [`Invariant::vacuous_detail`].
@@ -253,6 +257,10 @@ impl DynInvariant for ClientInvariant {
 
     fn holds_again(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         Self::holds_again(*self, &cluster.client())
+    }
+
+    fn may_have_recovered(&self, cluster: &ErasedCheckInput<'_>, deadline: Time) -> bool {
+        Self::may_have_recovered(*self, &cluster.client(), deadline)
     }
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {

@@ -24,6 +24,7 @@ use alloc::borrow::Cow;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::Time;
 
 /// A cluster that has not exercised an invariant.
 pub(super) struct VacuousCluster {
@@ -92,6 +93,11 @@ impl ResolvedInvariant {
             true => self.invariant.holds_again(&cluster),
             false => self.invariant.holds(&cluster),
         }))
+    }
+
+    /// Whether nothing contradicts the invariant but operations that ended by `deadline`.
+    pub(super) fn may_have_recovered(&self, source: &MetricSource<'_>, deadline: Time) -> bool {
+        self.inputs(source).all(|cluster| self.invariant.may_have_recovered(&cluster, deadline))
     }
 
     /// Whether an earlier violation still counts against the invariant in some cluster.

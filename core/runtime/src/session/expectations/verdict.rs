@@ -26,6 +26,8 @@ pub(super) struct VerdictInput<'a> {
     pub(super) assertion: &'a Assertion,
     pub(super) resolved: Option<&'a ResolvedInvariant>,
     pub(super) monitor: &'a PropertyMonitor,
+    /// See `ExpectationChecker::optimistic_monitors`.
+    pub(super) optimistic_monitor: &'a PropertyMonitor,
     /// The measurement at the first violation of an `always` expectation.
     pub(super) first_violation: Option<&'a str>,
     /// The sequence number at which the run ended; `None` if it is unfinished or truncated.
@@ -143,6 +145,35 @@ impl VerdictInput<'_> {
             .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unaudited_past(reading, decision))
             .or_else(|| self.unproven_recovery(decision))
+            .or_else(|| self.unobserved_recovery(decision))
+            .or_else(|| self.unobserved_fault(decision))
+    }
+
+    /// A cluster has not failed to recover merely because no client has tried it again in time.
+    fn unobserved_recovery(&self, decision: Decision) -> Option<String> {
+        let TemporalOperator::Eventually(_) = self.monitor.operator() else { return None };
+        let optimistic =
+            self.optimistic_monitor.decision(Some((self.source.now, self.end_seq?)))?;
+        (optimistic.holds && !decision.holds).then(|| {
+            String::from("No operation showed in time whether the earlier violations had stopped")
+        })
+    }
+
+    /// A fault takes time to show. An assertion that has not changed since before the last fault
+    /// has therefore survived it only once the deadline has passed.
+    fn unobserved_fault(&self, decision: Decision) -> Option<String> {
+        let TemporalOperator::Eventually(Some(within)) = self.monitor.operator() else {
+            return None;
+        };
+        let last_fault = self.monitor.last_fault();
+        let is_unaffected = decision.holds && decision.at < last_fault;
+        (is_unaffected && self.source.now < last_fault + within).then(|| {
+            format!(
+                "The run ended before the deadline, {within} after {}, whose effect may not have \
+                 shown yet",
+                self.deadline_origin()
+            )
+        })
     }
 
     /// A few correct operations at the end of a run may be a mere pause between two violations.
