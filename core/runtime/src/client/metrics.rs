@@ -8,7 +8,7 @@ use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
 use crate::metric::ledger::LatestAck;
 use crate::metric::write_history::WriteHistory;
 use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -18,16 +18,23 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Item, Key, Value};
 
 /// The value that a write would store, by which a read of it can be recognized without its version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct WriteFingerprint {
     key_position: u64,
-    /// `None` for an append, which could produce any value.
+    /// `None` for an append, of whose result only the end is known.
     value_digest: Option<u64>,
+    /// The text that an append adds.
+    suffix: Option<Rc<str>>,
 }
 
 impl WriteFingerprint {
     fn new(key: &Key, value: Option<&Value>) -> Self {
-        Self { key_position: key.position(), value_digest: value.map(StableHasher::of) }
+        let value_digest = value.map(StableHasher::of);
+        Self { key_position: key.position(), value_digest, suffix: None }
+    }
+
+    fn of_item(item: &Item) -> Self {
+        Self::new(&item.key, Some(&item.value))
     }
 }
 
@@ -39,8 +46,6 @@ struct PendingOp {
     is_delete: bool,
     /// `None` for a read or a delete.
     fingerprint: Option<WriteFingerprint>,
-    /// The text that an append adds.
-    suffix: Option<Rc<str>>,
     /// The operation reads at a past timestamp, and so may miss newer writes.
     is_historical: bool,
     key: Key,
@@ -54,11 +59,12 @@ impl PendingOp {
     /// The hash of the value that this write sent, for comparison with the `stored` one. An append
     /// may store anything that ends in its suffix, and then yields `None`.
     fn requested_digest(&self, stored: &Value) -> Option<u64> {
-        match (&self.suffix, stored) {
+        let write = self.fingerprint.as_ref()?;
+        match (&write.suffix, stored) {
             (Some(suffix), Value::Text(text)) if !text.ends_with(&**suffix) => {
                 Some(StableHasher::of(&Value::Text(suffix.clone())))
             }
-            _ => self.fingerprint.and_then(|write| write.value_digest),
+            _ => write.value_digest,
         }
     }
 }
@@ -90,6 +96,9 @@ pub struct ClientMetrics {
     /// Whether any write was an append or a compare-and-swap. If such a write is executed twice,
     /// the store can hold a value that no acknowledgement shows.
     has_conditional_writes: bool,
+    /// In a run with such writes, the values that a replica has stored but no acknowledgement has
+    /// shown. A reply with any other unknown value was altered on its way.
+    unacknowledged_values: Rc<BTreeSet<WriteFingerprint>>,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.
@@ -157,16 +166,17 @@ impl ClientMetrics {
                 }
                 let stored_value = value.as_ref().filter(|_| kind != OpKind::Append);
                 let is_value_write = !kind.is_read() && !is_delete;
-                let fingerprint = is_value_write.then(|| WriteFingerprint::new(key, stored_value));
-                if let Some(fingerprint) = fingerprint {
-                    *Rc::make_mut(&mut self.unacknowledged_writes)
-                        .entry(fingerprint)
-                        .or_default() += 1;
-                }
                 let suffix = match value {
                     Some(Value::Text(text)) if kind == OpKind::Append => Some(text.clone()),
                     _ => None,
                 };
+                let fingerprint = is_value_write
+                    .then(|| WriteFingerprint { suffix, ..WriteFingerprint::new(key, stored_value) });
+                if let Some(fingerprint) = &fingerprint {
+                    *Rc::make_mut(&mut self.unacknowledged_writes)
+                        .entry(fingerprint.clone())
+                        .or_default() += 1;
+                }
                 let (key, is_historical) = (key.clone(), *is_historical);
                 let pending = PendingOp {
                     started_at: at,
@@ -174,7 +184,6 @@ impl ClientMetrics {
                     kind,
                     is_delete,
                     fingerprint,
-                    suffix,
                     is_historical,
                     key,
                     latest_ack,
@@ -227,7 +236,7 @@ impl ClientMetrics {
         // Neither outcome reports a version, so the ledger cannot order the write, and later reads
         // may legitimately see its effect.
         let is_indeterminate = matches!(outcome, Outcome::Unknown | Outcome::Committed);
-        if let Some(fingerprint) = pending.fingerprint.filter(|_| !is_indeterminate) {
+        if let Some(fingerprint) = pending.fingerprint.as_ref().filter(|_| !is_indeterminate) {
             self.settle_write(fingerprint);
         }
         if pending.is_delete {
@@ -265,6 +274,10 @@ impl ClientMetrics {
         match outcome {
             Outcome::Written(item) => {
                 self.record_acked_write(item, (pending.started_at, now), common);
+                if !self.unacknowledged_values.is_empty() {
+                    Rc::make_mut(&mut self.unacknowledged_values)
+                        .remove(&WriteFingerprint::of_item(item));
+                }
                 // A later write of the batch may store another value under the same version.
                 let mut rest = self.pending.range((node, 0)..=(node, u32::MAX));
                 if rest.all(|(_, other)| other.key != item.key || other.kind.is_read()) {
@@ -372,17 +385,19 @@ impl ClientMetrics {
             return false;
         }
         let digest = StableHasher::of(&item.value);
+        let fingerprint = WriteFingerprint::of_item(item);
+        let was_stored = self.unacknowledged_values.contains(&fingerprint);
         let is_unexpected = match item.version.cmp(&latest_ack.version) {
             Ordering::Less => false,
             Ordering::Equal => latest_ack.value_digest.is_some_and(|acked| acked != digest),
-            Ordering::Greater => {
-                !self.has_conditional_writes && !self.write_history.contains_value(item)
-            }
+            Ordering::Greater => !was_stored && !self.write_history.may_contain_value(item),
         };
         // A write that overlaps the read explains its own value. After a fork, it may even have the
         // same version as the earlier write.
+        let is_overlapping_write = self.unacknowledged_writes.contains_key(&fingerprint)
+            || was_stored && self.may_be_unacknowledged(item);
         is_unexpected
-            && !self.may_be_unacknowledged(item)
+            && !is_overlapping_write
             && ledger.latest_ack(&item.key).is_none_or(|ack| ack.value_digest != Some(digest))
     }
 
@@ -398,12 +413,12 @@ impl ClientMetrics {
     }
 
     /// Stops counting a write as unacknowledged, because its client has learned its outcome.
-    fn settle_write(&mut self, fingerprint: WriteFingerprint) {
+    fn settle_write(&mut self, fingerprint: &WriteFingerprint) {
         let writes = Rc::make_mut(&mut self.unacknowledged_writes);
-        match writes.get_mut(&fingerprint) {
+        match writes.get_mut(fingerprint) {
             Some(count) if *count > 1 => *count -= 1,
             _ => {
-                writes.remove(&fingerprint);
+                writes.remove(fingerprint);
             }
         }
     }
@@ -413,16 +428,29 @@ impl ClientMetrics {
         if item.value == Value::Tombstone {
             return self.pending_deletes.may_be_absent(&item.key);
         }
-        let is_unacknowledged = |value: Option<&Value>| {
-            self.unacknowledged_writes.contains_key(&WriteFingerprint::new(&item.key, value))
+        let ends_with = |suffix: &Rc<str>| match &item.value {
+            Value::Text(text) => text.ends_with(&**suffix),
+            _ => false,
         };
-        is_unacknowledged(Some(&item.value)) || is_unacknowledged(None)
+        // The appends to a key sort before its other writes, because they have no digest.
+        let mut appends = self
+            .unacknowledged_writes
+            .range(WriteFingerprint::new(&item.key, None)..)
+            .map(|(write, _)| write)
+            .take_while(|write| {
+                write.key_position == item.key.position() && write.value_digest.is_none()
+            });
+        self.unacknowledged_writes.contains_key(&WriteFingerprint::of_item(item))
+            || appends.any(|append| append.suffix.as_ref().is_none_or(ends_with))
     }
 
     /// Tells the ledger which of `common.stored_writes` undo an acknowledged write by repeating an
     /// earlier one. Their high versions would otherwise hide the loss.
     pub fn check_stored_writes(&mut self, now: Time, common: &mut CommonMetrics) {
         for item in common.stored_writes.drain(..) {
+            if self.has_conditional_writes && !self.write_history.may_contain_value(&item) {
+                Rc::make_mut(&mut self.unacknowledged_values).insert(WriteFingerprint::of_item(&item));
+            }
             let latest_ack = common.ledger.latest_ack(&item.key);
             let is_above_acked = latest_ack.is_some_and(|ack| item.version > ack.version);
             if !is_above_acked || self.may_be_unacknowledged(&item) {

@@ -177,12 +177,15 @@ impl WriteHistory {
         later_writes.map(|write| write.acked_at).min()
     }
 
-    /// Whether some acknowledged write stored the value of `item`, under any version.
+    /// Whether some acknowledged write stored the value of `item`, under any version. An item that
+    /// is older than all retained versions gets the benefit of the doubt.
     #[must_use]
-    pub fn contains_value(&self, item: &Item) -> bool {
+    pub fn may_contain_value(&self, item: &Item) -> bool {
         let digest = Some(StableHasher::of(&item.value));
         let Some(history) = self.keys.get(&item.key) else { return false };
-        history.writes.iter().rev().any(|write| write.value_digest == digest)
+        let is_forgotten =
+            history.writes.len() == MAX_VERSIONS && item.version < history.writes[0].version;
+        is_forgotten || history.writes.iter().rev().any(|write| write.value_digest == digest)
     }
 
     /// The newest write of `key` among the first `ack_count` acknowledgements. `current` is the
