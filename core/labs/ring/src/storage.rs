@@ -311,6 +311,13 @@ impl Storage {
                 if !self.has_map || is_listed && !self.is_incarnation_in_map(me) {
                     return;
                 }
+                // The client must not learn of success while only this node has the write's highest
+                // version, which could overwrite its next write. The sender will retransmit.
+                let has_higher_version =
+                    |write: &PendingWrite| write.id == id && write.item.version > item.version;
+                if self.pending_writes.values().any(has_higher_version) {
+                    return;
+                }
                 self.recent_writes.record(id, item.version);
                 if self.put_if_newer(&item) {
                     self.persist(Write::Item(item.clone()), ctx);

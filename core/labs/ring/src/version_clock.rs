@@ -19,6 +19,10 @@
 //! others. But the leases expire too, so a node must ask the other owners to confirm its epoch
 //! before it stores a write. That request also carries a reading, which keeps the owners' later
 //! writes above this one.
+//!
+//! The clocks can still disagree briefly, for example when a restarted controller has reached only
+//! one owner. A repeated write may then get a lower version than its first attempt. The coordinator
+//! of the first attempt therefore acknowledges the second only after it has replicated its own.
 
 use shardlab_base::Time;
 

@@ -170,8 +170,10 @@ impl ClientMetrics {
                     Some(Value::Text(text)) if kind == OpKind::Append => Some(text.clone()),
                     _ => None,
                 };
-                let fingerprint = is_value_write
-                    .then(|| WriteFingerprint { suffix, ..WriteFingerprint::new(key, stored_value) });
+                let fingerprint = is_value_write.then(|| WriteFingerprint {
+                    suffix,
+                    ..WriteFingerprint::new(key, stored_value)
+                });
                 if let Some(fingerprint) = &fingerprint {
                     *Rc::make_mut(&mut self.unacknowledged_writes)
                         .entry(fingerprint.clone())
@@ -449,7 +451,8 @@ impl ClientMetrics {
     pub fn check_stored_writes(&mut self, now: Time, common: &mut CommonMetrics) {
         for item in common.stored_writes.drain(..) {
             if self.has_conditional_writes && !self.write_history.may_contain_value(&item) {
-                Rc::make_mut(&mut self.unacknowledged_values).insert(WriteFingerprint::of_item(&item));
+                Rc::make_mut(&mut self.unacknowledged_values)
+                    .insert(WriteFingerprint::of_item(&item));
             }
             let latest_ack = common.ledger.latest_ack(&item.key);
             let is_above_acked = latest_ack.is_some_and(|ack| item.version > ack.version);
