@@ -14,11 +14,15 @@
 //!
 //! The run may end before every shard has applied a commit. The part that is known would pass for the
 //! whole, so a backup that matches only a state with such a commit is untested.
+//!
+//! A backup is not redirected to a promoted standby. One that begins after the promotion copies the
+//! abandoned source, and is untested unless it includes the standby's table too.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
+use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::padding::stored_rows;
-use crate::parts::{Observation, Observer, Verdict};
+use crate::parts::{Observation, Observer, Redirected, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -27,7 +31,7 @@ use alloc::{format, vec};
 use core::num::Wrapping;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::hash::StableHasher;
-use shardlab_base::number::{Number, pluralize};
+use shardlab_base::number::{DisplayUnit, MAX_MILLIONTHS, Number, pluralize};
 use shardlab_base::{BudgetRef, Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
@@ -93,6 +97,7 @@ struct Restore {
     /// The versions of the catalog that were current during the backup.
     catalog_versions: Vec<Timestamp>,
     rows: u64,
+    reads_abandoned_source: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -113,7 +118,10 @@ pub(super) struct BackupObserver {
     longest: Duration,
     restores: Vec<Restore>,
     restored_rows: u64,
-    discrepancy: Option<u64>,
+    /// The largest absolute result of the `discrepancy` query, in millionths.
+    discrepancy: Option<i64>,
+    /// The first trace event at which a standby outside the backup replaced one of its tables.
+    failover_seq: Option<u32>,
 }
 
 impl BackupObserver {
@@ -178,6 +186,7 @@ impl BackupObserver {
             seq: meta.seq,
             catalog_versions: catalogs.iter().map(|catalog| catalog.version).collect(),
             rows: self.restored_rows,
+            reads_abandoned_source: self.failover_seq.is_some_and(|seq| seq <= self.start_seq),
         });
     }
 
@@ -211,11 +220,27 @@ impl BackupObserver {
         if let Some(query) = self.spec.discrepancy.clone()
             && let Some(value) =
                 database.run_statement(query)?.rows.first().and_then(|it| it.first())
-            && let Value::Integer(amount) = cast(value, Type::BigInt, Dialect::Postgres)?
+            && let Value::Real(amount) = cast(value, Type::Real, Dialect::Postgres)?
         {
-            self.discrepancy = self.discrepancy.max(Some(amount.unsigned_abs()));
+            // Rounding to a whole number would hide a difference of a few cents.
+            let millionths = (amount.abs() * 1e6 + 0.5) as i64;
+            self.discrepancy = self.discrepancy.max(Some(millionths));
         }
         Ok(())
+    }
+
+    fn discrepancy(&self) -> Option<Number> {
+        let millionths = self.discrepancy?.min(MAX_MILLIONTHS);
+        // A count is displayed without decimals.
+        let unit = if millionths % 1_000_000 == 0 { DisplayUnit::Count } else { DisplayUnit::Ratio };
+        Some(Number { millionths, unit })
+    }
+
+    fn on_redirected(&mut self, seq: u32, redirected: &Redirected) {
+        let includes = |name: &str| self.spec.tables.iter().any(|table| table == name);
+        if includes(&redirected.from) && !includes(&redirected.to) {
+            self.failover_seq.get_or_insert(seq);
+        }
     }
 
     /// Whether the tables had the checksum `restored` at some time during the backup.
@@ -299,6 +324,9 @@ impl BackupObserver {
                     violated("the restored rows match no snapshot".into())
                 }
             }
+            Ok(_) if restore.reads_abandoned_source => {
+                Verdict::Untested("the backup copied a table that a standby had replaced")
+            }
             Ok(_) if restore.rows == 0 => Verdict::Untested("the backup was empty"),
             Ok(_) => {
                 let mut text =
@@ -327,6 +355,11 @@ impl Observer for BackupObserver {
                 self.catalog = Rc::clone(catalog);
                 self.dump_catalogs.push(Rc::clone(catalog));
             }
+            Observation::Other(SqlEvent::Part(_, event)) => {
+                if let Some(redirected) = event.get::<Redirected>() {
+                    self.on_redirected(meta.seq, redirected);
+                }
+            }
             _ => {}
         }
     }
@@ -335,7 +368,7 @@ impl Observer for BackupObserver {
         match keyword {
             "backup-time" => (!self.restores.is_empty()).then(|| Number::time(self.longest.0)),
             "restored-rows" => Some(Number::count(self.restored_rows)),
-            "restore-discrepancy" => self.discrepancy.map(Number::count),
+            "restore-discrepancy" => self.discrepancy(),
             "pinned-versions" => Some(Number::count(self.peak_pinned)),
             _ => None,
         }
@@ -358,7 +391,7 @@ impl Observer for BackupObserver {
             ("Pinned versions", Number::count(self.pinned.unwrap_or(0)).format()),
             ("Restored", pluralize(self.restored_rows, "row")),
         ];
-        status.extend(self.discrepancy.map(|it| ("Discrepancy", Number::count(it).format())));
+        status.extend(self.discrepancy().map(|amount| ("Discrepancy", amount.format())));
         status
     }
 }
