@@ -12,9 +12,9 @@
 //! The exception is a request of several transactions, which the end may have cut in half. While
 //! such a request is open, a `final-audit` that fails on the final state proves nothing.
 //!
-//! A write buffer, a consumer, a standby or a saga finishes the workload's writes after the traffic has
-//! stopped. With such a part, a `final-audit` that fails right after the traffic is repeated on the
-//! final state.
+//! A write buffer, a consumer, a standby, a saga or a column migration finishes the workload's writes
+//! after the traffic has stopped. With such a part, a `final-audit` that fails right after the traffic
+//! is repeated on the final state.
 //!
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that the
 //! audit does not read, such as a promoted standby (see `diversion`).

@@ -213,7 +213,7 @@ impl Checkers {
             SqlEvent::Acknowledged(trace) => self.commits.on_acknowledged(trace, meta.at)?,
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
             SqlEvent::Workload(event) => self.on_workload_event(meta, event),
-            SqlEvent::Deployed(deployment) if deployment.backlog_metric().is_some() => {
+            SqlEvent::Deployed(deployment) if deployment.has_background_work() => {
                 self.workload.on_background_work();
             }
             SqlEvent::Deployed(deployment) if deployment.kind().command.0 == "cache" => {

@@ -139,8 +139,8 @@ impl SqlInvariant {
             Self::CleanedUp => cluster.monitor.cleanup_gap().map(EvidenceGap::new),
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
                 if is_audit_premature(cluster) {
-                    let reason = "the `final-audit` fails, but a write buffer, consumer, standby \
-                                  or saga had unfinished work at the end";
+                    let reason = "the `final-audit` fails, but a write buffer, consumer, standby, \
+                                  saga or migration had unfinished work at the end";
                     return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
                 }
                 let gap = workload.evidence_gap(invariant).or_else(|| workload_gap.clone());

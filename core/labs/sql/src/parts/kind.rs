@@ -107,6 +107,11 @@ impl Deployment {
         }
     }
 
+    /// Whether the part may still complete the workload's tables after the traffic has stopped.
+    pub(crate) fn has_background_work(&self) -> bool {
+        self.backlog_metric().is_some() || self.kind().command.0 == "migrate-column"
+    }
+
     /// The keyword and the name, as in `cache posts`.
     pub(super) fn label(&self) -> String {
         alloc::format!("{} {}", self.kind().command.0, self.name)

@@ -97,6 +97,11 @@ pub trait Observer: DynClone + Debug {
         0
     }
 
+    /// Whether the part has yet to process rows that predate it, which no backlog metric counts.
+    fn is_backfilling(&self) -> bool {
+        false
+    }
+
     /// Whether the verdict assumes that the shards still store the committed rows of `table`.
     fn relies_on_rows(&self, _table: &str) -> bool {
         true
@@ -235,6 +240,7 @@ impl Observers {
             observer.metric(deployment.backlog_metric()?, tables.now()).filter(|_| is_working)
         });
         backlogs.any(|backlog| backlog.millionths > 0 || !tables.is_settled())
+            || self.iter().any(|(_, observer)| observer.is_backfilling())
     }
 
     /// The most severe verdict of the parts that have the invariant. `tables` has the rows that were

@@ -319,6 +319,10 @@ impl Observer for ConsumerObserver {
         self.progress.metric(keyword, now)
     }
 
+    fn is_backfilling(&self) -> bool {
+        !self.progress.cursor.is_backfilled()
+    }
+
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         if keyword != INVARIANT || self.spec.at_least_once {
             return None;

@@ -379,6 +379,10 @@ impl Observer for StandbyObserver {
         table == self.copy
     }
 
+    fn is_backfilling(&self) -> bool {
+        !self.progress.cursor.is_backfilled()
+    }
+
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         if keyword != INVARIANT {
             return None;

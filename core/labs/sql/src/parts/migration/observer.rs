@@ -198,6 +198,10 @@ impl Observer for MigrationObserver {
         })
     }
 
+    fn is_backfilling(&self) -> bool {
+        self.step.is_some_and(|step| step != Step::Done)
+    }
+
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         let verdicts = self.switches.iter().filter_map(|switch| self.compare(tables, switch));
         let untested = Verdict::Untested("reads never switched to a new column with values");
