@@ -73,6 +73,7 @@ use shardlab_sim::Fault;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse;
+use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_workload::{
@@ -315,6 +316,11 @@ impl Checkers {
         self.workload.invalidate_audits();
         for view in catalog.views.keys() {
             self.workload.on_view(view);
+        }
+        // A final audit may read an asynchronous index before it has caught up with the traffic.
+        let mut indexes = catalog.tables.values().flat_map(|table| table.indexes.iter());
+        if indexes.any(|index| index.scope == IndexScope::GlobalAsync) {
+            self.workload.on_background_work();
         }
         for table in &epoch.overwritten {
             self.workload.on_write(meta.seq, meta.at, table, Writer::Other(author));

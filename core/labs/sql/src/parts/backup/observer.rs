@@ -232,7 +232,8 @@ impl BackupObserver {
     fn discrepancy(&self) -> Option<Number> {
         let millionths = self.discrepancy?.min(MAX_MILLIONTHS);
         // A count is displayed without decimals.
-        let unit = if millionths % 1_000_000 == 0 { DisplayUnit::Count } else { DisplayUnit::Ratio };
+        let unit =
+            if millionths % 1_000_000 == 0 { DisplayUnit::Count } else { DisplayUnit::Ratio };
         Some(Number { millionths, unit })
     }
 
