@@ -19,8 +19,8 @@ use super::metrics::ShardMetrics;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, NodeTable};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::{CheckInput, Invariant};
 use shardlab_sharding::display::{controller_command, group_name};
@@ -42,6 +42,30 @@ pub enum ShardInvariant {
 }
 
 type CheckerInput<'p> = CheckInput<'p, ShardCheckers, ShardMetrics>;
+
+/// A healthy cluster has adopted a configuration and migrated a small shard within this time.
+const SETTLING_TIME: Duration = Duration::seconds(1);
+
+/// Whether the end of the run interrupted a recent change, while all earlier ones were complete.
+/// The planner splits, merges and moves regions by itself, so a scenario cannot always avoid this.
+fn ended_while_settling(input: CheckerInput<'_>) -> bool {
+    let metrics = input.metrics;
+    let mut newest_first = metrics.configurations.iter().rev();
+    let overdue = newest_first.find(|(issued_at, _)| input.now.since(*issued_at) > SETTLING_TIME);
+    let (Some((_, overdue)), Some(latest)) = (overdue, metrics.latest_config()) else {
+        return false;
+    };
+    let is_up_to_date = |group: &ReplicaGroup| {
+        let epoch = metrics.groups.get(&group.id).map_or(0, |status| status.epoch);
+        let is_draining =
+            group.machines.iter().any(|node| overdue.topology.is_marked_for_drain(*node));
+        !is_draining && (epoch >= overdue.epoch || overdue.group(group.id).is_none())
+    };
+    let mut unfinished = metrics.migrations.iter().filter(|record| record.ended_at.is_none());
+    overdue.epoch < latest.epoch
+        && latest.groups.iter().all(is_up_to_date)
+        && unfinished.all(|record| record.epoch > overdue.epoch)
+}
 
 fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
     let metrics = input.metrics;
@@ -153,7 +177,7 @@ impl Invariant<Process> for ShardInvariant {
     fn holds(self, input: CheckerInput<'_>) -> bool {
         match self {
             Self::OneOwner => input.monitor.dual_ownership.is_none(),
-            Self::Settled => convergence_failure(input).is_none(),
+            Self::Settled => convergence_failure(input).is_none() || ended_while_settling(input),
             Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
             Self::TxnAtomicity => input.monitor.atomicity.violation.is_none(),
             Self::LocksReleased => lock_violation(input).is_none(),
@@ -182,6 +206,9 @@ impl Invariant<Process> for ShardInvariant {
                 (!has_handed_over)
                     .then_some("no shard migration reached its cutover or was cancelled")
             }
+            Self::Settled if convergence_failure(input).is_some() => {
+                Some("the run ended within a second of a new configuration, before it took effect")
+            }
             Self::Settled if monitor.has_lost_configurations => Some(
                 "the controllers lost committed log entries, so the latest configuration is in doubt",
             ),
@@ -209,6 +236,9 @@ impl Invariant<Process> for ShardInvariant {
             }
             Self::TxnAtomicity if monitor.has_lost_keys => {
                 Some("keys were lost, and may have been half of a transaction")
+            }
+            Self::TxnAtomicity if monitor.snapshot_violation().is_some() => {
+                Some("a snapshot read was wrong, and may have seen half of a transaction")
             }
             // The ledger counts only acknowledged writes as lost, but any commit must be atomic.
             Self::TxnAtomicity => has_truncated_member(input).then_some(

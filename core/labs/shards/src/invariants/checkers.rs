@@ -152,6 +152,9 @@ impl ShardCheckers {
     ) -> MonitorResult {
         if let Some(Config::Server(config)) = cluster.config(node) {
             self.locks.configure(config.lock_ttl, config.sharding.layout.round_trip);
+            if let Fault::ClockDrift { drift_ppm } = fault {
+                self.locks.on_clock_drift(drift_ppm);
+            }
             if self.group_nodes.is_empty() {
                 let groups = config.sharding.layout.initial_config.groups.iter();
                 self.group_nodes = groups.map(|group| (group.id, group.machines.clone())).collect();

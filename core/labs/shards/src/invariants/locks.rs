@@ -10,7 +10,8 @@
 //! there at 12 s, the invariant fails.
 //!
 //! A leader counts the TTL from when it first saw the lock, so an election or a migration restarts
-//! the count. A lock that vanishes without a commit or a rollback is a violation at any age.
+//! the count, and a slow clock prolongs it. A lock that vanishes without a commit or a rollback is a
+//! violation at any age.
 
 use crate::data::{TxnLock, TxnStatus};
 use crate::store::TxnStepResult;
@@ -45,12 +46,18 @@ pub(super) struct LockChecker {
     ttl: Duration,
     /// The time allowed for a transaction to finish, and for a leader to resolve an expired lock.
     grace_period: Duration,
+    /// The most that any server's clock has run slow, in parts per million.
+    max_slowdown_ppm: u32,
 }
 
 impl LockChecker {
     pub(super) fn configure(&mut self, ttl: Duration, round_trip: Duration) {
         self.ttl = ttl;
         self.grace_period = MIN_GRACE_PERIOD + Duration(round_trip.0 * GRACE_ROUND_TRIPS);
+    }
+
+    pub(super) fn on_clock_drift(&mut self, drift_ppm: i32) {
+        self.max_slowdown_ppm = self.max_slowdown_ppm.max(drift_ppm.min(0).unsigned_abs());
     }
 
     pub(super) fn on_step(&mut self, group: GroupId, step: &TxnStepResult, now: Time) {
@@ -113,7 +120,9 @@ impl LockChecker {
     /// Describes the oldest lock that is lost or stuck.
     pub(super) fn violation(&self, now: Time) -> Option<String> {
         let is_stuck = |held: &HeldLock| {
-            now.since(held.ttl_started_at).0.saturating_sub(self.ttl.0) > self.grace_period.0
+            let elapsed = now.since(held.ttl_started_at).0;
+            let clock_lag = elapsed.saturating_mul(u64::from(self.max_slowdown_ppm)) / 1_000_000;
+            elapsed.saturating_sub(clock_lag).saturating_sub(self.ttl.0) > self.grace_period.0
         };
         let held = self.held.iter().find(|held| held.is_lost || is_stuck(held))?;
         let key = held.lock.key.text();
