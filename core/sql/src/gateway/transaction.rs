@@ -295,6 +295,12 @@ impl Gateway {
         self.session.txn.is_certified
     }
 
+    /// The ID of the session's open transaction, once it has one.
+    #[must_use]
+    pub fn session_txn_id(&self, session: u32) -> Option<TxnId> {
+        self.sessions.get(&session)?.txn.id
+    }
+
     pub(super) fn txn_id(&self) -> TxnId {
         self.session.txn.id.unwrap_or_default()
     }

@@ -19,6 +19,7 @@ use shardlab_base::NodeId;
 use shardlab_base::Time;
 use shardlab_sql::gateway::Job;
 use shardlab_sql::parse::parse;
+use shardlab_sql::txn::TxnId;
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
 
 /// All connections are closed after this many ticks without a keep-alive.
@@ -73,6 +74,13 @@ impl Gateway {
             self.connections.open.values().filter(|connection| connection.outcome.is_none());
         let requests = running.map(|connection| &connection.request);
         requests.filter(move |request| *request.client == *client).map(|request| &*request.text)
+    }
+
+    /// The latest statement of the connection on which `txn` is open.
+    pub(crate) fn statement_of(&self, txn: TxnId) -> Option<&str> {
+        let mut open = self.connections.open.iter();
+        let (_, connection) = open.find(|(id, _)| self.engine.session_txn_id(**id) == Some(txn))?;
+        Some(&*connection.request.text)
     }
 
     fn owner(&self, connection: u32) -> NodeId {

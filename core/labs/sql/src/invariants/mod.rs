@@ -76,6 +76,7 @@ use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::ShardRequest;
+use shardlab_sql::txn::TxnId;
 use shardlab_workload::{
     Diversion, EvidenceGap, TrafficChecker, TrafficEvent, TrafficInvariant, Writer,
 };
@@ -135,17 +136,15 @@ fn parse_one(text: &str) -> Option<Statement> {
     Some(parse(text, Dialect::Postgres).ok()?.pop()?.0)
 }
 
-/// The DDL statement that `client` is running. The shards receive only its effects, and the trace has
-/// the text of scripted statements alone, so it is read from the gateway's connection.
-fn running_ddl(cluster: &ClusterView<'_, Process>, client: &str) -> Option<Statement> {
-    let gateways = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
-        Process::Gateway(gateway) => Some(gateway),
+/// The DDL statement that `txn` is running. The shards receive only its effects, and the trace has
+/// the text of scripted statements alone, so it is read from the gateway's connection. The client's
+/// name would not identify it, because a paused gateway may still hold an earlier statement.
+fn running_ddl(cluster: &ClusterView<'_, Process>, txn: TxnId) -> Option<Statement> {
+    let text = cluster.nodes().find_map(|node| match cluster.machine(node)? {
+        Process::Gateway(gateway) => gateway.statement_of(txn),
         _ => None,
-    });
-    let texts = gateways.flat_map(|gateway| gateway.running_statements(client));
-    let mut statements = texts.filter_map(parse_one).filter(Statement::changes_schema);
-    let first = statements.next()?;
-    statements.all(|other| other == first).then_some(first)
+    })?;
+    parse_one(text).filter(Statement::changes_schema)
 }
 
 impl Checkers {
@@ -260,7 +259,7 @@ impl Checkers {
                 version: *version,
                 base_version: context.schema_version,
                 settings: context.settings,
-                statement: running_ddl(cluster, &context.txn.client).map(Rc::new),
+                statement: running_ddl(cluster, context.txn.id).map(Rc::new),
                 staged: BTreeMap::new(),
             });
         }
