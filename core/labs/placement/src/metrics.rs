@@ -55,7 +55,14 @@ impl MetricsCollector for PlacementMetrics {
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
         let needs_keys = matches!(
             metric,
-            "moved" | "moved-keys" | "balance" | "load-cv" | "hottest" | "fan-out"
+            "moved"
+                | "moved-keys"
+                | "receiving-nodes"
+                | "share"
+                | "balance"
+                | "load-cv"
+                | "hottest"
+                | "fan-out"
         );
         let is_empty = self.report.as_deref().is_some_and(|report| report.keys == 0);
         (needs_keys && is_empty).then_some("no key was placed")
