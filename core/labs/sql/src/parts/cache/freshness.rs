@@ -17,14 +17,24 @@ use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::shard::Change;
-use shardlab_sql::txn::Timestamp;
+use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
+
+/// A committed change to one row of a key.
+#[derive(Clone, Debug)]
+pub(super) struct Write {
+    /// When the row's shard applied the change.
+    pub(super) at: Time,
+    pub(super) txn: TxnId,
+    change: KeyedChange,
+    /// The position of the previous write to the same key.
+    previous: Option<usize>,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct WriteHistory {
     pub(super) watcher: KeyWatcher,
-    /// Each write with its time, and the position of the previous write to its key.
-    writes: CowLog<(Time, KeyedChange, Option<usize>)>,
+    writes: CowLog<Write>,
     latest: Rc<BTreeMap<Key, usize>>,
     /// The times of the schema changes that rewrote the table, which logs no writes, or that
     /// renamed a column, after which the same name may denote other values.
@@ -43,10 +53,10 @@ impl WriteHistory {
         }
     }
 
-    pub(super) fn record(&mut self, at: Time, shard: usize, change: &Change) {
+    pub(super) fn record(&mut self, at: Time, shard: usize, txn: TxnId, change: &Change) {
         for (key, change) in self.watcher.attribute(shard, change) {
             let previous = Rc::make_mut(&mut self.latest).insert(key, self.writes.len());
-            self.writes.push((at, change, previous));
+            self.writes.push(Write { at, txn, change, previous });
         }
     }
 
@@ -69,15 +79,21 @@ impl WriteHistory {
         self.latest.contains_key(key)
     }
 
+    /// The writes to `key`, newest first.
+    fn writes_to(&self, key: &Key) -> impl Iterator<Item = &Write> + use<'_> {
+        let newest = self.latest.get(key).and_then(|position| self.writes.get(*position));
+        core::iter::successors(newest, move |write| self.writes.get(write.previous?))
+    }
+
     /// The time since which the rows of `key` have differed from those at the time of the fetch.
     pub(super) fn changed_since(&self, key: &Key, fill: &Fill, fetched_at: Time) -> Option<Time> {
-        let newest = self.writes.get(*self.latest.get(key)?);
-        let writes = core::iter::successors(newest, |write| self.writes.get(write.2?));
-        let later = Vec::from_iter(writes.take_while(|(at, ..)| *at > fetched_at));
+        let later = Vec::from_iter(self.writes_to(key).take_while(|write| write.at > fetched_at));
         // The number of times that each row has been added, less the times that it was removed.
         let mut surplus = BTreeMap::<Row, i64>::new();
         let mut since = None;
-        for (at, change, _) in later.into_iter().rev().filter(|write| !write.1.is_salted) {
+        for Write { at, change, .. } in
+            later.into_iter().rev().filter(|write| !write.change.is_salted)
+        {
             for (image, sign) in change.project(&fill.reply.columns).into_iter().zip([-1, 1]) {
                 if let Some(row) = image {
                     *surplus.entry(row).or_default() += sign;
@@ -89,26 +105,30 @@ impl WriteHistory {
         since
     }
 
-    /// The time of the oldest write that `fill` provably lacks: it holds the overwritten value, or
+    /// The oldest write that `fill` provably lacks: it holds the overwritten value, or
     /// had been fetched before the write. The fetch took its snapshot at some time in `period`.
-    pub(super) fn stale_since(&self, key: &Key, fill: &Fill, period: &Range<Time>) -> Option<Time> {
+    pub(super) fn missed_write(
+        &self,
+        key: &Key,
+        fill: &Fill,
+        period: &Range<Time>,
+    ) -> Option<&Write> {
         let fetched_at = period.end;
         let rows = &fill.reply.rows;
         let holds =
             |image: &Option<Row>| image.as_ref().map_or(rows.is_empty(), |it| rows.contains(it));
-        let newest = self.writes.get(*self.latest.get(key)?);
-        let mut since = None;
+        let mut missed = None;
         // A rewrite may have restored a value that an earlier write had replaced.
         let rewritten_at = self.rewrites.iter().rfind(|rewrite| **rewrite <= fetched_at);
         // The sum of a row and its sub-keys may equal an older value of the row by chance.
         let oldest = rewritten_at.copied().max(self.watcher.is_salted().then_some(period.start));
-        let writes = core::iter::successors(newest, |it| self.writes.get(it.2?));
-        for (at, change, previous) in writes.take_while(|(at, ..)| Some(*at) >= oldest) {
+        for write in self.writes_to(key).take_while(|write| Some(write.at) >= oldest) {
+            let Write { at, change, previous, .. } = write;
             let [before, after] = change.project(&fill.reply.columns);
             // A commit that replaces or moves a row may report the insertion before the removal.
             let is_replaced = || {
                 let earlier = previous.and_then(|position| self.writes.get(position));
-                earlier.is_some_and(|(_, other, _)| {
+                earlier.is_some_and(|Write { change: other, .. }| {
                     let [_, inserted] = other.project(&fill.reply.columns);
                     other.timestamp == change.timestamp && inserted == before
                 })
@@ -121,12 +141,12 @@ impl WriteHistory {
                 false if holds(&after) => break,
                 // Another row may have the same values as the removed one.
                 false if after.is_none() && *at <= fetched_at && !change.is_only_row(key) => break,
-                false if holds(&before) => return Some(*at),
-                _ if *at > fetched_at => since = Some(*at),
+                false if holds(&before) => return Some(write),
+                _ if *at > fetched_at => missed = Some(write),
                 true => break,
                 false => {}
             }
         }
-        since
+        missed
     }
 }

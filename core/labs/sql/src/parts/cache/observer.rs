@@ -1,12 +1,19 @@
 //! Measures a cache's effect on the database, and the staleness of its hits.
+//!
+//! A set is stale if it stores an outdated value after an invalidation that followed the commit. A
+//! two-phase commit is acknowledged once its primary shard has applied it, so the invalidation and
+//! even the set may come before the row's own shard reports the write. The checker therefore dates
+//! a commit by its primary shard, and examines a set again whenever a hit returns its value.
 
 use super::freshness::WriteHistory;
 use super::protocol::{Event, Fill, Written};
 use super::{CacheSpec, INVARIANT};
+use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::keyed::Key;
 use crate::parts::shape::Equalities;
 use crate::parts::{Observation, Observer, Verdict};
+use crate::service::{AppliedCall, LogOutput};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;
@@ -14,10 +21,14 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::cow_log::CowLog;
+use shardlab_base::hash::StableHasher;
 use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::message::ShardingEvent;
+use shardlab_sql::shard::ShardRequest;
 
 const PEAK_WINDOW: Duration = Duration::millis(100);
 
@@ -28,6 +39,8 @@ struct Fetch {
     started_at: Time,
     fetched_at: Time,
     stored_at: Time,
+    /// The event in which a cache node stored the result, until that is found to be a stale set.
+    set: Option<EventMeta>,
 }
 
 impl Fetch {
@@ -58,6 +71,8 @@ pub(super) struct CacheObserver {
     spec: Rc<CacheSpec>,
     history: WriteHistory,
     fetches: LayeredMap<Fetch>,
+    /// When the primary shard applied each two-phase commit, by the hash of the transaction's ID.
+    commit_points: LayeredMap<Time>,
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<(EventMeta, Written)>,
     totals: Totals,
@@ -71,6 +86,7 @@ impl CacheObserver {
             history: WriteHistory::new(&spec.table),
             spec,
             fetches,
+            commit_points: LayeredMap::default(),
             recent_fetches,
             invalidations,
             totals,
@@ -98,7 +114,7 @@ impl CacheObserver {
         let key = self.history.watcher.watch(equalities);
         self.fetches.insert(
             read,
-            Fetch { key, replica_lag, started_at: at, fetched_at: at, stored_at: at },
+            Fetch { key, replica_lag, started_at: at, fetched_at: at, stored_at: at, set: None },
         );
         while self.recent_fetches.pop_front_if(|it| at.since(*it) >= PEAK_WINDOW).is_some() {}
         self.recent_fetches.push_back(at);
@@ -112,17 +128,31 @@ impl CacheObserver {
         }
     }
 
-    fn stale_since(&self, fill: &Fill) -> Option<(Time, Fetch)> {
-        let fetch = self.fetches.get(&fill.read)?;
-        Some((self.history.stale_since(&fetch.key, fill, &fetch.snapshot_period())?, fetch.clone()))
+    /// Every replica applies a commit, and the first one to do so dates it.
+    fn on_applied(&mut self, at: Time, applied: &AppliedCall) {
+        if let ShardRequest::Commit { one_phase: false, .. } = applied.call.request {
+            let txn = StableHasher::of(&applied.call.context.txn.id);
+            if self.commit_points.get(&txn).is_none() {
+                self.commit_points.insert(txn, at);
+            }
+        }
     }
 
     fn on_stored(&mut self, meta: EventMeta, fill: &Fill) {
-        self.update_fetch(fill, |it| it.stored_at = meta.at);
-        let Some((since, fetch)) = self.stale_since(fill) else { return };
+        self.update_fetch(fill, |fetch| (fetch.stored_at, fetch.set) = (meta.at, Some(meta)));
+        self.check_set(fill);
+    }
+
+    fn check_set(&mut self, fill: &Fill) {
+        let Some(fetch) = self.fetches.get(&fill.read) else { return };
+        let Some(set) = fetch.set else { return };
+        let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
+        let Some(missed) = missed else { return };
+        let commit_point = self.commit_points.get(&StableHasher::of(&missed.txn));
+        let since = commit_point.copied().unwrap_or(missed.at);
         let mut later = self.invalidations.iter_from(0).rev().take_while(|(it, _)| it.at > since);
-        let Some((invalidation, _)) =
-            later.find(|(it, rows)| it.node == meta.node && rows.affects(&fill.key))
+        let Some((invalidation, _)) = later
+            .find(|(it, rows)| it.node == set.node && it.seq < set.seq && rows.affects(&fill.key))
         else {
             return;
         };
@@ -131,8 +161,9 @@ impl CacheObserver {
         if self.spec.has_leases && invalidation.at.since(since) > fetch.replica_lag {
             let text =
                 format!("an outdated value for {} was cached after its invalidation", fill.key);
-            self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
+            self.violation.get_or_insert(Verdict::Violated(text, Some(set.seq)));
         }
+        self.update_fetch(fill, |fetch| fetch.set = None);
     }
 
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
@@ -140,7 +171,8 @@ impl CacheObserver {
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
         let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
         let is_rewritten = self.history.is_rewritten_since(fetch.fetched_at);
-        let mut since = self.history.stale_since(&fetch.key, fill, &fetch.snapshot_period());
+        let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
+        let mut since = missed.map(|write| write.at);
         if !is_rewritten && meta.at.since(fetch.fetched_at) > bound {
             let changed = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
             since = since.into_iter().chain(changed).min();
@@ -153,6 +185,7 @@ impl CacheObserver {
         self.totals.hits_after_write += u64::from(self.history.has_writes(&fetch.key));
         let Some(since) = since else { return };
         let staleness = meta.at.since(since);
+        self.check_set(fill);
         self.totals.stale_hits += 1;
         self.totals.staleness = self.totals.staleness.max(staleness);
         if staleness > bound {
@@ -169,9 +202,13 @@ impl Observer for CacheObserver {
             Observation::Own(payload) if let Some(event) = payload.get::<Event>() => {
                 self.on_event(meta, event);
             }
-            Observation::Committed { shard, changes, .. } => {
-                changes.iter().for_each(|it| self.history.record(meta.at, shard, it));
+            Observation::Committed { shard, txn, changes, .. } => {
+                changes.iter().for_each(|change| self.history.record(meta.at, shard, txn, change));
             }
+            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
+                result: ApplyResult::Service(LogOutput::Shard(applied)),
+                ..
+            })) => self.on_applied(meta.at, applied),
             Observation::Catalog(catalog) => self.history.watcher.catalog = Rc::clone(catalog),
             _ => {}
         }
