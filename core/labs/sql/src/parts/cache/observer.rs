@@ -150,15 +150,14 @@ impl CacheObserver {
         let Some(missed) = missed else { return };
         let commit_point = self.commit_points.get(&StableHasher::of(&missed.txn));
         let since = commit_point.copied().unwrap_or(missed.at);
-        let mut later = self.invalidations.iter_from(0).rev().take_while(|(it, _)| it.at > since);
-        let Some((invalidation, _)) = later
-            .find(|(it, rows)| it.node == set.node && it.seq < set.seq && rows.affects(&fill.key))
-        else {
-            return;
-        };
+        let later = self.invalidations.iter_from(0).rev().take_while(|(meta, _)| meta.at > since);
+        let invalidated_at = later
+            .filter(|(meta, _)| meta.node == set.node && meta.seq < set.seq)
+            .find_map(|(meta, rows)| rows.affects(&fill.key).then_some(meta.at));
+        let Some(invalidated_at) = invalidated_at else { return };
         self.totals.stale_sets += 1;
         // Leases cannot prevent a lagging follower from supplying the old value.
-        if self.spec.has_leases && invalidation.at.since(since) > fetch.replica_lag {
+        if self.spec.has_leases && invalidated_at.since(since) > fetch.replica_lag {
             let text =
                 format!("an outdated value for {} was cached after its invalidation", fill.key);
             self.violation.get_or_insert(Verdict::Violated(text, Some(set.seq)));
