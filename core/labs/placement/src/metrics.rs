@@ -58,7 +58,6 @@ impl MetricsCollector for PlacementMetrics {
             "moved"
                 | "moved-keys"
                 | "receiving-nodes"
-                | "share"
                 | "balance"
                 | "load-cv"
                 | "hottest"

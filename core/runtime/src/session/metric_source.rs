@@ -68,6 +68,9 @@ impl MetricSource<'_> {
         if keyword == "share" && subject.is_some_and(|nodes| self.names_nodes_without_keys(nodes)) {
             return Some(NO_KEYS);
         }
+        if keyword == "share" && subject.is_some_and(|nodes| self.names_empty_analysis(nodes)) {
+            return Some("no key was placed");
+        }
         let targets = self.scenario.cluster_names().enumerate();
         let targets =
             targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
@@ -193,6 +196,23 @@ impl MetricSource<'_> {
         };
         let nodes = self.nodes.resolve(name);
         !nodes.is_empty() && !nodes.iter().any(has_keys)
+    }
+
+    /// Whether `name` can only stand for nodes of placement analyses without keys. Such nodes are
+    /// not simulated, so their cluster is found by the prefix of a name such as `a.n1`.
+    fn names_empty_analysis(&self, name: &str) -> bool {
+        let prefix = name.split_once('.').map(|(cluster, _)| cluster);
+        let is_empty_analysis = |(index, cluster): (usize, &str)| {
+            let keys = MetricName { keyword: "keys".into(), subject: Some(cluster.into()) };
+            let spec = self.scenario.cluster(index);
+            spec.is_some_and(|spec| spec.lab_spec.lab().precomputes_placement)
+                && self.evaluate(&keys).is_some_and(|count| count.millionths == 0)
+        };
+        let clusters = self.scenario.cluster_names().enumerate();
+        let mut clusters = clusters
+            .filter(|(_, cluster)| prefix.is_none_or(|prefix| prefix == *cluster))
+            .peekable();
+        clusters.peek().is_some() && clusters.all(is_empty_analysis)
     }
 
     /// The metric's value; `None` if it is undefined for its subject.
