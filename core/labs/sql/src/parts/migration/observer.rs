@@ -6,6 +6,9 @@
 //! out as NULL, so only a row with a value is evidence that anything was copied. The verdict mentions
 //! the values that do not survive a conversion back to the old type, such as 1.49 in an integer column.
 //!
+//! If the new type is the more precise one, a dual write of 1.49 stores 1 in the old column and 1.49 in
+//! the new one. The columns therefore also agree if the new value converts to the old one.
+//!
 //! A shard that assigns its own timestamps can commit a later write below such a snapshot. The observer
 //! then keeps the row that this write replaced, and compares that instead.
 
@@ -129,12 +132,15 @@ impl MigrationObserver {
         else {
             return Some(missing);
         };
-        let mut different = rows.iter().filter(|row| {
+        let converts = |row: &Row, from: usize, to: usize| {
             // Storing a value may round it further, as in a TIMESTAMP(0) column.
-            let expected = cast(&row[source], table.columns[target].data_type, Dialect::Postgres)
-                .and_then(|value| table.column_value(target, &PhysicalExpr::Literal(value), row));
-            expected.as_ref() != Ok(&row[target])
-        });
+            let expected = cast(&row[from], table.columns[to].data_type, Dialect::Postgres)
+                .and_then(|value| table.column_value(to, &PhysicalExpr::Literal(value), row));
+            expected.as_ref() == Ok(&row[to])
+        };
+        let mut different = rows
+            .iter()
+            .filter(|row| !converts(row, source, target) && !converts(row, target, source));
         let Some(first) = different.next() else {
             let mut text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
             let is_altered = |row: &Row| {
