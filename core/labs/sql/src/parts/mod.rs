@@ -101,6 +101,11 @@ pub trait PartSpec: Debug {
         None
     }
 
+    /// The scenario's SQL that the part runs on a worker. It may have parameters such as `:id`.
+    fn user_statements(&self) -> Vec<&String> {
+        Vec::new()
+    }
+
     /// The tables that must stay on the machines where the scenario has placed them.
     fn placed_tables(&self) -> Vec<String> {
         Vec::new()

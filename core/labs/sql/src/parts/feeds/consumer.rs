@@ -147,6 +147,10 @@ impl PartSpec for Consumer {
         self.subscription.conflict(other)
     }
 
+    fn user_statements(&self) -> Vec<&String> {
+        self.statements.iter().collect()
+    }
+
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
         if !cx.is_worker() {
             return None;

@@ -1,6 +1,6 @@
 //! Runs the workload's statements under the current release. A transaction keeps its release.
 
-use super::rewrite::{UnsupportedInsert, rewrite};
+use super::rewrite::rewrite;
 use super::{Event, Migration, Release, Released};
 use crate::clients::ClientId;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
@@ -45,8 +45,8 @@ impl Part for Application {
         let sql = match rewrite(&call.sql, &self.spec, release) {
             Ok(sql) => sql,
             // Running the statement unchanged would write a value that the migration then drops.
-            Err(UnsupportedInsert) => {
-                let message = "during dual writes, an INSERT needs a column list and VALUES";
+            Err(unsupported) => {
+                let message = unsupported.message();
                 cx.respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, message)));
                 return None;
             }

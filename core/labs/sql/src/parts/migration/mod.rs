@@ -20,7 +20,7 @@ use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::{find_identifier, parse as parse_sql};
-use shardlab_workload::Diversion;
+use shardlab_workload::{Diversion, substitute};
 
 pub(super) const KIND: PartKind = PartKind {
     command: (
@@ -251,6 +251,13 @@ impl PartSpec for Migration {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        let needs_rewrite = |template: &String| {
+            let sql = substitute(template, |_| "1".into());
+            rewrite::rewrite(&sql, self, Release::ReadNew) != Ok(None)
+        };
+        if other.spec.user_statements().into_iter().any(needs_rewrite) {
+            return Some("a migration does not rewrite a worker's statements on its old column");
+        }
         let holds_values = ["buffer", "salt", "copy"].iter().any(|it| other.is(it, &self.table));
         holds_values.then_some("a migration misses the values that are kept outside its table")
     }

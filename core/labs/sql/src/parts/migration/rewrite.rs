@@ -8,16 +8,40 @@ use core::ops::Range;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::{find_identifier, lexemes};
 
-/// An INSERT without a column list or without VALUES.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct UnsupportedInsert;
+/// The functions that return another value at each call within a statement.
+const VOLATILE_FUNCTIONS: [&str; 4] = ["random", "nextval", "gen_random_uuid", "uuid_generate_v4"];
+
+/// A write that cannot be edited to store the same value in both columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum UnsupportedWrite {
+    /// An INSERT without a column list or without VALUES.
+    Insert,
+    /// An assignment such as `(a, b) = (1, 2)`.
+    RowAssignment,
+    /// A value such as `random()`, whose copy would be evaluated separately.
+    VolatileValue,
+}
+
+impl UnsupportedWrite {
+    pub(super) fn message(self) -> &'static str {
+        match self {
+            Self::Insert => "during dual writes, an INSERT needs a column list and VALUES",
+            Self::RowAssignment => {
+                "during dual writes, the migrated column needs an assignment of its own"
+            }
+            Self::VolatileValue => {
+                "during dual writes, a volatile function would give the two columns different values"
+            }
+        }
+    }
+}
 
 /// `None` if the statement does not concern the migration.
 pub(super) fn rewrite(
     sql: &str,
     spec: &Migration,
     release: Release,
-) -> Result<Option<String>, UnsupportedInsert> {
+) -> Result<Option<String>, UnsupportedWrite> {
     let mut tokens = lexemes(sql, Dialect::Postgres).unwrap_or_default();
     // The migration's names need no quotes, but a statement may still quote them.
     for token in tokens.iter_mut().filter(|token| token.ends_with(['"', '`', '\''])) {
@@ -53,10 +77,27 @@ impl Editor<'_> {
         self.tokens.get(position).is_some_and(|it| it.eq_ignore_ascii_case(word))
     }
 
-    /// The position after the first occurrence of `words`.
-    fn after(&self, words: &[&str]) -> Option<usize> {
-        let matches = |start: &usize| words.iter().zip(*start..).all(|(it, at)| self.is(at, it));
-        (0..self.tokens.len()).find(matches).map(|start| start + words.len())
+    /// Whether the token at `position` is the migrated table, as the target that follows `keyword`.
+    fn is_target(&self, position: usize, keyword: &str) -> bool {
+        let has_schema = position >= 2 && self.is(position - 1, ".");
+        let name_start = if has_schema { position - 2 } else { position };
+        self.is(position, &self.spec.table) && name_start > 0 && self.is(name_start - 1, keyword)
+    }
+
+    /// The assignments of the write whose target is at `target`. A write in a WITH clause ends at its
+    /// closing parenthesis, so a later SET belongs to another write.
+    fn assignments(&self, target: usize) -> Vec<Range<usize>> {
+        let mut depth = 0;
+        for (position, token) in self.tokens.iter().enumerate().skip(target) {
+            match *token {
+                "(" => depth += 1,
+                ")" | ";" if depth == 0 => break,
+                ")" => depth -= 1,
+                _ if depth == 0 && self.is(position, "set") => return self.list(position + 1),
+                _ => {}
+            }
+        }
+        Vec::new()
     }
 
     /// The items of the comma-separated list that begins at `start`.
@@ -69,8 +110,8 @@ impl Editor<'_> {
             match *token {
                 _ if depth == 0 && is_terminator => break,
                 "," if depth == 0 => items.push(core::mem::replace(&mut start, end + 1)..end),
-                "(" => depth += 1,
-                ")" => depth -= 1,
+                "(" | "[" => depth += 1,
+                ")" | "]" => depth -= 1,
                 _ => {}
             }
             end += 1;
@@ -81,38 +122,60 @@ impl Editor<'_> {
     }
 
     /// Adds a list item after `item`: `prefix` followed by a copy of `item`.
-    fn repeat(&mut self, item: Range<usize>, prefix: &str) {
+    fn repeat(&mut self, item: Range<usize>, prefix: &str) -> Result<(), UnsupportedWrite> {
+        let is_volatile_call = |position: usize| {
+            self.is(position + 1, "(")
+                && VOLATILE_FUNCTIONS.iter().any(|name| self.is(position, name))
+        };
+        if item.clone().any(is_volatile_call) {
+            return Err(UnsupportedWrite::VolatileValue);
+        }
         let copy = format!(", {prefix}{}", self.output[item.clone()].join(" "));
         self.output[item.end - 1] += &copy;
+        Ok(())
     }
 
     /// Makes each write of the migrated column also write `other`.
-    fn write_both(&mut self, other: &str) -> Result<(), UnsupportedInsert> {
-        if let Some(position) = self.after(&["into", &self.spec.table]) {
-            self.insert_both(position + if self.is(position, "as") { 2 } else { 0 }, other)?;
-        } else if self.after(&["update", &self.spec.table]).is_none() {
-            return Ok(());
-        }
-        let assignments = self.after(&["set"]).map(|start| self.list(start)).unwrap_or_default();
-        if let Some(item) = assignments.iter().find(|it| self.is(it.start, &self.spec.old)) {
-            self.repeat(item.start + 1..item.end, &format!("{other} "));
+    fn write_both(&mut self, other: &str) -> Result<(), UnsupportedWrite> {
+        for target in 0..self.tokens.len() {
+            if self.is_target(target, "into") {
+                self.insert_both(target + if self.is(target + 1, "as") { 3 } else { 1 }, other)?;
+                self.assign_both(target, other)?;
+            } else if self.is_target(target, "update") {
+                self.assign_both(target, other)?;
+            }
         }
         Ok(())
     }
 
-    fn insert_both(&mut self, open: usize, other: &str) -> Result<(), UnsupportedInsert> {
+    fn assign_both(&mut self, target: usize, other: &str) -> Result<(), UnsupportedWrite> {
+        let spec = self.spec;
+        for item in self.assignments(target) {
+            if self.is(item.start, &spec.old) {
+                self.repeat(item.start + 1..item.end, &format!("{other} "))?;
+            } else if self.is(item.start, "(")
+                && self.list(item.start + 1).iter().any(|column| self.is(column.start, &spec.old))
+            {
+                return Err(UnsupportedWrite::RowAssignment);
+            }
+        }
+        Ok(())
+    }
+
+    fn insert_both(&mut self, open: usize, other: &str) -> Result<(), UnsupportedWrite> {
         let columns = self.list(open + 1);
-        let close = columns.last().filter(|_| self.is(open, "(")).ok_or(UnsupportedInsert)?.end;
+        let close =
+            columns.last().filter(|_| self.is(open, "(")).ok_or(UnsupportedWrite::Insert)?.end;
         let Some(index) = columns.iter().position(|it| self.is(it.start, &self.spec.old)) else {
             return Ok(());
         };
         if !self.is(close + 1, "values") {
-            return Err(UnsupportedInsert);
+            return Err(UnsupportedWrite::Insert);
         }
-        self.repeat(columns[index].end..columns[index].end, other);
+        self.repeat(columns[index].end..columns[index].end, other)?;
         for row in self.list(close + 2) {
             let value = self.list(row.start + 1).into_iter().nth(index);
-            self.repeat(value.ok_or(UnsupportedInsert)?, "");
+            self.repeat(value.ok_or(UnsupportedWrite::Insert)?, "")?;
         }
         Ok(())
     }

@@ -269,6 +269,10 @@ impl PartSpec for SagaSpec {
         (cluster.workers == 0).then(|| "a saga runs on a worker; add `1 worker`".into())
     }
 
+    fn user_statements(&self) -> Vec<&String> {
+        self.steps.iter().flat_map(|step| step.action.iter().chain(&step.undo)).collect()
+    }
+
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
         cx.is_worker().then(|| Box::new(worker::Worker::start(self, cx)) as _)
     }
