@@ -57,6 +57,7 @@ impl BankInvariant {
     fn violation(self, input: BankCheckInput<'_>) -> Option<(u32, String)> {
         let monitor = input.monitor;
         match self {
+            Self::TotalConserved if monitor.is_imbalance_in_doubt => None,
             Self::TotalConserved => {
                 let description = match (monitor.imbalance.money, monitor.imbalance.accounts) {
                     (0, 0) => return None,
@@ -119,6 +120,9 @@ impl Invariant<Process> for BankInvariant {
     fn vacuous_reason(self, input: BankCheckInput<'_>) -> Option<&'static str> {
         let monitor = input.monitor;
         match self {
+            Self::TotalConserved if monitor.is_imbalance_in_doubt => {
+                Some("a transfer that one shard committed is still in doubt on another")
+            }
             Self::TotalConserved => {
                 (monitor.shard_commit_count == 0).then_some("no money was moved")
             }

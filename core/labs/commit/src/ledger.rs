@@ -15,6 +15,7 @@ use super::escrow::SHARED_ACCOUNT;
 use super::group::ReplicatedWal;
 use super::machine::ProcessConfig;
 use super::message::{AttemptId, Leg};
+use super::monitor::Totals;
 use super::settings::BankSettings;
 use super::spec::Protocol;
 use super::wal::{DurableState, SagaStepStatus};
@@ -203,6 +204,24 @@ impl<'w> GlobalLedger<'w> {
                 state.eventual_account_count(|txn| self.states().any(|it| it.has_committed(txn)))
             })
             .sum()
+    }
+
+    /// The change in the eventual totals if every transfer that some shard has applied were to commit
+    /// on the others too, although no node has a record of its decision.
+    pub(super) fn in_doubt_remainder(&self) -> Totals {
+        let is_decided = |txn| self.states().any(|state| state.has_committed(txn));
+        let is_applied = |txn| self.nodes.iter().any(|node| self.has_applied(node.address, txn));
+        let prepared = self.states().flat_map(|state| state.prepared.values());
+        let money = prepared
+            .map(|prepared| &prepared.branch)
+            .filter(|branch| !is_decided(branch.txn) && is_applied(branch.txn))
+            .flat_map(|branch| branch.legs.iter().map(|leg| leg.delta))
+            .sum();
+        let account_count: i64 = self
+            .states()
+            .map(|state| state.eventual_account_count(|txn| is_decided(txn) || is_applied(txn)))
+            .sum();
+        Totals { money, accounts: account_count - self.eventual_account_count() }
     }
 
     /// The sum without the effects of Calvin transfers that some participant has yet to acknowledge.

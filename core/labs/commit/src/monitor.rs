@@ -36,6 +36,9 @@ pub struct BankMonitor {
     /// Current totals minus `initial_totals`. The event `imbalance_event` last changed it.
     pub(super) imbalance: Totals,
     pub(super) imbalance_event: u32,
+    /// Set at the end: the imbalance vanishes if the shards that are in doubt about a partly applied
+    /// transfer commit it. They may, because the decision can still be on its way to them.
+    pub(super) is_imbalance_in_doubt: bool,
     /// Acquisition time of the oldest lock on a running shard.
     pub(super) oldest_lock_since: Option<Time>,
     /// When each shard's current locks were first seen. The time that a shard itself records is of no
@@ -299,6 +302,9 @@ impl Monitor<Process> for BankMonitor {
             ledger.nodes.iter().any(|node| !is_running(node, cluster) && holds_lock(node));
         self.atomicity.finish(self.last_event, ledger);
         self.check_final_state(cluster, ledger);
+        let Totals { money, accounts } = self.imbalance;
+        self.is_imbalance_in_doubt = self.imbalance != Totals::default()
+            && ledger.in_doubt_remainder() == Totals { money: -money, accounts: -accounts };
         // A crash can lose the event of a write that is nonetheless durable.
         if self.overdrawn.is_none() && ledger.has_overdraft() {
             self.overdrawn = Some((self.last_event, String::from("an account is overdrawn")));
