@@ -360,6 +360,10 @@ impl MetricsCollector for SqlMetrics {
         self.workload.backlog(name, now).merge(self.statements.backlog(name, now))
     }
 
+    fn has_empty_answer(&self, keyword: &str, name: Option<&str>) -> bool {
+        keyword == "result" && self.statements.has_empty_result(name)
+    }
+
     fn unknown_value_reason(
         &self,
         keyword: &str,

@@ -618,6 +618,16 @@ impl ClientMetrics {
         self.checked_reads_at_last_stale_read != Some(self.staleness_checked_reads)
     }
 
+    /// Whether enough answers or enough time have passed to measure a rate. A first answer after
+    /// 2 ms amounts to 500 per second, however rarely the clients send.
+    #[must_use]
+    pub fn has_stable_throughput(&self, now: Time) -> bool {
+        const MIN_ANSWERS: u64 = 30;
+        const MIN_DURATION: Duration = Duration::millis(1_000);
+        self.answered_count() >= MIN_ANSWERS
+            || self.started_at.is_some_and(|started_at| now.since(started_at) >= MIN_DURATION)
+    }
+
     #[must_use]
     pub fn answered_count(&self) -> u64 {
         self.latency.sample_count()

@@ -92,6 +92,12 @@ pub trait MetricsCollector: Default {
     ) -> Option<&'static str> {
         None
     }
+
+    /// Whether the metric lacks a value because the system answered without one, as when a query
+    /// returns no row. Such an answer contradicts any comparison, whereas no answer says nothing.
+    fn has_empty_answer(&self, _metric: &str, _object: Option<&str>) -> bool {
+        false
+    }
 }
 
 /// A monitored value crossed its threshold, or a new kind of error occurred.

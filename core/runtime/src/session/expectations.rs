@@ -183,7 +183,13 @@ impl ExpectationChecker {
         let restricted = assertion::restrict_to_worst_cluster(source, assertion);
         let assertion = &*restricted;
         let resolved = self.resolved_invariants[index].as_ref();
-        let Some(holds) = evaluate(source, assertion, resolved) else { return };
+        let has_empty_answer = || operands(assertion).any(|metric| source.has_empty_answer(metric));
+        let holds = match evaluate(source, assertion, resolved) {
+            Some(holds) => holds,
+            // A query that finds no row has not returned the expected number.
+            None if has_empty_answer() => false,
+            None => return,
+        };
         if !is_evidence(source, operator, assertion, resolved, holds) {
             return;
         }
@@ -322,6 +328,12 @@ fn is_evidence(
 ) -> bool {
     if assertion::awaits_first_latency(source, assertion, holds)
         || operands(assertion).any(|metric| source.is_starting_up(metric))
+    {
+        return false;
+    }
+    // Only `eventually` is immune to an early outlier, because it ignores the states that pass.
+    if !matches!(operator, TemporalOperator::Eventually(_))
+        && operands(assertion).any(|metric| source.is_early_throughput(metric))
     {
         return false;
     }

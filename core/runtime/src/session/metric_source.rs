@@ -165,6 +165,22 @@ impl MetricSource<'_> {
             && self.evaluate(name).is_some_and(|number| number.millionths == 0)
     }
 
+    /// Whether the metric is a throughput of the shared clients that rests on too few answers.
+    pub(super) fn is_early_throughput(&self, name: &MetricName) -> bool {
+        if name.keyword != "throughput" {
+            return false;
+        }
+        let subject = name.subject.as_deref();
+        let clusters = self.scenario.clusters.iter().zip(self.metrics.clusters());
+        let mut clusters = clusters
+            .filter(|(spec, _)| subject.is_none_or(|subject| subject == spec.name))
+            .peekable();
+        clusters.peek().is_some()
+            && clusters.all(|(spec, metrics)| {
+                spec.lab_spec.lab().has_clients && !metrics.client.has_stable_throughput(self.now)
+            })
+    }
+
     /// For a metric of all clusters, a cluster that is missing from it because all its operations
     /// failed or are still waiting.
     pub(super) fn cluster_without_answers(&self, name: &MetricName) -> Option<&str> {

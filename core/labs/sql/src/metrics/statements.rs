@@ -93,6 +93,14 @@ impl StatementMetrics {
         }
     }
 
+    /// Whether the last statement was a query that returned no row, or NULL as its first value.
+    pub(super) fn has_empty_result(&self, client: Option<&str>) -> bool {
+        let last = self.stats(client).and_then(|stats| stats.last.as_ref());
+        let Some(reply) = last.and_then(|outcome| outcome.result.reply()) else { return false };
+        let first_value = reply.rows.first().and_then(|row| row.first());
+        !reply.columns.is_empty() && matches!(first_value, None | Some(Value::Null))
+    }
+
     fn stats(&self, client: Option<&str>) -> Option<&Stats> {
         match client {
             Some(client) => self.clients.get(client).map(|(_, stats)| stats),

@@ -62,6 +62,8 @@ pub trait DynMetrics: Any + Debug + DynClone {
         object: Option<&str>,
         now: Time,
     ) -> Option<&'static str>;
+    /// Whether the metric lacks a value because the system answered without one.
+    fn has_empty_answer(&self, metric: &str, object: Option<&str>) -> bool;
     /// The reason why the metric has no samples, if it has none.
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str>;
     /// Sequence number of the trace event that best explains the metric.
@@ -127,6 +129,10 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
         now: Time,
     ) -> Option<&'static str> {
         self.0.unknown_value_reason(metric, object, now)
+    }
+
+    fn has_empty_answer(&self, metric: &str, object: Option<&str>) -> bool {
+        self.0.has_empty_answer(metric, object)
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {

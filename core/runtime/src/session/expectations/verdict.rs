@@ -91,8 +91,10 @@ impl VerdictInput<'_> {
                 self.monitor.operator(),
                 TemporalOperator::Always | TemporalOperator::Sometimes
             );
+        // Unless an earlier state has settled the result, the unknown value could still change it.
+        let is_settled = self.monitor.decision(/* ended */ None).is_some();
         let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion)
-            .or_else(|| self.unknown_value_reason().filter(|_| !is_decided_by_past));
+            .or_else(|| self.unknown_value_reason().filter(|_| !is_settled));
         let measured = match (holds, no_samples_reason) {
             (None, Some(_)) => String::from("no samples"),
             _ => assertion::format_measurement(self.source, self.assertion, self.resolved),
@@ -142,11 +144,22 @@ impl VerdictInput<'_> {
             (_, false) => None,
         };
         gap.or_else(|| self.unanswered_cluster(decision))
+            .or_else(|| self.failed_statement())
             .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unaudited_past(reading, decision))
             .or_else(|| self.unproven_recovery(decision))
             .or_else(|| self.unobserved_recovery(decision))
             .or_else(|| self.unobserved_fault(decision))
+    }
+
+    /// A statement that fails has no result, so it leaves a gap in a claim about all results.
+    fn failed_statement(&self) -> Option<String> {
+        let covers_all_results = self.monitor.operator() == TemporalOperator::Always
+            && self.monitor.decision(/* ended */ None).is_none();
+        let has_gap = assertion::operands(self.assertion)
+            .any(|metric| self.source.has_failed_statement(metric));
+        (covers_all_results && has_gap)
+            .then(|| String::from("A statement failed, so not every result could be compared"))
     }
 
     /// A cluster has not failed to recover merely because no client has tried it again in time.

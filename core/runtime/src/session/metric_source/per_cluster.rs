@@ -47,12 +47,15 @@ impl MetricSource<'_> {
         let restricted = MetricName { keyword: name.keyword.clone(), subject: Some(subject) };
         let is_measured = match self.evaluate(&restricted) {
             Some(_) => self.vacuous_reason(&restricted).is_none(),
-            // A statement that failed has no result, and another cluster's must not stand in.
-            None if name.keyword == "result" => {
-                self.value_for_subject("failed", &restricted).is_some_and(|failed| failed > 0)
-            }
-            None => false,
+            // Another cluster's result must not stand in for a missing one.
+            None => self.has_failed_statement(&restricted) || self.has_empty_answer(&restricted),
         };
         is_measured.then_some(restricted)
+    }
+
+    /// Whether the metric is the `result` of a client of which some statement has failed.
+    pub(in crate::session) fn has_failed_statement(&self, name: &MetricName) -> bool {
+        name.keyword == "result"
+            && self.value_for_subject("failed", name).is_some_and(|failed| failed > 0)
     }
 }

@@ -101,6 +101,15 @@ impl MetricSource<'_> {
         })
     }
 
+    /// Whether the metric lacks a value because a cluster answered without one.
+    pub(in crate::session) fn has_empty_answer(&self, name: &MetricName) -> bool {
+        let Scope { clusters, object } = self.scope(name);
+        clusters
+            .into_iter()
+            .filter_map(|cluster| self.metrics.clusters().get(cluster))
+            .any(|metrics| metrics.lab.has_empty_answer(&name.keyword, object))
+    }
+
     /// One backlog per cluster. A cluster has either the shared clients or those of its lab.
     fn backlogs(&self, name: &MetricName) -> Vec<Backlog> {
         let Scope { clusters, object } = self.scope(name);
