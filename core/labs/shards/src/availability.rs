@@ -129,6 +129,9 @@ pub(super) fn outage(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
 ) -> Option<&'static str> {
+    if monitor.has_lost_misplaced_value() {
+        return Some("an acknowledged write went to the wrong place, and no group can serve it");
+    }
     let mut running_by_group: BTreeMap<GroupId, BTreeMap<_, _>> = BTreeMap::new();
     let mut states: Vec<(GroupId, &ReplicaState)> = Vec::new();
     for node in cluster.nodes() {

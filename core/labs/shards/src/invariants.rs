@@ -15,7 +15,7 @@ use self::checkers::DualOwnership;
 pub use self::checkers::ShardCheckers;
 use super::Process;
 use super::configuration::ReplicaGroup;
-use super::metrics::ShardMetrics;
+use super::metrics::{MigrationRecord, ShardMetrics};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -46,6 +46,14 @@ type CheckerInput<'p> = CheckInput<'p, ShardCheckers, ShardMetrics>;
 /// A healthy cluster has adopted a configuration and migrated a small shard within this time.
 const SETTLING_TIME: Duration = Duration::seconds(1);
 
+/// Whether the target serves the shard but still lacks some of its keys, as under `on-demand`. The
+/// deletion of the source's copy does not prove otherwise, because the source may delete too early.
+fn is_target_fetching(record: &MigrationRecord) -> bool {
+    record.target_started_at.is_some()
+        && record.cancelled_at.is_none()
+        && !record.progress.has_final_chunk
+}
+
 /// Whether the end of the run interrupted a recent change, while all earlier ones were complete.
 /// The planner splits, merges and moves regions by itself, so a scenario cannot always avoid this.
 fn ended_while_settling(input: CheckerInput<'_>) -> bool {
@@ -61,7 +69,10 @@ fn ended_while_settling(input: CheckerInput<'_>) -> bool {
             group.machines.iter().any(|node| overdue.topology.is_marked_for_drain(*node));
         !is_draining && (epoch >= overdue.epoch || overdue.group(group.id).is_none())
     };
-    let mut unfinished = metrics.migrations.iter().filter(|record| record.ended_at.is_none());
+    let mut unfinished = metrics
+        .migrations
+        .iter()
+        .filter(|record| record.ended_at.is_none() || is_target_fetching(record));
     overdue.epoch < latest.epoch
         && latest.groups.iter().all(is_up_to_date)
         && unfinished.all(|record| record.epoch > overdue.epoch)
@@ -110,6 +121,12 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
         return Some(format!(
             "g{} has not deleted its copy of migrated shard s{}",
             undeleted.from.0, undeleted.shard.0
+        ));
+    }
+    if let Some(incomplete) = metrics.migrations.iter().find(|record| is_target_fetching(record)) {
+        return Some(format!(
+            "g{} has not received all of migrated shard s{}",
+            incomplete.to.0, incomplete.shard.0
         ));
     }
     let group = input.monitor.final_state.migrating_group?;

@@ -122,6 +122,12 @@ impl ShardCheckers {
             })
     }
 
+    /// Whether an acknowledged value was lost because it was written in the wrong place. The ledger
+    /// still counts its key as available, since the group that wrote it is up.
+    pub(crate) fn has_lost_misplaced_value(&self) -> bool {
+        self.misplaced_writes.has_lost_value()
+    }
+
     /// The groups that hold an acknowledged write which is still only a lock, and which the ledger
     /// therefore does not know.
     pub(crate) fn groups_with_acknowledged_locks(&self) -> impl Iterator<Item = GroupId> {

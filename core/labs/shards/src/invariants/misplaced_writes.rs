@@ -18,7 +18,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
-use shardlab_storage::{Item, Key};
+use shardlab_storage::{Item, Key, Value};
 
 /// One group's copy of one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -113,8 +113,16 @@ impl MisplacedWrites {
         self.writes.iter().any(|write| write.is_discarded)
     }
 
+    /// Whether some lost write stored a value, rather than deleting one.
+    pub(super) fn has_lost_value(&self) -> bool {
+        self.lost_writes().any(|write| write.item.value != Value::Tombstone)
+    }
+
     pub(super) fn lost_keys(&self) -> BTreeSet<Key> {
-        let lost = self.writes.iter().filter(|write| write.is_acknowledged && write.is_discarded);
-        lost.map(|write| write.item.key.clone()).collect()
+        self.lost_writes().map(|write| write.item.key.clone()).collect()
+    }
+
+    fn lost_writes(&self) -> impl Iterator<Item = &MisplacedWrite> {
+        self.writes.iter().filter(|write| write.is_acknowledged && write.is_discarded)
     }
 }
