@@ -162,6 +162,13 @@ impl Gateway {
         self.tasks.insert(task.id.task, task);
     }
 
+    /// Whether a scripted statement is using the CPU or waiting for it.
+    pub(crate) fn is_computing_for_script(&self) -> bool {
+        self.tasks.values().any(|task| {
+            matches!(task.state, State::Computing(_)) && task.origin.scripted().is_some()
+        })
+    }
+
     pub(super) fn on_computed(&mut self, id: u64, ctx: &mut ProcessContext<'_>) {
         if let Some(mut task) = self.tasks.remove(&id)
             && let State::Computing(step) = core::mem::take(&mut task.state)

@@ -74,6 +74,8 @@ pub(super) struct CleanupChecker {
     disturbed_at: Time,
     /// When a shard last ended a transaction.
     last_release: Option<Time>,
+    /// When a script last continued an open transaction. One that only reads is unknown to the shards.
+    last_continuation: Option<Time>,
     has_migrated: bool,
     /// When a migration last copied a chunk, plus the pause that `throttle-moves` imposes after it.
     next_copy: Option<Time>,
@@ -111,6 +113,9 @@ impl CleanupChecker {
                 let script = self.scripts.entry(Rc::clone(client)).or_default();
                 script.is_running = true;
                 let open_txn = script.open_txn;
+                if open_txn.is_some() {
+                    self.last_continuation = Some(now);
+                }
                 self.touch(open_txn, now);
             }
             SqlEvent::Completed(outcome) => {
@@ -229,16 +234,24 @@ impl CleanupChecker {
         let is_recent = |at: Time| now.since(at) <= active_time;
         let is_active_txn =
             |(work, at): (&Work, &Time)| matches!(work, Work::Txn(..)) && is_recent(*at);
-        let are_txns_advancing =
-            self.last_release.is_some_and(is_recent) || self.progress.iter().any(is_active_txn);
+        let is_script_advancing =
+            self.last_continuation.is_some_and(is_recent) || is_computing_for_script(cluster);
+        let are_txns_advancing = is_script_advancing
+            || self.last_release.is_some_and(is_recent)
+            || self.progress.iter().any(is_active_txn);
         for Unfinished { work, owner, description } in unfinished_work(state) {
             let progress = self.progress.get(&work).copied().unwrap_or_default();
             let is_undisturbed = self.disturbed_at <= progress;
             let is_overdue = now.since(progress.max(self.disturbed_at)) > cleanup_time(config);
             // Work can wait for long in a queue that is moving, of locks or of migrations.
-            let is_queued = match owner {
-                Some(txn) => are_txns_advancing && is_running(cluster, txn),
-                None => matches!(work, Work::Migration(_)) && self.next_copy.is_some_and(is_recent),
+            let is_queued = match work {
+                Work::Txn(..) => {
+                    are_txns_advancing && owner.is_some_and(|txn| is_running(cluster, txn))
+                }
+                // A schema change waits only for older transactions, and a workload's are short.
+                Work::SchemaChange => is_script_advancing,
+                Work::Migration(_) => self.next_copy.is_some_and(is_recent),
+                Work::Prepared(_) => false,
             };
             if self.is_left_open(&work, is_undisturbed, prepared) || is_overdue && !is_queued {
                 cleanup.leftovers.record(None, Err(description));
@@ -297,6 +310,14 @@ fn cleanup_time(config: &ClusterConfig) -> Duration {
 fn is_running(cluster: &ClusterView<'_, Process>, txn: &TxnRef) -> bool {
     cluster.nodes().any(|node| match cluster.machine(node) {
         Some(Process::Gateway(gateway)) => gateway.running_statements(&txn.client).next().is_some(),
+        _ => false,
+    })
+}
+
+/// A long computation on a gateway leaves no trace in the logs, although it advances.
+fn is_computing_for_script(cluster: &ClusterView<'_, Process>) -> bool {
+    cluster.nodes().any(|node| match cluster.machine(node) {
+        Some(Process::Gateway(gateway)) => gateway.is_computing_for_script(),
         _ => false,
     })
 }
