@@ -4,7 +4,7 @@ use super::retention_observer::RetentionObserver;
 use super::{Cutoff, parse_age};
 use crate::Spec;
 use crate::parts::shape::identifier;
-use crate::parts::{Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::parts::{Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use crate::spec::parse_interval;
 use alloc::boxed::Box;
 use alloc::format;
@@ -80,6 +80,11 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 impl PartSpec for RetentionSpec {
     fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
         (cluster.workers == 0).then(|| "a retention policy runs on a worker; add `1 worker`".into())
+    }
+
+    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        (self.drop_after.is_some() && other.is("copy", &self.table))
+            .then_some("dropping a partition would leave the copies of its rows behind")
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
