@@ -53,8 +53,12 @@ pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) ->
     let ([base, side, id], filter, columns) =
         (tables.names(), tables.filter(access.key.as_ref()), shared_columns(tables));
     let is_complete = is_complete(tables);
+    // A copy has neither the row ID nor the whole-row value of its original.
+    let is_declared = |name: &String| tables.base.column_position(name).is_some();
     match access.point_operation() {
-        Some(Operation::Select(selected)) if is_copied && is_complete => {
+        Some(Operation::Select(selected))
+            if is_copied && is_complete && selected.iter().all(is_declared) =>
+        {
             let selected = Vec::from_iter(selected.iter().map(|it| identifier(it)));
             let list = if selected.is_empty() { columns } else { selected };
             Route::Redirect(format!("select {} from {side} where {filter}", list.join(", ")))
