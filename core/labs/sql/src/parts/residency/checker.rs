@@ -16,7 +16,7 @@ use super::texts::visit_value;
 use crate::geography::Geography;
 use crate::invariants::Tables;
 use crate::parts::renames::FollowedTable;
-use crate::parts::{Observation, Observer, Verdict};
+use crate::parts::{Observation, Observer, Redirected, Verdict};
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Message, Process, SqlEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -82,6 +82,8 @@ pub(super) struct Checker {
     has_lost_column: bool,
     /// Whether a name in the rule has passed to a table or column that the checker does not follow.
     has_reused_name: bool,
+    /// Whether a standby has replaced the table, so that new rows go where they are not learned.
+    is_replaced: bool,
     /// Whether a personal column has had a type whose values are not text.
     has_other_type: bool,
     /// The personal values of rows that name no region.
@@ -206,6 +208,8 @@ impl Checker {
             "a personal column is not text, and only text can be recognized in other places"
         } else if self.has_lost_column {
             "one of the columns was dropped"
+        } else if self.is_replaced {
+            "a standby has replaced the table"
         } else if self.has_reused_name {
             "another table or column has taken over a name in the rule"
         } else if self.sightings.personal_count() == 0 && self.source.is_none() {
@@ -236,6 +240,10 @@ impl Observer for Checker {
                 result: ApplyResult::Service(LogOutput::Shard(applied)),
                 ..
             })) => self.learn_uncommitted(applied),
+            Observation::Other(SqlEvent::Part(_, event)) => {
+                self.is_replaced |=
+                    event.get::<Redirected>().is_some_and(|event| event.from == self.rule.table);
+            }
             _ => {}
         }
     }
