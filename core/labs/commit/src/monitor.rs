@@ -300,6 +300,10 @@ impl Monitor<Process> for BankMonitor {
         };
         self.has_lock_on_down_shard =
             ledger.nodes.iter().any(|node| !is_running(node, cluster) && holds_lock(node));
+        // A shard changes its state before it emits the event, so an imbalance may already be over.
+        if self.imbalance != Totals::default() {
+            self.update_totals(self.last_event, ledger);
+        }
         self.atomicity.finish(self.last_event, ledger);
         self.check_final_state(cluster, ledger);
         let Totals { money, accounts } = self.imbalance;
