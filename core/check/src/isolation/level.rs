@@ -11,7 +11,8 @@
 //! - `duplicate-elements`: a list contains an appended element twice.
 //! - `incompatible-order`: reads disagree on the order of a list, with each other or with a writer.
 //! - `cyclic-versions`: a key's inferred version order has a cycle.
-//! - `unwritten-read`: a read returned a value that no transaction wrote.
+//! - `garbage-read`: a read returned a value that no transaction wrote.
+//! - `unwritten-read`: a read returned a version that the known version order lacks.
 //! - `dirty-update`: a write built on an aborted write.
 //! - `future-read`: a transaction read a value that it wrote only later.
 //! - `internal`: a read contradicts its own transaction's earlier reads or writes.
@@ -42,7 +43,7 @@ const fn define(
 const DEFINITIONS: [LevelDefinition; 16] = [
     define(
         "read-uncommitted",
-        &["G0", "duplicate-elements", "incompatible-order", "cyclic-versions"],
+        &["G0", "duplicate-elements", "incompatible-order", "cyclic-versions", "garbage-read"],
         &[],
     ),
     define(

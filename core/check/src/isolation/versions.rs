@@ -337,7 +337,7 @@ impl<'h> Analyzer<'h> {
     fn check_read(&mut self, txn_index: u32, key: Symbol, values: &[Symbol]) {
         for (index, value) in values.iter().enumerate() {
             let Some(write) = self.writer(key, *value) else {
-                self.report_once("unwritten-read", |this| {
+                self.report_once("garbage-read", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
                     format!(
                         "{} read {key} = {value}, which no transaction wrote",
@@ -712,13 +712,13 @@ impl<'h> Analyzer<'h> {
         }
         self.check_cyclic_versions(&predecessors);
         self.check_lost_updates(read_modify_writes);
+        // The order is known only if the versions form a single chain, which has one end. A blind
+        // write starts another chain, and a lost update forks one.
+        let overwritten: BTreeSet<(Symbol, u32)> =
+            predecessors.iter().map(|((key, _), writer)| (*key, *writer)).collect();
         registers.retain(|key, register| {
-            register
-                .versions
-                .keys()
-                .filter(|txn| !predecessors.contains_key(&(*key, **txn)))
-                .count()
-                > 1
+            let writers = register.versions.keys();
+            writers.filter(|writer| !overwritten.contains(&(*key, **writer))).count() > 1
         });
         registers.into_values().collect()
     }

@@ -1,3 +1,4 @@
 //! Integration tests of `shardlab-check`.
 
 mod brute_force;
+mod imported;
