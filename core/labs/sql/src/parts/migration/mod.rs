@@ -253,7 +253,7 @@ impl PartSpec for Migration {
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         let needs_rewrite = |template: &String| {
             let sql = substitute(template, |_| "1".into());
-            rewrite::rewrite(&sql, self, Release::ReadNew) != Ok(None)
+            rewrite::rewrite(&sql, self, /* table */ None, Release::ReadNew) != Ok(None)
         };
         if other.spec.user_statements().into_iter().any(needs_rewrite) {
             return Some("a migration does not rewrite a worker's statements on its old column");

@@ -6,8 +6,8 @@
 //! out as NULL, so only a row with a value is evidence that anything was copied. The verdict mentions
 //! the values that do not survive a conversion back to the old type, such as 1.49 in an integer column.
 //!
-//! If the new type is the more precise one, a dual write of 1.49 stores 1 in the old column and 1.49 in
-//! the new one. The columns therefore also agree if the new value converts to the old one.
+//! Once reads have switched to a more precise type, a dual write of 1.49 stores 1 in the old column and
+//! 1.49 in the new one. The columns therefore also agree if the new value converts to the old one.
 //!
 //! A shard that assigns its own timestamps can commit a later write below such a snapshot. The observer
 //! then keeps the row that this write replaced, and compares that instead.

@@ -1,4 +1,9 @@
 //! Derives each release's statements from the original ones, as a developer would edit them.
+//!
+//! If each column rounded a dual write by itself, neither value might follow from the other. For
+//! example, 1.496 is 1 as an integer but 1.50 as a NUMERIC(10,2), which rounds to 2. The backfill would
+//! take such rows for stale ones, and never finish under traffic. A dual write therefore first converts
+//! its copy to the type of the column that the application reads.
 
 use super::{Migration, Release};
 use alloc::format;
@@ -6,7 +11,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql::Dialect;
+use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::{find_identifier, lexemes};
+use shardlab_sql::value::Type;
 
 /// The functions that return another value at each call within a statement.
 const VOLATILE_FUNCTIONS: [&str; 4] = ["random", "nextval", "gen_random_uuid", "uuid_generate_v4"];
@@ -36,10 +43,34 @@ impl UnsupportedWrite {
     }
 }
 
-/// `None` if the statement does not concern the migration.
+/// Whether columns of these types hold the same kind of value, but may round it differently.
+fn may_round_differently(types: [Type; 2]) -> bool {
+    let is_integer =
+        |data_type: Type| matches!(data_type, Type::SmallInt | Type::Integer | Type::BigInt);
+    let is_number = |data_type: Type| {
+        is_integer(data_type) || matches!(data_type, Type::Decimal(_) | Type::Float4 | Type::Real)
+    };
+    let is_instant =
+        |data_type: Type| matches!(data_type, Type::Date | Type::Timestamp | Type::TimestampTz);
+    let has_fractions = types.into_iter().all(is_number) && !types.into_iter().all(is_integer);
+    has_fractions
+        || types.into_iter().all(is_instant)
+        || matches!(types, [Type::Time, Type::Time] | [Type::Interval, Type::Interval])
+}
+
+/// The type to which a dual write must convert its copy of a value, if any.
+fn copy_type(spec: &Migration, table: &Table, release: Release) -> Option<String> {
+    let old = &table.columns[table.column_position(&spec.old)?];
+    let new = &table.columns[table.column_position(&spec.new)?];
+    let read = if release >= Release::ReadNew { new } else { old };
+    may_round_differently([old.data_type, new.data_type]).then(|| read.declared_type().sql_name())
+}
+
+/// `None` if the statement does not concern the migration. `table` is the migrated table, if known.
 pub(super) fn rewrite(
     sql: &str,
     spec: &Migration,
+    table: Option<&Table>,
     release: Release,
 ) -> Result<Option<String>, UnsupportedWrite> {
     let mut tokens = lexemes(sql, Dialect::Postgres).unwrap_or_default();
@@ -58,7 +89,9 @@ pub(super) fn rewrite(
         let is_renamed = release >= Release::ReadNew && token.eq_ignore_ascii_case(&spec.old);
         if is_renamed { spec.new.clone() } else { String::from(*token) }
     };
-    let mut editor = Editor { output: tokens.iter().map(rename).collect(), tokens, spec };
+    let copy_type = table.and_then(|table| copy_type(spec, table, release));
+    let mut editor =
+        Editor { output: tokens.iter().map(rename).collect(), tokens, spec, copy_type };
     if release < Release::StopOld {
         editor.write_both(if release == Release::DualWrite { &spec.new } else { &spec.old })?;
     }
@@ -70,6 +103,7 @@ struct Editor<'a> {
     tokens: Vec<&'a str>,
     /// The replacement of each token.
     output: Vec<String>,
+    copy_type: Option<String>,
 }
 
 impl Editor<'_> {
@@ -130,8 +164,12 @@ impl Editor<'_> {
         if item.clone().any(is_volatile_call) {
             return Err(UnsupportedWrite::VolatileValue);
         }
-        let copy = format!(", {prefix}{}", self.output[item.clone()].join(" "));
-        self.output[item.end - 1] += &copy;
+        let mut copy = self.output[item.clone()].join(" ");
+        let is_expression = !item.is_empty() && !self.is(item.start, "default");
+        if let Some(copy_type) = self.copy_type.as_ref().filter(|_| is_expression) {
+            copy = format!("cast({copy} as {copy_type})");
+        }
+        self.output[item.end - 1] += &format!(", {prefix}{copy}");
         Ok(())
     }
 
@@ -151,8 +189,10 @@ impl Editor<'_> {
     fn assign_both(&mut self, target: usize, other: &str) -> Result<(), UnsupportedWrite> {
         let spec = self.spec;
         for item in self.assignments(target) {
-            if self.is(item.start, &spec.old) {
-                self.repeat(item.start + 1..item.end, &format!("{other} "))?;
+            if self.is(item.start, &spec.old) && item.len() > 2 {
+                // The column is followed by `=`, or by the bracket of an array subscript.
+                let prefix = format!("{other} {} ", self.tokens[item.start + 1]);
+                self.repeat(item.start + 2..item.end, &prefix)?;
             } else if self.is(item.start, "(")
                 && self.list(item.start + 1).iter().any(|column| self.is(column.start, &spec.old))
             {
