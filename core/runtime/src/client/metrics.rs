@@ -17,6 +17,9 @@ use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Item, Key, Value};
 
+/// The number of answers from which a throughput is meaningful, however short the run has been.
+pub const MIN_THROUGHPUT_ANSWERS: u64 = 30;
+
 /// The value that a write would store, by which a read of it can be recognized without its version.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct WriteFingerprint {
@@ -622,9 +625,8 @@ impl ClientMetrics {
     /// 2 ms amounts to 500 per second, however rarely the clients send.
     #[must_use]
     pub fn has_stable_throughput(&self, now: Time) -> bool {
-        const MIN_ANSWERS: u64 = 30;
         const MIN_DURATION: Duration = Duration::millis(1_000);
-        self.answered_count() >= MIN_ANSWERS
+        self.answered_count() >= MIN_THROUGHPUT_ANSWERS
             || self.started_at.is_some_and(|started_at| now.since(started_at) >= MIN_DURATION)
     }
 

@@ -25,7 +25,7 @@ use super::run::Truncation;
 use super::view_model::Verdict;
 use crate::client;
 use crate::lab::{ErasedCheckInput, InvariantRef, Registry};
-use crate::scenario::{self, Assertion, Expectation, Expected, Scenario};
+use crate::scenario::{self, Assertion, Comparison, Expectation, Expected, Scenario};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -55,7 +55,7 @@ pub struct ExpectationChecker {
     /// One per expectation; tracks its temporal operator, such as `always`.
     temporal_monitors: Vec<PropertyMonitor>,
     /// Like `temporal_monitors`, but these assume that a cluster has recovered unless something
-    /// shows otherwise. They follow only the invariants of `eventually` expectations.
+    /// shows otherwise. They follow only `eventually` expectations.
     optimistic_monitors: Vec<PropertyMonitor>,
     /// One entry per expectation; `None` for metric assertions.
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
@@ -184,10 +184,20 @@ impl ExpectationChecker {
         let assertion = &*restricted;
         let resolved = self.resolved_invariants[index].as_ref();
         let has_empty_answer = || operands(assertion).any(|metric| source.has_empty_answer(metric));
+        let has_failed_statement =
+            || operands(assertion).any(|metric| source.has_failed_statement(metric));
         let holds = match evaluate(source, assertion, resolved) {
             Some(holds) => holds,
-            // A query that finds no row has not returned the expected number.
-            None if has_empty_answer() => false,
+            // A query that finds no row has returned neither an expected number nor a forbidden one.
+            None if has_empty_answer() => forbids_one_number(assertion),
+            // A failed statement interrupts a series of correct results, but is no wrong result.
+            None if matches!(operator, TemporalOperator::Eventually(_))
+                && has_failed_statement() =>
+            {
+                monitor.observe(source.now, seq, /* holds */ false);
+                self.optimistic_monitors[index].observe(source.now, seq, /* holds */ true);
+                return;
+            }
             None => return,
         };
         if !is_evidence(source, operator, assertion, resolved, holds) {
@@ -198,9 +208,10 @@ impl ExpectationChecker {
             self.first_violations.push((index, measured.into()));
         }
         monitor.observe(source.now, seq, holds);
-        if let (TemporalOperator::Eventually(within), Some(invariant)) = (operator, resolved) {
+        if let TemporalOperator::Eventually(within) = operator {
             let deadline = monitor.last_fault() + within.unwrap_or(Duration::ZERO);
-            let may_hold = holds || invariant.may_have_recovered(source, deadline);
+            let may_hold = holds
+                || resolved.is_some_and(|invariant| invariant.may_have_recovered(source, deadline));
             self.optimistic_monitors[index].observe(source.now, seq, may_hold);
         }
     }
@@ -316,6 +327,14 @@ impl ExpectationChecker {
 
 fn has_temporal_operator(expectation: &Expectation) -> bool {
     expectation.quantifier != scenario::TemporalQuantifier::AtEnd
+}
+
+/// Whether the assertion has the form `metric != number`.
+fn forbids_one_number(assertion: &Assertion) -> bool {
+    matches!(
+        assertion,
+        Assertion::Metric { comparison: Comparison::NotEqual, expected: Expected::Number(_), .. }
+    )
 }
 
 /// Whether a state in which the assertion evaluated to `holds` counts for the temporal operator.

@@ -20,14 +20,16 @@ use crate::scenario::{self, MetricName, Scenario};
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::NodeTable;
-use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv};
+use shardlab_base::number::{
+    MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv, to_millionths,
+};
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{CpuLoad, World};
 
 pub use shardlab_base::number::{DisplayUnit, Number};
 
-/// The time that clients and timers are given to produce a first message.
+/// The time after which a utilization no longer depends on the first few messages.
 const START_UP: Time = Time(100_000);
 
 const NO_KEYS: &str = "no key was loaded or written";
@@ -157,15 +159,13 @@ impl MetricSource<'_> {
             && self.evaluate(name).is_none_or(|number| number.unit != DisplayUnit::Count)
     }
 
-    /// Whether the metric is a utilization that is zero only because the run has just begun. It is
-    /// an average since time zero, so even an overloaded cluster starts there.
+    /// Whether the metric is a utilization of a run that has just begun. It is an average since time
+    /// zero, so an overloaded cluster starts at 0 %, and one message takes an idle one to 50 %.
     pub(super) fn is_starting_up(&self, name: &MetricName) -> bool {
-        name.keyword == "busy"
-            && self.now < START_UP
-            && self.evaluate(name).is_some_and(|number| number.millionths == 0)
+        name.keyword == "busy" && self.now < START_UP
     }
 
-    /// Whether the metric is a throughput of the shared clients that rests on too few answers.
+    /// Whether the metric is a throughput that rests on too few answers.
     pub(super) fn is_early_throughput(&self, name: &MetricName) -> bool {
         if name.keyword != "throughput" {
             return false;
@@ -175,10 +175,16 @@ impl MetricSource<'_> {
         let mut clusters = clusters
             .filter(|(spec, _)| subject.is_none_or(|subject| subject == spec.name))
             .peekable();
-        clusters.peek().is_some()
-            && clusters.all(|(spec, metrics)| {
-                spec.lab_spec.lab().has_clients && !metrics.client.has_stable_throughput(self.now)
-            })
+        let has_only_shared_clients = clusters.peek().is_some()
+            && clusters.clone().all(|(spec, _)| spec.lab_spec.lab().has_clients);
+        if has_only_shared_clients {
+            return clusters.all(|(_, metrics)| !metrics.client.has_stable_throughput(self.now));
+        }
+        // Labs start their clocks at different times. In any of them, a rate per second exceeds the
+        // number of answers only during the first second.
+        let answered = self.answered_count(name);
+        (1..client::metrics::MIN_THROUGHPUT_ANSWERS).contains(&answered)
+            && self.evaluate(name).is_some_and(|rate| rate.millionths > to_millionths(answered))
     }
 
     /// For a metric of all clusters, a cluster that is missing from it because all its operations

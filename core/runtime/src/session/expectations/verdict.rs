@@ -144,7 +144,7 @@ impl VerdictInput<'_> {
             (_, false) => None,
         };
         gap.or_else(|| self.unanswered_cluster(decision))
-            .or_else(|| self.failed_statement())
+            .or_else(|| self.failed_statement(decision))
             .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unaudited_past(reading, decision))
             .or_else(|| self.unproven_recovery(decision))
@@ -153,9 +153,13 @@ impl VerdictInput<'_> {
     }
 
     /// A statement that fails has no result, so it leaves a gap in a claim about all results.
-    fn failed_statement(&self) -> Option<String> {
-        let covers_all_results = self.monitor.operator() == TemporalOperator::Always
-            && self.monitor.decision(/* ended */ None).is_none();
+    fn failed_statement(&self, decision: Decision) -> Option<String> {
+        let covers_all_results = match self.monitor.operator() {
+            TemporalOperator::Always => decision.holds,
+            TemporalOperator::Sometimes => !decision.holds,
+            TemporalOperator::Eventually(_) => self.unobserved_recovery(decision).is_some(),
+            TemporalOperator::AtEnd => false,
+        };
         let has_gap = assertion::operands(self.assertion)
             .any(|metric| self.source.has_failed_statement(metric));
         (covers_all_results && has_gap)

@@ -85,6 +85,10 @@ impl MetricSource<'_> {
         }
     }
 
+    pub(super) fn answered_count(&self, name: &MetricName) -> u64 {
+        self.backlogs(name).iter().map(|backlog| backlog.answered).sum()
+    }
+
     pub(in crate::session) fn stalled_count(&self, name: &MetricName) -> u64 {
         self.backlogs(name).iter().map(|backlog| backlog.stalled).sum()
     }
