@@ -79,7 +79,8 @@ pub(super) fn under_replicated(
             states.iter().filter(|state| stores(state, key, *version)).count() >= replicas
         });
         let is_deleted = ledger.latest_ack(key).is_some_and(|ack| ack.is_tombstone);
-        !has_enough && (!is_deleted || has_value(key))
+        // The value that replaced a misplaced write may be older and yet have a higher version.
+        (!has_enough || ledger.is_reported_lost(key)) && (!is_deleted || has_value(key))
     };
     let connected: Vec<GroupId> = groups
         .keys()

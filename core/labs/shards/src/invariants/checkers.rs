@@ -362,6 +362,12 @@ impl ShardCheckers {
             ApplyResult::Released { outgoing, was_serving: true } => {
                 self.stop_serving(outgoing.shard, group);
             }
+            // A target that has adopted the migration's configuration may have been serving early.
+            ApplyResult::IncomingAborted { shard, epoch }
+                if self.misplaced_writes.is_at_epoch(group, *epoch) =>
+            {
+                self.stop_serving(*shard, group);
+            }
             ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
                 self.start_serving(*shard, group, seq);
             }

@@ -6,9 +6,10 @@
 //! with the source's copy. Versions do not reveal this, because the two groups count independently.
 //!
 //! The checker therefore remembers each write to a shard that its group does not own or still awaits.
-//! The write is *discarded* when the shard is replaced or deleted without it. A write to a region
-//! that does not cover its key is discarded at once, since no correctly routed request finds it
-//! there. A write is lost once it is both discarded and acknowledged, in either order.
+//! The write is *discarded* when the shard is replaced or deleted without it, which also happens if
+//! the migration is cancelled. A write to a region that does not cover its key is discarded at once,
+//! since no correctly routed request finds it there. A write is lost once it is both discarded and
+//! acknowledged, in either order.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{Configuration, ShardId};
@@ -54,7 +55,10 @@ impl MisplacedWrites {
                 self.configurations.insert(group, transition.configuration.clone());
                 self.awaited.retain(|copy| copy.group != group);
                 for (shard, _) in &transition.awaited {
-                    self.awaited.insert(ShardCopy { group, shard: *shard });
+                    // An awaited shard starts empty, even if the group was still serving it.
+                    let copy = ShardCopy { group, shard: *shard };
+                    self.awaited.insert(copy);
+                    self.discard_all(copy);
                 }
             }
             ApplyResult::Service(KvOutput::Executed {
@@ -77,8 +81,22 @@ impl MisplacedWrites {
             ApplyResult::Released { outgoing, was_serving: true } => {
                 self.discard_all_but(ShardCopy { group, shard: outgoing.shard }, &outgoing.data);
             }
+            // On cancellation, the target drops its copy and the source restores the frozen one.
+            ApplyResult::IncomingAborted { shard, epoch } if self.is_at_epoch(group, *epoch) => {
+                self.discard_all(ShardCopy { group, shard: *shard });
+            }
+            ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
+                let copy = ShardCopy { group, shard: *shard };
+                self.awaited.remove(&copy);
+                self.discard_all(copy);
+            }
             _ => {}
         }
+    }
+
+    /// Whether the latest configuration that `group` has adopted is that of `epoch`.
+    pub(super) fn is_at_epoch(&self, group: GroupId, epoch: u32) -> bool {
+        self.configurations.get(&group).is_some_and(|config| config.epoch == epoch)
     }
 
     fn on_write(&mut self, copy: ShardCopy, item: &Rc<Item>) {
@@ -97,6 +115,10 @@ impl MisplacedWrites {
         self.writes.retain(|write| {
             write.copy != copy || survivors.item(&write.item.key) != Some(&*write.item)
         });
+        self.discard_all(copy);
+    }
+
+    fn discard_all(&mut self, copy: ShardCopy) {
         for write in &mut self.writes {
             write.is_discarded |= write.copy == copy;
         }

@@ -56,6 +56,12 @@ impl ReplicaLedger {
         self.lost.max(self.reported_lost.len() as u64)
     }
 
+    /// Whether the acknowledged write of `key` is lost although the stored versions suggest otherwise.
+    #[must_use]
+    pub fn is_reported_lost(&self, key: &Key) -> bool {
+        self.reported_lost.contains(key)
+    }
+
     /// Live keys with no up-to-date replica on a running node.
     #[must_use]
     pub fn unavailable(&self) -> u64 {
