@@ -162,10 +162,11 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let mut report =
         IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
     let mut unordered = inferred.unordered;
-    // Appends that nobody read fit into any serial order. The levels from monotonic view up
-    // tolerate some cycles, however, and every order of the appends may turn one of those into a
-    // forbidden cycle.
-    if !report.anomalies.is_empty() && report.allows("monotonic-view") {
+    // Appends that nobody read fit into any serial order. Cursor stability, monotonic view and
+    // some levels above them tolerate certain cycles, however, and every order of the appends may
+    // turn one of those into a forbidden cycle. Neither of the two levels implies the other.
+    let may_depend_on_order = report.allows("cursor-stability") || report.allows("monotonic-view");
+    if !report.anomalies.is_empty() && may_depend_on_order {
         unordered.extend(inferred.unordered_lists);
     }
     if !unordered.is_empty() && !hit_work_limit {

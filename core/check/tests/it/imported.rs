@@ -42,3 +42,17 @@ fn a_value_that_nobody_wrote_violates_read_uncommitted() {
         assert_eq!(report.verdict("read-uncommitted"), Some(false), "{report:?}");
     }
 }
+
+/// The second transaction depends on the first, so its append to `y` is the later one, although no
+/// read shows that. Its read of `y` missed the earlier append, which makes this a lost update.
+#[test]
+fn cursor_stability_orders_unread_appends_even_if_monotonic_view_is_violated() {
+    let writer = "[:append :x 1] [:append :y 1]";
+    let report = check_sequence(&[writer, "[:r :x [1]] [:r :y []] [:append :y 2]"]);
+    assert_eq!(report.verdict("cursor-stability"), Some(false), "{report:?}");
+    assert_eq!(report.verdict("read-committed"), Some(true), "{report:?}");
+
+    // Cursor stability permits the stale read if the transaction appends to another list.
+    let report = check_sequence(&[writer, "[:r :x [1]] [:r :y []] [:append :x 2]", "[:append :y 2]"]);
+    assert_eq!(report.verdict("cursor-stability"), Some(true), "{report:?}");
+}
