@@ -49,7 +49,8 @@ impl ElleReport {
         let Self { name, transaction_count, has_reads, analysis } = self;
         let (weakest_violated, also_violated) = analysis.violated_levels();
         // `LEVELS` lists the isolation levels from weakest to strongest.
-        let strongest_satisfied = LEVELS.iter().rev().find(|level| analysis.allows(level));
+        let strongest_satisfied =
+            LEVELS.iter().rev().find(|level| self.allows(level) == Some(true));
         let mut text = match (weakest_violated.is_empty(), strongest_satisfied) {
             _ if analysis.hit_work_limit => format!("{name}: unknown (search budget exhausted)\n"),
             (true, _) if analysis.committed_count == 0 => {
@@ -64,12 +65,12 @@ impl ElleReport {
             (true, _) => {
                 format!("{name}: no anomalies found; consistent with strict-serializable\n")
             }
-            (false, None) => format!("{name}: violates every level, including read-uncommitted\n"),
+            (false, None) if !analysis.allows("read-uncommitted") => {
+                format!("{name}: violates every level, including read-uncommitted\n")
+            }
+            (false, None) => format!("{name}: violates {}\n", weakest_violated.join(", ")),
             (false, Some(strongest)) => {
-                format!(
-                    "{name}: violates {}; satisfies at most {strongest}\n",
-                    weakest_violated.join(", ")
-                )
+                format!("{name}: violates {}; satisfies {strongest}\n", weakest_violated.join(", "))
             }
         };
         let committed = analysis.committed_count;
@@ -124,5 +125,26 @@ impl ElleReport {
             "unknown": self.analysis.undecided, "anomalies": anomalies.collect::<Vec<_>>(),
             "hit_work_limit": self.analysis.hit_work_limit,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The second transaction reads `x` twice and sees two states. The aborted append leaves open
+    /// whether read uncommitted holds, so the summary must not claim that it does.
+    #[test]
+    fn summary_does_not_claim_an_unknown_level() {
+        let history = "
+            {:process 0 :type :invoke :value [[:append :x 1]]}
+            {:process 1 :type :invoke :value [[:r :x nil] [:r :x nil]]}
+            {:process 0 :type :fail :value [[:append :x 1]]}
+            {:process 0 :type :invoke :value [[:append :x 2]]}
+            {:process 0 :type :ok :value [[:append :x 2]]}
+            {:process 1 :type :ok :value [[:r :x [1]] [:r :x [2]]]}";
+        let report = check_history("h".into(), history.as_bytes(), true).unwrap();
+        assert_eq!(report.allows("read-uncommitted"), None);
+        assert_eq!(report.render(false).lines().next(), Some("h: violates read-committed"));
     }
 }

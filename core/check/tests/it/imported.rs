@@ -53,6 +53,7 @@ fn cursor_stability_orders_unread_appends_even_if_monotonic_view_is_violated() {
     assert_eq!(report.verdict("read-committed"), Some(true), "{report:?}");
 
     // Cursor stability permits the stale read if the transaction appends to another list.
-    let report = check_sequence(&[writer, "[:r :x [1]] [:r :y []] [:append :x 2]", "[:append :y 2]"]);
+    let report =
+        check_sequence(&[writer, "[:r :x [1]] [:r :y []] [:append :x 2]", "[:append :y 2]"]);
     assert_eq!(report.verdict("cursor-stability"), Some(true), "{report:?}");
 }
