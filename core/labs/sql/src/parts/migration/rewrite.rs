@@ -11,8 +11,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql::Dialect;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Column, Table};
 use shardlab_sql::parse::{find_identifier, lexemes};
+use shardlab_sql::types::Refinement;
 use shardlab_sql::value::Type;
 
 /// The functions that return another value at each call within a statement.
@@ -45,17 +46,25 @@ impl UnsupportedWrite {
 
 /// Whether columns of these types hold the same kind of value, but may round it differently.
 fn may_round_differently(types: [Type; 2]) -> bool {
-    let is_integer =
-        |data_type: Type| matches!(data_type, Type::SmallInt | Type::Integer | Type::BigInt);
-    let is_number = |data_type: Type| {
-        is_integer(data_type) || matches!(data_type, Type::Decimal(_) | Type::Float4 | Type::Real)
-    };
     let is_instant =
         |data_type: Type| matches!(data_type, Type::Date | Type::Timestamp | Type::TimestampTz);
-    let has_fractions = types.into_iter().all(is_number) && !types.into_iter().all(is_integer);
+    let has_fractions =
+        types.into_iter().all(Type::is_number) && !types.into_iter().all(Type::is_integer);
     has_fractions
         || types.into_iter().all(is_instant)
         || matches!(types, [Type::Time, Type::Time] | [Type::Interval, Type::Interval])
+}
+
+/// The name of a column's type, including the modifiers that decide how it rounds.
+fn type_with_precision(column: &Column) -> String {
+    let name = column.declared_type().sql_name();
+    match (column.data_type, &column.refinement) {
+        (Type::Decimal(Some((precision, scale))), Refinement::None) => {
+            format!("{name}({precision}, {scale})")
+        }
+        (_, Refinement::Precision(digits)) => format!("{name}({digits})"),
+        _ => name,
+    }
 }
 
 /// The type to which a dual write must convert its copy of a value, if any.
@@ -63,7 +72,7 @@ fn copy_type(spec: &Migration, table: &Table, release: Release) -> Option<String
     let old = &table.columns[table.column_position(&spec.old)?];
     let new = &table.columns[table.column_position(&spec.new)?];
     let read = if release >= Release::ReadNew { new } else { old };
-    may_round_differently([old.data_type, new.data_type]).then(|| read.declared_type().sql_name())
+    may_round_differently([old.data_type, new.data_type]).then(|| type_with_precision(read))
 }
 
 /// `None` if the statement does not concern the migration. `table` is the migrated table, if known.
