@@ -71,7 +71,7 @@ pub(super) struct Request {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Path {
     Original,
-    /// A write that would leave a copy stale.
+    /// A write that would leave a copy stale, or sub-keys without their row.
     DirectWrite,
     Redirected,
     Merged,
@@ -83,7 +83,7 @@ impl Request {
         Self { call, key: None, path: Path::Original, uses_counter: false, traced: None }
     }
 
-    pub(super) fn bypasses_copy(&self, key: Option<&Value>) -> bool {
+    pub(super) fn bypasses_side_rows(&self, key: Option<&Value>) -> bool {
         self.path == Path::DirectWrite && self.key.as_ref().zip(key).is_none_or(|(a, b)| a == b)
     }
 }
@@ -190,10 +190,12 @@ impl Router {
         cx: &mut PartContext<'_, '_>,
     ) {
         let original = access.sql.clone();
-        let changes_rows =
-            self.spec.mode == Mode::Copy && access.is_write() && !access.only_inserts();
+        let affects_side_rows = match self.spec.mode {
+            Mode::Salt => access.usage.deletes,
+            _ => access.is_write() && !access.only_inserts(),
+        };
         let (path, steps) = match self.route(access, cx) {
-            Route::Direct if changes_rows => (Path::DirectWrite, vec![original]),
+            Route::Direct if affects_side_rows => (Path::DirectWrite, vec![original]),
             Route::Direct => (Path::Original, vec![original]),
             Route::Merge(sql) => (Path::Merged, vec![sql.into()]),
             Route::Redirect(sql) => (Path::Redirected, vec![sql.into()]),
@@ -298,7 +300,7 @@ impl Router {
             (Path::DirectWrite, Err(error))
                 if error.state == SqlState::StatementCompletionUnknown =>
             {
-                self.postpone_copies(
+                self.postpone_switches(
                     &request,
                     cx.now() + cx.config.statement_timeout().scaled(200),
                 );
@@ -332,10 +334,10 @@ impl Router {
         );
     }
 
-    fn postpone_copies(&mut self, in_doubt: &Request, until: Time) {
+    fn postpone_switches(&mut self, in_doubt: &Request, until: Time) {
         self.in_doubt_until = until;
         for (key, phase) in &mut self.keys {
-            if in_doubt.bypasses_copy(Some(key)) {
+            if in_doubt.bypasses_side_rows(Some(key)) {
                 *phase = Phase::Transition { not_before: until };
             }
         }

@@ -42,10 +42,12 @@ pub(super) fn counter(tables: &TablePair) -> &str {
     tables.side.columns.last().map_or("", |it| &it.name)
 }
 
+/// Locks the original row until its sub-keys exist. Otherwise, a concurrent DELETE would miss them,
+/// and they would go on to accept increments for a row that is gone. The lock admits increments.
 pub(super) fn prepare(tables: &TablePair, key: &Value, ways: u64) -> Vec<String> {
     let [base, side, _] = tables.names();
     vec![
-        format!("select 1 from {base} where {}", tables.filter(Some(key))),
+        format!("select 1 from {base} where {} for key share", tables.filter(Some(key))),
         format!(
             "insert into {side} values {} on conflict do nothing",
             Vec::from_iter((0..ways).map(|salt| format!("({}, {salt}, 0)", literal(key))))

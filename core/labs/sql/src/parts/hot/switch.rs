@@ -134,11 +134,11 @@ impl Router {
         self.start_job(Owner::Setup, vec![sql.into()], false, cx);
     }
 
-    /// Whether a write that ignores the copy of `key`, or of any key, is in flight.
+    /// Whether a write that ignores the side rows of `key`, or of any key, is in flight.
     pub(super) fn has_direct_write(&self, key: Option<&Value>) -> bool {
         self.jobs
             .values()
-            .any(|job| matches!(&job.owner, Owner::Request(it) if it.bypasses_copy(key)))
+            .any(|job| matches!(&job.owner, Owner::Request(it) if it.bypasses_side_rows(key)))
     }
 
     fn prepare_next_key(&mut self, tables: &TablePair, cx: &mut PartContext<'_, '_>) {
@@ -162,7 +162,7 @@ impl Router {
         self.start_job(
             Owner::Prepare(key),
             steps.into_iter().map(Into::into).collect(),
-            !is_salt,
+            /* is_transaction */ true,
             cx,
         );
     }

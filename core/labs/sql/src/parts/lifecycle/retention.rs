@@ -83,8 +83,9 @@ impl PartSpec for RetentionSpec {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
-        (self.drop_after.is_some() && other.is("copy", &self.table))
-            .then_some("dropping a partition would leave the copies of its rows behind")
+        let has_side_rows = other.is("copy", &self.table) || other.is("salt", &self.table);
+        (self.drop_after.is_some() && has_side_rows)
+            .then_some("dropping a partition would leave the copies or sub-keys of its rows behind")
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
