@@ -216,14 +216,16 @@ impl Invariant<Process> for BankInvariant {
         let unfinished = (sum(|monitor| monitor.atomicity.unfinished_count), "unfinished transfer");
         let failed_audits = (sum(|monitor| monitor.audits.failed_audits), "failed audit");
         let unanswered = (sum(|monitor| monitor.audits.unanswered_audits), "unanswered audit");
+        let drained_count = sum(|monitor| monitor.audits.drained_shards.len() as u64);
+        let drained = (drained_count, "drained and wiped shard");
         let gaps: &[(u64, &str)] = match self {
             Self::TotalConserved | Self::NoOverdraft => &[],
             Self::Atomic | Self::LocksReleased => &[unfinished],
             Self::TruthfulResponses => {
                 &[unfinished, (sum(|monitor| monitor.unanswered_count), "unanswered request")]
             }
-            Self::ConsistentAudits | Self::FreshAudits => &[failed_audits, unanswered],
-            Self::Serializable => &[unfinished, failed_audits, unanswered],
+            Self::ConsistentAudits | Self::FreshAudits => &[failed_audits, unanswered, drained],
+            Self::Serializable => &[unfinished, failed_audits, unanswered, drained],
         };
         let gaps = gaps.iter().filter(|(count, _)| *count > 0);
         let gaps: Vec<String> = gaps.map(|(count, noun)| pluralize(*count, noun)).collect();

@@ -6,14 +6,16 @@
 use super::Process;
 use super::atomicity_checker::AtomicityChecker;
 use super::audit_checker::AuditChecker;
+use super::bugs::Bug;
 use super::display::txn_name;
 use super::invariants::FirstViolation;
 use super::ledger::{GlobalLedger, NodeState};
 use super::machine::ProcessConfig;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use super::serializability::SerializabilityChecker;
+use super::wal::WalRecord;
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -63,6 +65,10 @@ pub struct BankMonitor {
     pub(super) serializability: Box<SerializabilityChecker>,
     /// Serializability does not apply to an account split into shares.
     pub(super) has_shared_account: bool,
+    /// Under `Bug::SkipCoordinatorRecovery`: the unfinished transfers in each stopped node's log,
+    /// and those that nodes have since forgotten by restarting.
+    awaiting_recovery: BTreeMap<NodeId, Vec<AttemptId>>,
+    abandoned: BTreeSet<AttemptId>,
     /// Latest term and leader of each Raft group, which is identified by its first replica.
     leaders: BTreeMap<NodeId, (u32, NodeId)>,
 }
@@ -91,6 +97,47 @@ impl BankMonitor {
         violations.into_iter().flatten().count()
     }
 
+    /// Reads the state of all nodes. A coordinator that skips recovery forgets transfers only in
+    /// memory, so they must be removed from its log whenever the ledger reads that instead.
+    fn read_ledger<'w>(&mut self, cluster: &ClusterView<'w, Process>) -> Option<GlobalLedger<'w>> {
+        let mut ledger = GlobalLedger::from_cluster(cluster)?;
+        if !ledger.settings.bugs.contains(&Bug::SkipCoordinatorRecovery) {
+            return Some(ledger);
+        }
+        for node in &mut ledger.nodes {
+            if node.running_on.is_some() {
+                self.abandoned
+                    .extend(self.awaiting_recovery.remove(&node.address).into_iter().flatten());
+                continue;
+            }
+            let (abandoned, recoverable): (Vec<AttemptId>, Vec<AttemptId>) =
+                node.state.unfinished_transfers().partition(|txn| self.abandoned.contains(txn));
+            for txn in abandoned {
+                node.state.to_mut().apply(&WalRecord::Ended(txn));
+            }
+            self.awaiting_recovery.insert(node.address, recoverable);
+        }
+        Some(ledger)
+    }
+
+    /// Excuses the history that a wiped node's shard has lost, provided that no account went with
+    /// it. This is the case if all its accounts had migrated away.
+    fn excuse_drained_shard(&mut self, meta: EventMeta, ledger: &GlobalLedger<'_>) {
+        let shard = ledger.settings.group_address(meta.node);
+        let Some(index) = ledger.settings.shards.iter().position(|other| *other == shard) else {
+            return;
+        };
+        let is_blank = ledger
+            .state_of(shard)
+            .is_some_and(|state| state.accounts.is_empty() && state.write_count == 0);
+        let has_all_accounts = self
+            .initial_totals
+            .is_some_and(|initial| initial.accounts == ledger.eventual_account_count());
+        if is_blank && has_all_accounts && self.atomicity.record_drained_wipe(shard) {
+            self.audits.record_drained_wipe(index);
+        }
+    }
+
     fn track_event(&mut self, meta: EventMeta, event: &BankEvent, ledger: &GlobalLedger<'_>) {
         if self.atomicity.has_lost_acknowledged_transfer {
             self.audits.record_lost_transfer();
@@ -108,7 +155,7 @@ impl BankMonitor {
             && ledger.nodes.iter().any(|node| !node.state.discarded_writes.is_empty())
         {
             // A migration can discard the write of a transfer that has no more events to come.
-            self.atomicity.recheck_all(meta.seq, ledger);
+            self.atomicity.check_discarded_writes(meta.seq, ledger);
         }
         // A transfer can commit without its client ever being told.
         let is_commit = matches!(
@@ -253,7 +300,7 @@ impl Monitor<Process> for BankMonitor {
         if matches!(observation, Observation::WriteCompleted | Observation::Client(_)) {
             return MonitorResult::default();
         }
-        let Some(ledger) = &GlobalLedger::from_cluster(cluster) else {
+        let Some(ledger) = &self.read_ledger(cluster) else {
             return MonitorResult::default();
         };
         let violations_before = self.violation_count();
@@ -263,6 +310,9 @@ impl Monitor<Process> for BankMonitor {
                 self.check_serializability(meta, event, ledger);
             }
             Observation::Fault(fault) => {
+                if matches!(fault, Fault::Wiped) {
+                    self.excuse_drained_shard(meta, ledger);
+                }
                 self.atomicity.recheck_all(meta.seq, ledger);
                 if matches!(
                     fault,
@@ -289,7 +339,7 @@ impl Monitor<Process> for BankMonitor {
     }
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
-        let Some(ledger) = &GlobalLedger::from_cluster(cluster) else { return };
+        let Some(ledger) = &self.read_ledger(cluster) else { return };
         // A leader steps down without an event, so a shard may have stopped since the last one.
         self.update_lock_ages(cluster.now(), cluster, ledger);
         // The log of a group without a leader may end in a release that was never committed.

@@ -98,13 +98,8 @@ impl BankNode {
         for txn in state.prepared.keys() {
             ctx.set_timer(Timer::InDoubt(*txn), RECOVERY_DELAY);
         }
-        for txn in state
-            .unacked_commits
-            .keys()
-            .chain(state.sagas.keys())
-            .chain(state.unacked_sequenced.keys())
-        {
-            ctx.set_timer(Timer::CoordinatorTimeout(*txn), RECOVERY_DELAY);
+        for txn in state.unfinished_transfers() {
+            ctx.set_timer(Timer::CoordinatorTimeout(txn), RECOVERY_DELAY);
         }
         self.recover_sagas();
         for sequenced in self.state.unacked_sequenced.clone().values() {

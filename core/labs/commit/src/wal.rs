@@ -337,6 +337,12 @@ impl DurableState {
         }
     }
 
+    /// The transfers that this node coordinates and must resume after a restart.
+    pub(super) fn unfinished_transfers(&self) -> impl Iterator<Item = AttemptId> {
+        let commits = self.unacked_commits.keys();
+        commits.chain(self.sagas.keys()).chain(self.unacked_sequenced.keys()).copied()
+    }
+
     pub fn mark_seen(&mut self, txn: AttemptId) {
         record_attempt(&mut self.last_seen_attempt, txn);
     }
