@@ -1,8 +1,9 @@
 //! Decides which scripted statements can be checked, at which snapshot, and when.
 //!
 //! A query is checked at its own snapshot. From its first write or lock on, a transaction is replayed
-//! as a whole, up to the first statement that another transaction's commit may have affected. A
-//! check waits until the shards have applied the commits that it depends on.
+//! as a whole, up to the first write or lock that another transaction's commit may have affected. A
+//! query that such a commit may have affected is skipped. A check waits until the shards have applied
+//! the commits that it depends on.
 //!
 //! The rows that a transaction commits are compared too. If its client does not learn the outcome, as
 //! after PREPARE TRANSACTION or a timeout of COMMIT, the replay waits until the shards reveal it.
@@ -224,7 +225,11 @@ impl ResultChecker {
         let earliest = Time(start.0.saturating_sub(staleness.0));
         self.check_freshness(step.seq, snapshot, commits.acknowledged_by(earliest));
         session.has_diverged |= step.outcome.trace.had_writes && session.writer.is_none();
-        if step.is_plain_query() && StatementText::of(&step).calls_session_function() {
+        let may_see_other_commit =
+            session.writer.is_some() && commits.has_other_writer(txn, session.replay.snapshot);
+        if step.is_plain_query()
+            && (may_see_other_commit || StatementText::of(&step).calls_session_function())
+        {
             // The query changes no row, so the rest of its transaction can be replayed without it.
             self.unchecked += 1;
             return;
