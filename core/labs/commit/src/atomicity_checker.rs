@@ -288,11 +288,11 @@ impl AtomicityChecker {
     }
 
     /// Stops expecting a shard to remember its commits so far, because it was wiped when it had no
-    /// accounts left. Returns whether it had any commits.
+    /// accounts left. Returns whether any of them were not yet excused.
     pub(super) fn record_drained_wipe(&mut self, shard: NodeId) -> bool {
         let mut has_commits = false;
         for (_, record) in self.transfers.values_mut().flatten() {
-            if record.applied_shards.contains(&shard) {
+            if record.applied_shards.contains(&shard) && !record.drained_shards.contains(&shard) {
                 record.drained_shards.push(shard);
                 has_commits = true;
             }

@@ -120,21 +120,21 @@ impl BankMonitor {
         Some(ledger)
     }
 
-    /// Excuses the history that a wiped node's shard has lost, provided that no account went with
-    /// it. This is the case if all its accounts had migrated away.
-    fn excuse_drained_shard(&mut self, meta: EventMeta, ledger: &GlobalLedger<'_>) {
-        let shard = ledger.settings.group_address(meta.node);
-        let Some(index) = ledger.settings.shards.iter().position(|other| *other == shard) else {
-            return;
-        };
-        let is_blank = ledger
-            .state_of(shard)
-            .is_some_and(|state| state.accounts.is_empty() && state.write_count == 0);
-        let has_all_accounts = self
-            .initial_totals
-            .is_some_and(|initial| initial.accounts == ledger.eventual_account_count());
-        if is_blank && has_all_accounts && self.atomicity.record_drained_wipe(shard) {
-            self.audits.record_drained_wipe(index);
+    /// Excuses the history that a wiped shard has lost, provided that all its accounts had migrated
+    /// away. This follows every fault, because a disk is already blank at the crash that precedes
+    /// the event of its wipe.
+    fn excuse_drained_shards(&mut self, ledger: &GlobalLedger<'_>) {
+        let initial_accounts = self.initial_totals.map(|totals| totals.accounts);
+        for (index, shard) in ledger.settings.shards.iter().enumerate() {
+            let is_blank = ledger
+                .state_of(*shard)
+                .is_some_and(|state| state.accounts.is_empty() && state.write_count == 0);
+            if is_blank
+                && initial_accounts == Some(ledger.eventual_account_count())
+                && self.atomicity.record_drained_wipe(*shard)
+            {
+                self.audits.record_drained_wipe(index);
+            }
         }
     }
 
@@ -310,9 +310,7 @@ impl Monitor<Process> for BankMonitor {
                 self.check_serializability(meta, event, ledger);
             }
             Observation::Fault(fault) => {
-                if matches!(fault, Fault::Wiped) {
-                    self.excuse_drained_shard(meta, ledger);
-                }
+                self.excuse_drained_shards(ledger);
                 self.atomicity.recheck_all(meta.seq, ledger);
                 if matches!(
                     fault,
