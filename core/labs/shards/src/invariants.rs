@@ -129,6 +129,15 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
             incomplete.to.0, incomplete.shard.0
         ));
     }
+    // A source that splits a region after its handoff deletes only the left half.
+    for shard in config.shards() {
+        let mut servers = input.monitor.serving_groups.get(&shard).into_iter().flatten();
+        if let Some(group) =
+            servers.find(|group| config.owner(shard) != Some(**group) && !is_lagging(group))
+        {
+            return Some(format!("g{} still serves s{}, which it does not own", group.0, shard.0));
+        }
+    }
     let group = input.monitor.final_state.migrating_group?;
     Some(format!("the disks of g{} hold an unfinished migration", group.0))
 }

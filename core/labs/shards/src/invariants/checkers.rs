@@ -50,7 +50,7 @@ pub(super) struct DualOwnership {
 pub struct ShardCheckers {
     /// Each group's highest applied index, so that an entry is checked once, not once per replica.
     applied: AppliedIndexes,
-    serving_groups: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
+    pub(super) serving_groups: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
     pub(super) dual_ownership: Option<DualOwnership>,
     group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// `None` without MVCC.

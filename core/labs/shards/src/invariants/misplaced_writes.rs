@@ -10,15 +10,20 @@
 //! the migration is cancelled. A write to a region that does not cover its key is discarded at once,
 //! since no correctly routed request finds it there. A write is lost once it is both discarded and
 //! acknowledged, in either order.
+//!
+//! Under `keep-serving`, a source may split a region that it has already handed off. The migration
+//! deletes only the left half, so the right half is *orphaned*: the source serves it indefinitely, but
+//! its writes never reach the owner. They are therefore discarded at once as well.
 
 use crate::app::{ApplyResult, KvOutput};
-use crate::configuration::{Configuration, ShardId};
+use crate::configuration::{ConfigChange, Configuration, ShardId};
 use crate::data::ShardData;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
+use shardlab_sharding::store::ConfigTransition;
 use shardlab_storage::{Item, Key, Value};
 
 /// One group's copy of one shard.
@@ -42,6 +47,9 @@ pub(super) struct MisplacedWrites {
     /// The configuration that each group has adopted.
     configurations: BTreeMap<GroupId, Rc<Configuration>>,
     awaited: BTreeSet<ShardCopy>,
+    /// Copies that their group still serves although it has frozen the shard for a migration.
+    handed_off: BTreeSet<ShardCopy>,
+    orphaned: BTreeSet<ShardCopy>,
     writes: Vec<MisplacedWrite>,
 }
 
@@ -53,6 +61,7 @@ impl MisplacedWrites {
             }
             ApplyResult::Adopted(transition) => {
                 self.configurations.insert(group, transition.configuration.clone());
+                self.track_orphans(group, transition);
                 self.awaited.retain(|copy| copy.group != group);
                 for (shard, _) in &transition.awaited {
                     // An awaited shard starts empty, even if the group was still serving it.
@@ -79,7 +88,9 @@ impl MisplacedWrites {
                 }
             }
             ApplyResult::Released { outgoing, was_serving: true } => {
-                self.discard_all_but(ShardCopy { group, shard: outgoing.shard }, &outgoing.data);
+                let copy = ShardCopy { group, shard: outgoing.shard };
+                self.handed_off.remove(&copy);
+                self.discard_all_but(copy, &outgoing.data);
             }
             // On cancellation, the target drops its copy and the source restores the frozen one.
             ApplyResult::IncomingAborted { shard, epoch } if self.is_at_epoch(group, *epoch) => {
@@ -88,9 +99,29 @@ impl MisplacedWrites {
             ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
                 let copy = ShardCopy { group, shard: *shard };
                 self.awaited.remove(&copy);
+                self.handed_off.remove(&copy);
                 self.discard_all(copy);
             }
             _ => {}
+        }
+    }
+
+    fn track_orphans(&mut self, group: GroupId, transition: &ConfigTransition) {
+        let copy = |shard: ShardId| ShardCopy { group, shard };
+        if let ConfigChange::Split { left, right, .. } = transition.configuration.reason
+            && (self.handed_off.contains(&copy(left)) || self.orphaned.contains(&copy(left)))
+        {
+            self.orphaned.insert(copy(right));
+        }
+        for (shard, _) in &transition.outgoing {
+            if !transition.stopped.contains(shard) {
+                self.handed_off.insert(copy(*shard));
+            }
+        }
+        // A shard that returns to the group replaces whatever copy was left there.
+        for (shard, _) in &transition.awaited {
+            self.handed_off.remove(&copy(*shard));
+            self.orphaned.remove(&copy(*shard));
         }
     }
 
@@ -102,7 +133,7 @@ impl MisplacedWrites {
     fn on_write(&mut self, copy: ShardCopy, item: &Rc<Item>) {
         self.writes.retain(|write| write.item.key != item.key);
         let Some(config) = self.configurations.get(&copy.group) else { return };
-        let is_discarded = config.shard(&item.key) != copy.shard;
+        let is_discarded = config.shard(&item.key) != copy.shard || self.orphaned.contains(&copy);
         let is_owner = config.owner(copy.shard) == Some(copy.group);
         if is_discarded || !is_owner || self.awaited.contains(&copy) {
             let item = item.clone();
