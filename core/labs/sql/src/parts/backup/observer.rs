@@ -171,6 +171,7 @@ impl BackupObserver {
         for catalog in catalogs.iter().rev() {
             let mut database = Cluster::unsharded(catalog);
             database.set_budget(budget);
+            database.set_wall_clock(meta.at);
             checksum = self.restore(dump, catalog, &mut database);
             if checksum.is_ok() {
                 discrepancy_error = self.measure_discrepancy(&mut database).err();
@@ -217,11 +218,11 @@ impl BackupObserver {
     }
 
     fn measure_discrepancy(&mut self, database: &mut Cluster) -> SqlResult<()> {
-        if let Some(query) = self.spec.discrepancy.clone()
-            && let Some(value) =
-                database.run_statement(query)?.rows.first().and_then(|it| it.first())
-            && let Value::Real(amount) = cast(value, Type::Real, Dialect::Postgres)?
-        {
+        let Some(query) = self.spec.discrepancy.clone() else { return Ok(()) };
+        let reply = database.run_statement(query)?;
+        // The query may return one difference per account, and any of them can reveal a torn backup.
+        for value in reply.rows.iter().filter_map(|row| row.first()) {
+            let Value::Real(amount) = cast(value, Type::Real, Dialect::Postgres)? else { continue };
             // Rounding to a whole number would hide a difference of a few cents.
             let millionths = (amount.abs() * 1e6 + 0.5) as i64;
             self.discrepancy = self.discrepancy.max(Some(millionths));
