@@ -108,8 +108,10 @@ impl Progress {
     /// A saga that was cancelled before its first step, and so has nothing to undo.
     const CANCELLED_EARLY: Self = Self { step: 0, state: State::Undoing };
 
+    /// The state is read as text, because its column may be an enum.
     fn from_values(step: &Value, state: &Value) -> Option<Self> {
-        let (Value::Integer(step), Value::Text(name)) = (step, state) else { return None };
+        let state = cast(state, Type::Text, Dialect::Postgres).ok()?;
+        let (Value::Integer(step), Value::Text(name)) = (step, &state) else { return None };
         let states = [State::Running, State::Undoing, State::Done, State::Undone];
         let state = states.into_iter().find(|it| *it.name() == **name)?;
         Some(Self { step: u16::try_from(*step).ok()?.into(), state })
@@ -251,7 +253,7 @@ impl ProgressColumns {
         Some(Self { step: table.column_position("step")?, state: table.column_position("state")? })
     }
 
-    /// The casts keep the progress readable after a change of the columns' types.
+    /// The cast keeps the step readable after a change of the column's type.
     fn step(self, row: &[Value]) -> Option<Value> {
         cast(row.get(self.step)?, Type::BigInt, Dialect::Postgres)
             .ok()
@@ -259,8 +261,7 @@ impl ProgressColumns {
     }
 
     fn progress(self, row: &[Value]) -> Option<Progress> {
-        let state = cast(row.get(self.state)?, Type::Text, Dialect::Postgres).ok()?;
-        Progress::from_values(&self.step(row)?, &state)
+        Progress::from_values(&self.step(row)?, row.get(self.state)?)
     }
 }
 
