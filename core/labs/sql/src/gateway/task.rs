@@ -162,10 +162,10 @@ impl Gateway {
         self.tasks.insert(task.id.task, task);
     }
 
-    /// Whether a scripted statement is using the CPU or waiting for it.
-    pub(crate) fn is_computing_for_script(&self) -> bool {
+    /// Whether a client's statement is using the CPU or waiting for it.
+    pub(crate) fn is_computing_for_statement(&self) -> bool {
         self.tasks.values().any(|task| {
-            matches!(task.state, State::Computing(_)) && task.origin.scripted().is_some()
+            matches!(task.state, State::Computing(_)) && task.origin.statement().is_some()
         })
     }
 

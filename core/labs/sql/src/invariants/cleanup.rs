@@ -24,7 +24,7 @@ use super::unfinished::{
 };
 use crate::config::ClusterConfig;
 use crate::event::{NO_CONTROLLER, StatementResult};
-use crate::service::{LogOutput, SqlService};
+use crate::service::{AppliedCall, LogOutput, SqlService};
 use crate::{Process, SqlEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -39,6 +39,7 @@ use shardlab_sharding::configuration::{ConfigChange, Configuration, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::display::controller_command;
 use shardlab_sharding::message::ShardingEvent;
+use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::{TxnId, TxnRef};
 
 /// Work counts as advancing for this many ticks after its latest progress.
@@ -150,6 +151,9 @@ impl CleanupChecker {
     fn on_applied(&mut self, result: &ApplyResult<SqlService>, now: Time) {
         match result {
             ApplyResult::Service(LogOutput::Shard(applied)) => {
+                if is_futile_ending(applied) {
+                    return;
+                }
                 let txn = &applied.call.context.txn;
                 let work = Work::Txn(txn.id, applied.call.shard.index());
                 self.touch(Some(txn.id), now);
@@ -232,25 +236,28 @@ impl CleanupChecker {
         };
         let (now, active_time) = (cluster.now(), config.ticks(ACTIVE_TICKS));
         let is_recent = |at: Time| now.since(at) <= active_time;
+        // A queue is stuck only if the work at its head is. On a slow disk or link, that work may
+        // well take more than a few ticks for each step.
+        let may_advance = |at: Time| now.since(at) <= cleanup_time(config);
         let is_active_txn =
-            |(work, at): (&Work, &Time)| matches!(work, Work::Txn(..)) && is_recent(*at);
-        let is_script_advancing =
-            self.last_continuation.is_some_and(is_recent) || is_computing_for_script(cluster);
-        let are_txns_advancing = is_script_advancing
-            || self.last_release.is_some_and(is_recent)
+            |(work, at): (&Work, &Time)| matches!(work, Work::Txn(..)) && may_advance(*at);
+        let is_long_txn_advancing =
+            self.last_continuation.is_some_and(may_advance) || is_computing(cluster);
+        let are_txns_advancing = is_long_txn_advancing
+            || self.last_release.is_some_and(may_advance)
             || self.progress.iter().any(is_active_txn);
         for Unfinished { work, owner, description } in unfinished_work(state) {
             let progress = self.progress.get(&work).copied().unwrap_or_default();
             let is_undisturbed = self.disturbed_at <= progress;
-            let is_overdue = now.since(progress.max(self.disturbed_at)) > cleanup_time(config);
+            let is_overdue = !may_advance(progress.max(self.disturbed_at));
             // Work can wait for long in a queue that is moving, of locks or of migrations.
             let is_queued = match work {
                 Work::Txn(..) => {
                     are_txns_advancing && owner.is_some_and(|txn| is_running(cluster, txn))
                 }
-                // A schema change waits only for older transactions, and a workload's are short.
-                Work::SchemaChange => is_script_advancing,
-                Work::Migration(_) => self.next_copy.is_some_and(is_recent),
+                // A schema change waits only for older transactions, so short ones do not excuse it.
+                Work::SchemaChange => is_long_txn_advancing,
+                Work::Migration(_) => self.next_copy.is_some_and(may_advance),
                 Work::Prepared(_) => false,
             };
             if self.is_left_open(&work, is_undisturbed, prepared) || is_overdue && !is_queued {
@@ -306,6 +313,16 @@ fn cleanup_time(config: &ClusterConfig) -> Duration {
     config.service_config().gateway_lease + election + election + config.statement_timeout()
 }
 
+/// Whether a request to end a transaction ended nothing. Gateways repeat such requests for as long as
+/// another shard is unreachable, so they are a sign of a blocked commit rather than of progress.
+fn is_futile_ending(applied: &AppliedCall) -> bool {
+    let is_ending = matches!(
+        applied.call.request,
+        ShardRequest::Commit { .. } | ShardRequest::Finish(_) | ShardRequest::AbortUnprepared
+    );
+    is_ending && applied.effects.ended.is_none()
+}
+
 /// Whether some gateway is running a statement for the transaction's client.
 fn is_running(cluster: &ClusterView<'_, Process>, txn: &TxnRef) -> bool {
     cluster.nodes().any(|node| match cluster.machine(node) {
@@ -315,9 +332,9 @@ fn is_running(cluster: &ClusterView<'_, Process>, txn: &TxnRef) -> bool {
 }
 
 /// A long computation on a gateway leaves no trace in the logs, although it advances.
-fn is_computing_for_script(cluster: &ClusterView<'_, Process>) -> bool {
+fn is_computing(cluster: &ClusterView<'_, Process>) -> bool {
     cluster.nodes().any(|node| match cluster.machine(node) {
-        Some(Process::Gateway(gateway)) => gateway.is_computing_for_script(),
+        Some(Process::Gateway(gateway)) => gateway.is_computing_for_statement(),
         _ => false,
     })
 }
