@@ -195,6 +195,7 @@ impl OperationReader {
     fn access_of<'f>(&self, event: &Event<'f>, function: Function) -> KeyAccess<'f> {
         let has_pair = event.key.is_none()
             && function != Function::Transaction
+            && self.survey.has_pairs
             && !self.survey.has_bare_values;
         match key_value_pair(function, event.value).filter(|_| has_pair) {
             Some(pair) => KeyAccess { function, key: Some(pair.key), value: pair.value },

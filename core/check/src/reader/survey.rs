@@ -19,6 +19,8 @@ pub(super) struct Survey {
     /// Whether any operation without a `key` field is invoked with something other than a
     /// `[key value]` pair. Such operations then all act on a single register.
     pub(super) has_bare_values: bool,
+    /// Whether any operation without a `key` field is invoked with a `[key value]` pair.
+    pub(super) has_pairs: bool,
     /// Whether any read without a `key` field is invoked with `[key nil]`, which makes no sense for
     /// a single register.
     pub(super) has_keyed_reads: bool,
@@ -66,6 +68,7 @@ impl Survey {
             Function::Transaction | Function::Batch => self.observe_accesses(function, event.value),
             _ => {
                 let pair = key_value_pair(function, event.value);
+                self.has_pairs |= event.key.is_none() && pair.is_some();
                 self.has_keyed_reads |= function == Function::Get
                     && event.key.is_none()
                     && pair.as_ref().is_some_and(|pair| *pair.value == Form::Nil);

@@ -1,7 +1,8 @@
-//! Verdicts of the weaker isolation levels on histories in Elle's formats.
+//! Verdicts on imported histories, mostly those of the weaker isolation levels in Elle's formats.
 
 use shardlab_check::isolation::{IsolationReport, check};
-use shardlab_check::reader::{is_list_append, parse_transactions};
+use shardlab_check::reader::{Format, is_list_append, parse_transactions};
+use shardlab_check::{Budget, LinearizabilityChecker, Verdict};
 
 /// Checks committed transactions that ran one after another. Each is given by its operations in
 /// EDN.
@@ -56,4 +57,27 @@ fn cursor_stability_orders_unread_appends_even_if_monotonic_view_is_violated() {
     let report =
         check_sequence(&[writer, "[:r :x [1]] [:r :y []] [:append :x 2]", "[:append :y 2]"]);
     assert_eq!(report.verdict("cursor-stability"), Some(true), "{report:?}");
+}
+
+/// A completion need not repeat its `key` field. A list of two elements is then still the value
+/// that was read, and not a `[key value]` pair.
+#[test]
+fn a_completion_without_its_key_field_keeps_a_list_value_whole() {
+    for (written, read, expected) in [
+        ("[1 2]", "[1 2]", Verdict::Linearizable),
+        ("[3 4]", "[3 4]", Verdict::Linearizable),
+        ("2", "[1 2]", Verdict::NotLinearizable),
+    ] {
+        let text = format!(
+            "{{:process 0 :type :invoke :f :write :key 1 :value {written}}}
+             {{:process 0 :type :ok :f :write :value {written}}}
+             {{:process 0 :type :invoke :f :read :key 1}}
+             {{:process 0 :type :ok :f :read :value {read}}}"
+        );
+        let history = Format::Jepsen.read(text.as_bytes()).expect("valid history");
+        let mut checker =
+            LinearizabilityChecker::new(history.into(), Format::Jepsen.model(), Budget::default())
+                .expect("supported operations");
+        assert_eq!(checker.decide(), expected, "{text}");
+    }
 }
