@@ -81,7 +81,12 @@ impl WriteHistory {
 
     /// The writes to `key`, newest first.
     fn writes_to(&self, key: &Key) -> impl Iterator<Item = &Write> + use<'_> {
-        let newest = self.latest.get(key).and_then(|position| self.writes.get(*position));
+        self.writes_from(self.latest.get(key).copied())
+    }
+
+    /// The write at `position`, followed by those to the same key that were reported before it.
+    fn writes_from(&self, position: Option<usize>) -> impl Iterator<Item = &Write> + use<'_> {
+        let newest = position.and_then(|position| self.writes.get(position));
         core::iter::successors(newest, move |write| self.writes.get(write.previous?))
     }
 
@@ -126,12 +131,14 @@ impl WriteHistory {
             let Write { at, change, previous, .. } = write;
             let [before, after] = change.project(&fill.reply.columns);
             // A commit that replaces or moves a row may report the insertion before the removal.
+            // If the old shard is slow, even later commits on the new shard are reported first.
             let is_replaced = || {
-                let earlier = previous.and_then(|position| self.writes.get(position));
-                earlier.is_some_and(|Write { change: other, .. }| {
-                    let [_, inserted] = other.project(&fill.reply.columns);
-                    other.timestamp == change.timestamp && inserted == before
-                })
+                self.writes_from(*previous)
+                    .take_while(|other| other.change.timestamp >= change.timestamp)
+                    .any(|other| {
+                        let [_, inserted] = other.change.project(&fill.reply.columns);
+                        inserted == before
+                    })
             };
             match change.is_salted {
                 _ if before == after => {}
