@@ -7,6 +7,7 @@
 //! ALTER TABLE changes rows without a commit, so all copies are compared again after each schema
 //! change, and once more at the end.
 
+use super::copy::{has_same_type, is_complete};
 use super::observer::CheckedTables;
 use crate::invariants::Tables;
 use crate::parts::Verdict;
@@ -42,18 +43,21 @@ pub(super) struct CopyChecker {
 
 /// Compares the columns that the tables share under their present or former names.
 ///
-/// Reads are served from the copies by name, as long as the copies have all names. Otherwise, a copy
-/// belongs to the column from which it was made, even if another column has taken over the name.
+/// Reads are served from the copies by name, as long as the copies have all names and types.
+/// Otherwise, a copy belongs to the column from which it was made, even if another column has taken
+/// over the name. A column whose type has changed in only one table is neither served nor compared.
 fn are_equal(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
     let CheckedTables { base, side, .. } = checked;
-    let is_served = base.table.as_ref().zip(side.table.as_ref()).is_some_and(|(base, side)| {
-        base.columns.iter().all(|column| side.column_position(&column.name).is_some())
-    });
+    let (Some(base_table), Some(side_table)) = (&base.table, &side.table) else { return true };
+    let is_served = is_complete(base_table, side_table);
     let position =
         if is_served { FollowedTable::position } else { FollowedTable::original_position };
     side.column_names().all(|name| {
         let positions = position(base, name).zip(position(side, name));
-        positions.is_none_or(|(in_base, in_side)| original.get(in_base) == copy.get(in_side))
+        positions.is_none_or(|(in_base, in_side)| {
+            original.get(in_base) == copy.get(in_side)
+                || !has_same_type(&base_table.columns[in_base], &side_table.columns[in_side])
+        })
     })
 }
 

@@ -8,7 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::Value;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Column, Table};
 
 pub(super) fn create_table(base: &Table, side: &str) -> String {
     let columns = base
@@ -30,16 +30,30 @@ fn shared_columns(tables: &TablePair) -> Vec<String> {
     shared.map(|it| identifier(&it.name)).collect()
 }
 
-/// Whether the side table has all columns. If not, copies are neither read, made nor updated.
-pub(super) fn is_complete(tables: &TablePair) -> bool {
-    tables.base.columns.iter().all(|column| tables.side.column_position(&column.name).is_some())
+/// Whether `copy` has the type that `create_table` would give it now. A column of another type may
+/// round or reject the values of the original.
+pub(super) fn has_same_type(original: &Column, copy: &Column) -> bool {
+    original.data_type == copy.data_type
+        || original.declared_type().sql_name() == copy.declared_type().sql_name()
+}
+
+/// Whether the side table has all columns, with their present types. If not, copies are neither
+/// read, made nor updated.
+pub(super) fn is_complete(base: &Table, side: &Table) -> bool {
+    base.columns.iter().all(|column| {
+        let position = side.column_position(&column.name);
+        position.is_some_and(|position| has_same_type(column, &side.columns[position]))
+    })
 }
 
 /// Locks by writing, so that a REPEATABLE READ writer that cannot see the copy fails.
 pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
     let ([base, side, id], filter, columns) =
         (tables.names(), tables.filter(Some(key)), shared_columns(tables));
-    let (any, all) = (columns.last().unwrap_or(&id), columns.join(", "));
+    let is_assignable = |column: &&Column| column.generated.is_none() && column.identity.is_none();
+    let assignable = tables.base.columns.iter().rfind(is_assignable);
+    let any = assignable.map_or(id, |column| identifier(&column.name));
+    let all = columns.join(", ");
     vec![
         format!("update {base} set {any} = {any} where {filter}"),
         format!(
@@ -52,7 +66,7 @@ pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
 pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) -> Route {
     let ([base, side, id], filter, columns) =
         (tables.names(), tables.filter(access.key.as_ref()), shared_columns(tables));
-    let is_complete = is_complete(tables);
+    let is_complete = is_complete(&tables.base, &tables.side);
     // A copy has neither the row ID nor the whole-row value of its original.
     let is_declared = |name: &String| tables.base.column_position(name).is_some();
     match access.point_operation() {

@@ -143,7 +143,7 @@ impl Router {
 
     fn prepare_next_key(&mut self, tables: &TablePair, cx: &mut PartContext<'_, '_>) {
         let is_salt = self.spec.mode == Mode::Salt;
-        if !is_salt && !copy::is_complete(tables) {
+        if !is_salt && !copy::is_complete(&tables.base, &tables.side) {
             return;
         }
         let waiting = self.keys.iter().filter_map(|(key, phase)| match phase {
