@@ -79,6 +79,9 @@ impl Subscription {
     }
 
     pub(super) fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        if other.is("consumer", &self.name) || other.is("standby", &self.name) {
+            return Some("the two would share a cursor, and skip each other's batches");
+        }
         other.is("salt", &self.source).then_some("the table's change feed lacks salted increments")
     }
 
