@@ -28,6 +28,7 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
 use shardlab_sql::shard::Change;
@@ -133,7 +134,7 @@ fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
 }
 
 impl Sink for Consumer {
-    fn statements(&self, columns: &[Column], delta: &Delta) -> SqlResult<Vec<String>> {
+    fn statements(&self, _: &Catalog, columns: &[Column], delta: &Delta) -> SqlResult<Vec<String>> {
         Ok(self.statements.iter().filter_map(|sql| bind(sql, columns, delta)).collect())
     }
 }

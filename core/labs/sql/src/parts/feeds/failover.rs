@@ -105,6 +105,12 @@ impl Follower {
 }
 
 impl Part for Follower {
+    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        if let Some(pipeline) = &mut self.pipeline {
+            pipeline.on_catalog(catalog);
+        }
+    }
+
     fn intercepted_table(&self) -> Option<&str> {
         Some(&self.router.spec.subscription.source)
     }

@@ -16,6 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use shardlab_base::{Duration, Time};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState};
 
@@ -25,7 +26,12 @@ const MAX_RETRY_DELAY: Duration = Duration::millis(100);
 
 /// Translates changes into their effects.
 pub(super) trait Sink: Debug {
-    fn statements(&self, columns: &[Column], delta: &Delta) -> SqlResult<Vec<String>>;
+    fn statements(
+        &self,
+        catalog: &Catalog,
+        columns: &[Column],
+        delta: &Delta,
+    ) -> SqlResult<Vec<String>>;
 }
 
 #[derive(Clone, Debug)]
@@ -51,6 +57,7 @@ pub(super) struct Pipeline {
     /// Whether the cursor commits with the effects.
     is_atomic: bool,
     cursor_table: CursorTable,
+    catalog: Rc<Catalog>,
     columns: Vec<Column>,
     /// The first step is in progress. None remains after a promotion.
     steps: VecDeque<Step>,
@@ -76,6 +83,7 @@ impl Pipeline {
             sink,
             is_atomic,
             cursor_table: subscription.cursor_table(&cx.config.spec),
+            catalog: Rc::default(),
             columns: Vec::new(),
             steps: [Step::Describe, Step::ReadCursor].into(),
             fetched: Rc::default(),
@@ -232,9 +240,8 @@ impl Pipeline {
         for chunk in chunks {
             let delta = Delta::new(chunk, &self.columns)?;
             checksum.add(delta.checksum, 1);
-            self.steps.extend(
-                self.sink.statements(&self.columns, &delta)?.into_iter().map(Step::Execute),
-            );
+            let statements = self.sink.statements(&self.catalog, &self.columns, &delta)?;
+            self.steps.extend(statements.into_iter().map(Step::Execute));
         }
         self.steps.push_back(Step::Commit(checksum));
         if !self.is_atomic {
@@ -275,6 +282,12 @@ fn cursor_moved() -> SqlError {
 }
 
 impl Part for Pipeline {
+    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        if catalog.version > self.catalog.version {
+            self.catalog = Rc::clone(catalog);
+        }
+    }
+
     fn on_result(&mut self, _: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
         if let Err(error) = self.finish_step(result, cx) {
             self.recover(&error, cx);

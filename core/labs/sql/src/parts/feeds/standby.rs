@@ -22,7 +22,7 @@ use crate::parts::{
 use crate::spec::parse_interval;
 use crate::{Spec, SqlEvent};
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -34,6 +34,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::SqlResult;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::{CommitInfo, TxnTrace};
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
@@ -124,20 +125,55 @@ fn key_predicate(columns: &[Column], rows: &[Vec<String>]) -> String {
     terms.join(" and ")
 }
 
+fn key_of<'r>(columns: &[Column], row: &'r [String]) -> Vec<&'r String> {
+    columns.iter().zip(row).filter(|(column, _)| column.is_key).map(|(_, value)| value).collect()
+}
+
+/// The clause that makes an INSERT overwrite the row with the same key.
+fn overwrite_clause(columns: &[Column]) -> String {
+    let (key, others): (Vec<Column>, Vec<Column>) =
+        columns.iter().cloned().partition(|column| column.is_key);
+    let assignments: Vec<String> =
+        others.iter().map(|column| format!("{0} = excluded.{0}", column.name)).collect();
+    let action = if assignments.is_empty() {
+        "nothing".into()
+    } else {
+        format!("update set {}", assignments.join(", "))
+    };
+    format!(" on conflict ({}) do {action}", column_list(&key))
+}
+
 impl Sink for Copier {
-    fn statements(&self, columns: &[Column], delta: &Delta) -> SqlResult<Vec<String>> {
+    /// An updated row is normally deleted and inserted again, so that the rows of a batch can exchange
+    /// their unique values. If a foreign key references the copy, that deletion would be rejected or
+    /// would cascade to rows that the source still has. The row is then overwritten in place.
+    fn statements(
+        &self,
+        catalog: &Catalog,
+        columns: &[Column],
+        delta: &Delta,
+    ) -> SqlResult<Vec<String>> {
         if !columns.iter().any(|it| it.is_key) {
             return Err(invalid("the source table needs a primary key"));
         }
-        let (table, mut statements) = (&self.table, Vec::new());
-        let replaced = if self.skips_deletes { &delta.inserted } else { &delta.deleted };
-        if !replaced.is_empty() {
+        let mut foreign_keys = catalog.tables.values().flat_map(|table| &table.foreign_keys);
+        let is_referenced = foreign_keys.any(|key| key.referenced_table == self.table);
+        let mut removed = if self.skips_deletes { &delta.inserted } else { &delta.deleted }.clone();
+        let mut on_conflict = String::new();
+        if is_referenced && !removed.is_empty() {
+            let kept: BTreeSet<_> = delta.inserted.iter().map(|row| key_of(columns, row)).collect();
+            removed.retain(|row| !kept.contains(&key_of(columns, row)));
+            on_conflict = overwrite_clause(columns);
+        }
+
+        let (table, mut statements) = (identifier(&self.table), Vec::new());
+        if !removed.is_empty() {
             statements
-                .push(format!("delete from {table} where {}", key_predicate(columns, replaced)));
+                .push(format!("delete from {table} where {}", key_predicate(columns, &removed)));
         }
         if !delta.inserted.is_empty() {
-            let values = values_clause(&delta.inserted);
-            statements.push(format!("insert into {table} ({}) {values}", column_list(columns)));
+            let (names, values) = (column_list(columns), values_clause(&delta.inserted));
+            statements.push(format!("insert into {table} ({names}) {values}{on_conflict}"));
         }
         Ok(statements)
     }
@@ -171,7 +207,7 @@ impl PartSpec for Standby {
             return Some(Box::new(Monitor::start(self, cx)));
         }
         let skips_deletes = cx.config.has_bug(Bug::StandbySkipsDeletes);
-        let copier = Rc::new(Copier { table: identifier(&self.copy), skips_deletes });
+        let copier = Rc::new(Copier { table: self.copy.clone(), skips_deletes });
         let pipeline = cx
             .is_worker()
             .then(|| Pipeline::start(&self.subscription, copier, /* is_atomic */ true, cx));
