@@ -7,9 +7,13 @@
 //! a pause, or a target that cannot learn of the handoff because it reaches no controller. A group
 //! adopts configurations in order, so one blocked migration also blocks the later ones to its target.
 //!
+//! Only leaders send and accept chunks, so it is their links that matter. If a partition leaves the
+//! leaders of g1 and g2 on different sides, it does not help that a follower of g2 is on g1's side.
+//!
 //! The invariant asks after every event, so keys are examined only while some group lacks a quorum
 //! or some handoff is blocked.
 
+use super::chunk::CopyCursor;
 use super::configuration::{CONTROLLER, ShardId};
 use super::invariants::ShardCheckers;
 use super::metrics::ledger_id;
@@ -38,6 +42,8 @@ fn serves(state: &ReplicaState, key: &Key) -> bool {
 struct RunningGroups<'w, 's> {
     cluster: ClusterView<'w, Process>,
     members: BTreeMap<GroupId, Vec<NodeId>>,
+    /// The members that are on the side of their group's quorum.
+    quorum_members: BTreeMap<GroupId, Vec<NodeId>>,
     /// The groups that have a quorum.
     healthy: &'s [GroupId],
     /// The state of each running replica of those groups.
@@ -49,14 +55,28 @@ impl RunningGroups<'_, '_> {
         self.members.get(&group).map_or(&[], Vec::as_slice)
     }
 
+    fn quorum_nodes(&self, group: GroupId) -> &[NodeId] {
+        self.quorum_members.get(&group).map_or(&[], Vec::as_slice)
+    }
+
+    fn server(&self, node: NodeId) -> Option<&Server> {
+        let Some(Process::Server(server)) = self.cluster.machine(node) else { return None };
+        let server: &Server = server;
+        Some(server)
+    }
+
     fn servers(&self, group: GroupId) -> Vec<&Server> {
-        let mut servers: Vec<&Server> = Vec::new();
-        for node in self.nodes(group) {
-            if let Some(Process::Server(server)) = self.cluster.machine(*node) {
-                servers.push(server);
-            }
-        }
-        servers
+        self.nodes(group).iter().filter_map(|node| self.server(*node)).collect()
+    }
+
+    /// The group's leader or, during an election, every member that might become its leader.
+    fn possible_leaders(&self, group: GroupId) -> Vec<NodeId> {
+        let is_leader = |node: &NodeId| {
+            self.server(*node).is_some_and(|server| server.local_leader(group).is_some())
+        };
+        let candidates = self.quorum_nodes(group);
+        let leaders: Vec<NodeId> = candidates.iter().copied().filter(is_leader).collect();
+        if leaders.is_empty() { candidates.to_vec() } else { leaders }
     }
 
     fn stores(&self, group: GroupId) -> Vec<&GroupStore> {
@@ -64,17 +84,36 @@ impl RunningGroups<'_, '_> {
         replicas.map(|(_, state)| &state.store).collect()
     }
 
-    fn can_reach(&self, source: GroupId, target: GroupId) -> bool {
-        let reaches_target = |from: &NodeId| {
-            self.nodes(target).iter().any(|to| !self.cluster.are_disconnected(*from, *to))
+    /// Whether the links between the two groups allow the migration of `epoch` to continue.
+    fn can_transfer(&self, shard: ShardId, epoch: u32, source: GroupId, target: GroupId) -> bool {
+        // The first chunk may hold the whole shard. Only if it did not must the target get through
+        // to the source, to acknowledge a chunk or to fetch a key.
+        let needs_reply = self.stores(target).iter().any(|store| {
+            store.serves(shard) || store.copy_cursor(shard, epoch) != CopyCursor::default()
+        });
+        let is_cut = |from: NodeId, to: NodeId| {
+            self.cluster.is_link_dead(from, to)
+                || (needs_reply && self.cluster.is_link_dead(to, from))
         };
-        self.nodes(source).iter().any(reaches_target)
+        let receivers = self.possible_leaders(target);
+        let reaches_target = |from: NodeId| receivers.iter().any(|to| !is_cut(from, *to));
+        self.possible_leaders(source).into_iter().any(reaches_target)
     }
 
-    /// Whether the group has the configuration of `epoch`, or can ask a controller for it.
+    /// Whether the group has the configuration of `epoch`, or can ask a controller for it. A
+    /// controller that is cut off from its quorum can supply only what it already has.
     fn can_learn(&self, group: GroupId, epoch: u32) -> bool {
-        self.servers(group).iter().any(|server| server.latest_config().epoch >= epoch)
-            || self.can_reach(group, CONTROLLER)
+        let has_epoch = |node: NodeId| {
+            self.server(node).is_some_and(|server| server.latest_config().epoch >= epoch)
+        };
+        let can_ask = |node: NodeId, controller: NodeId| {
+            !self.cluster.are_disconnected(node, controller)
+                && (has_epoch(controller) || self.quorum_nodes(CONTROLLER).contains(&controller))
+        };
+        self.possible_leaders(group).into_iter().any(|node| {
+            has_epoch(node)
+                || self.nodes(CONTROLLER).iter().any(|controller| can_ask(node, *controller))
+        })
     }
 
     fn is_paused(&self, shard: ShardId, source: GroupId) -> bool {
@@ -95,7 +134,7 @@ impl RunningGroups<'_, '_> {
         };
         let is_blocked = |shard: ShardId, source: GroupId| {
             !self.healthy.contains(&source)
-                || !self.can_reach(source, target)
+                || !self.can_transfer(shard, current_epoch, source, target)
                 || !self.can_learn(source, current_epoch)
                 || self.is_paused(shard, source)
         };
@@ -109,7 +148,7 @@ impl RunningGroups<'_, '_> {
     fn obstacle(&self, handoff: &OutgoingShard<KvService>) -> Option<&'static str> {
         if !self.healthy.contains(&handoff.to) {
             Some(NO_QUORUM)
-        } else if !self.can_reach(handoff.from, handoff.to) {
+        } else if !self.can_transfer(handoff.shard, handoff.epoch, handoff.from, handoff.to) {
             Some("a shard is frozen for a migration, but its source cannot reach its target")
         } else if !self.can_learn(handoff.to, handoff.epoch) {
             Some("a shard is frozen for a migration, but its target cannot reach a controller")
@@ -166,7 +205,24 @@ pub(super) fn outage(
         .iter()
         .map(|(group, running)| (*group, running.keys().copied().collect()))
         .collect();
-    let groups = RunningGroups { cluster, members, healthy: &healthy_groups, states: &states };
+    let mut quorum_members: BTreeMap<GroupId, Vec<NodeId>> = BTreeMap::new();
+    for group in &healthy_groups {
+        let running = &running_by_group[group];
+        let is_with_quorum = |node: &NodeId| {
+            let mut reachable = running.clone();
+            reachable.retain(|peer, _| peer == node || !cluster.are_disconnected(*node, *peer));
+            reachable.len() == running.len()
+                || has_reachable_quorum(&reachable, |from, to| cluster.are_disconnected(from, to))
+        };
+        quorum_members.insert(*group, running.keys().copied().filter(is_with_quorum).collect());
+    }
+    let groups = RunningGroups {
+        cluster,
+        members,
+        quorum_members,
+        healthy: &healthy_groups,
+        states: &states,
+    };
     if !is_holder_down && handoffs().all(|handoff| groups.obstacle(handoff).is_none()) {
         return None;
     }
