@@ -80,6 +80,15 @@ impl MetadataService {
         matches!(self.drain, Drain::Started(_))
     }
 
+    /// The oldest transaction for which a schema change is waiting, unless it is a prepared one.
+    #[must_use]
+    pub fn awaited_txn(&self) -> Option<TxnId> {
+        let is_waiting = matches!(self.drain, Drain::Started(_) | Drain::Postponed(_));
+        let holder = self.durable.schema_lock.holder().filter(|_| is_waiting)?;
+        let oldest = self.live.reported.iter().copied().find(|txn| *txn != holder);
+        oldest.filter(|txn| !self.is_prepared(*txn))
+    }
+
     pub(super) fn is_draining(&mut self, now: Time) -> bool {
         let timeout =
             self.config.drain_timeout.0.saturating_mul(2_u64.saturating_pow(self.postponed_drains));

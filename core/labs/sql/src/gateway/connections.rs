@@ -76,11 +76,11 @@ impl Gateway {
         requests.filter(move |request| *request.client == *client).map(|request| &*request.text)
     }
 
-    /// The latest statement of the connection on which `txn` is open.
-    pub(crate) fn statement_of(&self, txn: TxnId) -> Option<&str> {
+    /// The latest request of the connection on which `txn` is open.
+    pub(crate) fn request_of(&self, txn: TxnId) -> Option<&StatementRequest> {
         let mut open = self.connections.open.iter();
         let (_, connection) = open.find(|(id, _)| self.engine.session_txn_id(**id) == Some(txn))?;
-        Some(&*connection.request.text)
+        Some(&*connection.request)
     }
 
     fn owner(&self, connection: u32) -> NodeId {

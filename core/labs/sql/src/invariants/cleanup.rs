@@ -16,12 +16,12 @@
 //! the controllers did not execute an operator's command. The same goes for a replica that has not
 //! moved yet, because the logs do not show how its copy advances.
 
-use super::Violations;
 use super::final_state::FinalState;
 use super::prepared::PreparedChecker;
 use super::unfinished::{
     Unfinished, Work, metadata_work, unfinished_replica_moves, unfinished_work,
 };
+use super::{Violations, latest_request};
 use crate::config::ClusterConfig;
 use crate::event::{NO_CONTROLLER, StatementResult};
 use crate::service::{AppliedCall, LogOutput, SqlService};
@@ -77,6 +77,8 @@ pub(super) struct CleanupChecker {
     last_release: Option<Time>,
     /// When a script last continued an open transaction. One that only reads is unknown to the shards.
     last_continuation: Option<Time>,
+    /// When a schema change was last seen to wait for a transaction that ends by itself.
+    last_finite_wait: Option<Time>,
     has_migrated: bool,
     /// When a migration last copied a chunk, plus the pause that `throttle-moves` imposes after it.
     next_copy: Option<Time>,
@@ -105,7 +107,15 @@ impl CleanupChecker {
         self.on_disturbance(now);
     }
 
-    pub(super) fn observe(&mut self, event: &SqlEvent, now: Time) {
+    pub(super) fn observe(
+        &mut self,
+        event: &SqlEvent,
+        now: Time,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        if self.progress.contains_key(&Work::SchemaChange) && self.is_wait_finite(cluster) {
+            self.last_finite_wait = Some(now);
+        }
         match event {
             SqlEvent::Sharding(ShardingEvent::Applied { result, .. }) => {
                 self.on_applied(result, now);
@@ -138,6 +148,19 @@ impl CleanupChecker {
             }
             _ => {}
         }
+    }
+
+    /// Whether a schema change is waiting for a transaction of the workload or of a part, such as a
+    /// backup. Unlike a script, these end their transactions however long they take.
+    fn is_wait_finite(&self, cluster: &ClusterView<'_, Process>) -> bool {
+        let mut awaited = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+            Process::Server(server) => server.handler.awaited_txn(),
+            _ => None,
+        });
+        awaited.any(|txn| {
+            let request = latest_request(cluster, txn);
+            request.is_none_or(|request| !self.scripts.contains_key(&*request.client))
+        })
     }
 
     /// Notes progress of a transaction on all of its shards.
@@ -255,8 +278,12 @@ impl CleanupChecker {
                 Work::Txn(..) => {
                     are_txns_advancing && owner.is_some_and(|txn| is_running(cluster, txn))
                 }
-                // A schema change waits only for older transactions, so short ones do not excuse it.
-                Work::SchemaChange => is_long_txn_advancing,
+                // A schema change waits only for older transactions, so newer ones do not excuse it.
+                Work::SchemaChange => {
+                    is_long_txn_advancing
+                        || self.last_finite_wait.is_some_and(may_advance)
+                        || self.is_wait_finite(cluster)
+                }
                 Work::Migration(_) => self.next_copy.is_some_and(may_advance),
                 Work::Prepared(_) => false,
             };

@@ -44,7 +44,7 @@ pub use tables::Tables;
 pub use verdicts::SqlInvariant;
 
 use crate::clients::ClientId;
-use crate::message::ShardCall;
+use crate::message::{ShardCall, StatementRequest};
 use crate::parts::diversion;
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
@@ -140,11 +140,18 @@ fn parse_one(text: &str) -> Option<Statement> {
 /// the text of scripted statements alone, so it is read from the gateway's connection. The client's
 /// name would not identify it, because a paused gateway may still hold an earlier statement.
 fn running_ddl(cluster: &ClusterView<'_, Process>, txn: TxnId) -> Option<Statement> {
-    let text = cluster.nodes().find_map(|node| match cluster.machine(node)? {
-        Process::Gateway(gateway) => gateway.statement_of(txn),
+    parse_one(&latest_request(cluster, txn)?.text).filter(Statement::changes_schema)
+}
+
+/// The latest request of the connection on which `txn` is open.
+fn latest_request<'c>(
+    cluster: &'c ClusterView<'_, Process>,
+    txn: TxnId,
+) -> Option<&'c StatementRequest> {
+    cluster.nodes().find_map(|node| match cluster.machine(node)? {
+        Process::Gateway(gateway) => gateway.request_of(txn),
         _ => None,
-    })?;
-    parse_one(text).filter(Statement::changes_schema)
+    })
 }
 
 impl Checkers {
@@ -172,7 +179,7 @@ impl Checkers {
             };
             self.commits.lost.extend(lost);
         }
-        self.progress.observe(event, meta.at);
+        self.progress.observe(event, meta.at, cluster);
         match event {
             SqlEvent::Sharding(ShardingEvent::Applied { group, result, .. }) => match result {
                 ApplyResult::Service(LogOutput::Shard(call)) => {

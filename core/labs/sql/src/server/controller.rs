@@ -3,7 +3,7 @@
 //! The leader serves requests under its lease, so timestamps need no consensus round. When a request
 //! changes the replicated state, replies are held back until that revision is committed.
 
-use super::{SqlServer, Token, locality};
+use super::{SqlHandler, SqlServer, Token, locality};
 use crate::Message;
 use crate::machine::ProcessContext;
 use crate::message::{MetadataCall, MetadataReplies};
@@ -19,6 +19,7 @@ use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sql::metadata::{
     Metadata, MetadataReply, MetadataRequest, MetadataResponse, MetadataService,
 };
+use shardlab_sql::txn::TxnId;
 
 #[derive(Clone, Debug)]
 pub(super) struct MetadataLeader {
@@ -32,6 +33,13 @@ pub(super) struct MetadataLeader {
 impl MetadataLeader {
     pub(super) fn forget_proposal(&mut self) {
         self.proposed_revision = 0;
+    }
+}
+
+impl SqlHandler {
+    /// The transaction for which a schema change is waiting. Only the controllers' leader knows it.
+    pub(crate) fn awaited_txn(&self) -> Option<TxnId> {
+        self.metadata.as_ref()?.service.awaited_txn()
     }
 }
 
