@@ -211,6 +211,7 @@ impl BankMonitor {
             BankEventKind::Prepared
                 | BankEventKind::Applied { .. }
                 | BankEventKind::Aborted
+                | BankEventKind::Rejected(TransferOutcome::InsufficientFunds)
                 | BankEventKind::Compensated { .. }
         );
         let shard = settings.group_address(meta.node);

@@ -5,7 +5,8 @@
 //! writer. Three anomalies remain (Adya, 1999):
 //!
 //! - Lost update: an account changes between a shard's prepare and its commit.
-//! - G1a: a saga step is compensated after another transfer has read it.
+//! - G1a: a saga step is compensated after another transfer has read it. A reader that was refused
+//!   for insufficient funds counts too, if the restored balance would have sufficed.
 //! - G1c: a transfer precedes another on one account and follows it on another.
 //!
 //! Dependencies into a transfer arise only when it writes, so only a transfer with writes still to
@@ -20,7 +21,7 @@
 
 use super::display::txn_name;
 use super::invariants::FirstViolation;
-use super::message::{AttemptId, BankEvent, BankEventKind, Leg};
+use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -46,12 +47,21 @@ struct DependencyOrigin {
     txn: AttemptId,
 }
 
+/// A debit that a shard refused for insufficient funds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RefusedDebit {
+    amount: i64,
+    txn: AttemptId,
+}
+
 #[derive(Clone, Debug, Default)]
 struct PartialTxn {
     applied_legs: usize,
     successors: BTreeMap<Successor, DependencyOrigin>,
     /// The first fully applied transfer that depends on this one.
     committed_successor: Option<AttemptId>,
+    /// The smallest debit that each account has refused since this transfer wrote it.
+    refused_debits: BTreeMap<u32, RefusedDebit>,
     /// An anomaly that involves this transfer. It is reported only if all legs get applied.
     pending_anomaly: Option<String>,
 }
@@ -115,7 +125,13 @@ impl SerializabilityChecker {
             BankEventKind::Applied { .. } => self
                 .check_lost_update(txn, &accounts)
                 .or_else(|| self.apply(txn, &accounts, leg_count)),
-            BankEventKind::Compensated { .. } => self.undo(txn, &accounts),
+            BankEventKind::Rejected(TransferOutcome::InsufficientFunds) => {
+                self.record_refusal(txn, &local_legs);
+                None
+            }
+            BankEventKind::Compensated { min_balance, .. } => self
+                .check_refusals(txn, &accounts, min_balance)
+                .or_else(|| self.undo(txn, &accounts)),
             _ => None,
         };
         self.exceeded_partial_limit = self.partials.len() > MAX_PARTIAL_TRANSFERS;
@@ -194,6 +210,35 @@ impl SerializabilityChecker {
         }
         self.partials.insert(txn, current);
         None
+    }
+
+    /// Notes a refusal with each partial transfer whose write may have caused it.
+    fn record_refusal(&mut self, txn: AttemptId, local_legs: &[Leg]) {
+        let mut debits = local_legs.iter().filter(|leg| leg.delta < 0);
+        // With several debits, the event does not tell which account lacked the funds.
+        let (Some(debit), None) = (debits.next(), debits.next()) else { return };
+        let refused = RefusedDebit { amount: -debit.delta, txn };
+        for (writer, partial) in &mut self.partials {
+            let origin = partial.successors.get(&Successor::Account(debit.account));
+            if *writer != txn && origin.is_some_and(|origin| origin.txn == *writer) {
+                let smallest = partial.refused_debits.entry(debit.account).or_insert(refused);
+                *smallest = refused.min(*smallest);
+            }
+        }
+    }
+
+    /// Reports a debit that was refused only because of the step that `txn` has now compensated.
+    /// `min_balance` is the lowest restored balance among the step's `accounts`.
+    fn check_refusals(&self, txn: AttemptId, accounts: &[u32], min_balance: i64) -> Option<String> {
+        let partial = self.partials.get(&txn)?;
+        let mut refusals =
+            accounts.iter().filter_map(|account| partial.refused_debits.get(account));
+        let refused = refusals.find(|refused| refused.amount <= min_balance)?;
+        Some(format!(
+            "{} was refused because of a step of {} that was later compensated (G1a)",
+            txn_name(refused.txn),
+            txn_name(txn)
+        ))
     }
 
     /// Records a compensation and checks for aborted reads.
