@@ -206,6 +206,9 @@ impl BankMonitor {
     ) {
         let settings = ledger.settings;
         self.has_shared_account = settings.protocol.has_shared_account();
+        if let BankEventKind::Completed(outcome, _) = event.kind {
+            self.serializability.observe_response(meta.seq, event.txn, outcome);
+        }
         let is_participant_event = matches!(
             event.kind,
             BankEventKind::Prepared
@@ -229,7 +232,11 @@ impl BankMonitor {
         let local_legs: Vec<Leg> =
             legs.iter().filter(|leg| settings.shard_of(leg) == shard).copied().collect();
         if !local_legs.is_empty() {
-            self.serializability.observe(meta.seq, event, local_legs, legs.len());
+            let current_balance = |id: u32| {
+                let account = ledger.state_of(shard).and_then(|state| state.accounts.get(&id));
+                account.map_or(0, |account| account.balance)
+            };
+            self.serializability.observe(meta.seq, event, local_legs, legs.len(), current_balance);
         }
     }
 

@@ -6,7 +6,8 @@
 //!
 //! - Lost update: an account changes between a shard's prepare and its commit.
 //! - G1a: a saga step is compensated after another transfer has read it. A reader that was refused
-//!   for insufficient funds counts too, if the restored balance would have sufficed.
+//!   for insufficient funds counts too, if the restored balances would have sufficed and its
+//!   client learned of the refusal. Otherwise the attempt merely aborted, and its read had no effect.
 //! - G1c: a transfer precedes another on one account and follows it on another.
 //!
 //! Dependencies into a transfer arise only when it writes, so only a transfer with writes still to
@@ -47,11 +48,28 @@ struct DependencyOrigin {
     txn: AttemptId,
 }
 
-/// A debit that a shard refused for insufficient funds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct RefusedDebit {
-    amount: i64,
-    txn: AttemptId,
+/// A refusal for insufficient funds, which the writes of partial transfers may have caused.
+#[derive(Clone, Debug)]
+struct Refusal {
+    /// The debits that lacked funds, and that no compensation has since made affordable.
+    uncovered_debits: Vec<Leg>,
+    /// The partial transfers that had written the accounts of those debits.
+    writers: Vec<AttemptId>,
+    /// The writer whose compensation made the last of the debits affordable.
+    cause: Option<AttemptId>,
+    is_known_to_client: bool,
+}
+
+impl Refusal {
+    /// Describes the anomaly of the refused `txn`, once both its cause and its effect are certain.
+    fn aborted_read(&self, txn: AttemptId) -> Option<String> {
+        let cause = self.cause.filter(|_| self.is_known_to_client)?;
+        Some(format!(
+            "{} was refused because of a step of {} that was later compensated (G1a)",
+            txn_name(txn),
+            txn_name(cause)
+        ))
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -60,8 +78,6 @@ struct PartialTxn {
     successors: BTreeMap<Successor, DependencyOrigin>,
     /// The first fully applied transfer that depends on this one.
     committed_successor: Option<AttemptId>,
-    /// The smallest debit that each account has refused since this transfer wrote it.
-    refused_debits: BTreeMap<u32, RefusedDebit>,
     /// An anomaly that involves this transfer. It is reported only if all legs get applied.
     pending_anomaly: Option<String>,
 }
@@ -78,6 +94,7 @@ struct PreparedRead {
 pub(super) struct SerializabilityChecker {
     reads: Vec<PreparedRead>,
     partials: BTreeMap<AttemptId, PartialTxn>,
+    refusals: BTreeMap<AttemptId, Refusal>,
     /// Logical clock: advances whenever a shard applies legs of a transfer.
     logical_clock: u64,
     pub(super) completed_transfers: u64,
@@ -87,13 +104,15 @@ pub(super) struct SerializabilityChecker {
 
 impl SerializabilityChecker {
     /// Processes the trace event numbered `seq`. `local_legs` are the transfer's legs on the shard
-    /// that emitted it, and `leg_count` counts its legs on all shards.
+    /// that emitted it, and `leg_count` counts its legs on all shards. `current_balance` reads an
+    /// account from the shard's state, which can be a few writes ahead of the event.
     pub(super) fn observe(
         &mut self,
         seq: u32,
         event: &BankEvent,
         mut local_legs: Vec<Leg>,
         leg_count: usize,
+        current_balance: impl Fn(u32) -> i64,
     ) {
         let txn = event.txn;
         // Migrating an account to another shard changes no balance.
@@ -126,16 +145,33 @@ impl SerializabilityChecker {
                 .check_lost_update(txn, &accounts)
                 .or_else(|| self.apply(txn, &accounts, leg_count)),
             BankEventKind::Rejected(TransferOutcome::InsufficientFunds) => {
-                self.record_refusal(txn, &local_legs);
+                self.record_refusal(txn, local_legs, current_balance);
                 None
             }
-            BankEventKind::Compensated { min_balance, .. } => self
-                .check_refusals(txn, &accounts, min_balance)
-                .or_else(|| self.undo(txn, &accounts)),
+            BankEventKind::Compensated { min_balance, .. } => {
+                let restored_balance = |account| match accounts.len() {
+                    1 => min_balance,
+                    _ => current_balance(account),
+                };
+                self.check_refusals(txn, &accounts, restored_balance)
+                    .or_else(|| self.undo(txn, &accounts))
+            }
             _ => None,
         };
         self.exceeded_partial_limit = self.partials.len() > MAX_PARTIAL_TRANSFERS;
         self.anomaly = anomaly.map(|description| (seq, description));
+    }
+
+    /// Processes the trace event numbered `seq`, in which the client of `txn` stops waiting for it.
+    pub(super) fn observe_response(&mut self, seq: u32, txn: AttemptId, outcome: TransferOutcome) {
+        if outcome != TransferOutcome::InsufficientFunds {
+            self.refusals.remove(&txn);
+        } else if let Some(refusal) = self.refusals.get_mut(&txn)
+            && self.anomaly.is_none()
+        {
+            refusal.is_known_to_client = true;
+            self.anomaly = refusal.aborted_read(txn).map(|description| (seq, description));
+        }
     }
 
     /// Handles a write of `accounts` by `txn`: marks other transfers' prepared reads of them as
@@ -212,33 +248,62 @@ impl SerializabilityChecker {
         None
     }
 
-    /// Notes a refusal with each partial transfer whose write may have caused it.
-    fn record_refusal(&mut self, txn: AttemptId, local_legs: &[Leg]) {
-        let mut debits = local_legs.iter().filter(|leg| leg.delta < 0);
-        // With several debits, the event does not tell which account lacked the funds.
-        let (Some(debit), None) = (debits.next(), debits.next()) else { return };
-        let refused = RefusedDebit { amount: -debit.delta, txn };
-        for (writer, partial) in &mut self.partials {
-            let origin = partial.successors.get(&Successor::Account(debit.account));
-            if *writer != txn && origin.is_some_and(|origin| origin.txn == *writer) {
-                let smallest = partial.refused_debits.entry(debit.account).or_insert(refused);
-                *smallest = refused.min(*smallest);
+    /// Remembers a refusal if the write of a partial transfer may have caused it.
+    fn record_refusal(
+        &mut self,
+        txn: AttemptId,
+        mut debits: Vec<Leg>,
+        current_balance: impl Fn(u32) -> i64,
+    ) {
+        debits.retain(|leg| leg.delta < 0);
+        // With several debits, the event does not tell which accounts lacked the funds.
+        if debits.len() > 1 {
+            debits.retain(|debit| current_balance(debit.account) + debit.delta < 0);
+        }
+        let mut writers = Vec::new();
+        for (writer, partial) in &self.partials {
+            let has_written = |debit: &Leg| {
+                let origin = partial.successors.get(&Successor::Account(debit.account));
+                origin.is_some_and(|origin| origin.txn == *writer)
+            };
+            if *writer != txn && debits.iter().any(has_written) {
+                writers.push(*writer);
             }
+        }
+        if !writers.is_empty() {
+            let refusal = Refusal {
+                uncovered_debits: debits,
+                writers,
+                cause: None,
+                is_known_to_client: false,
+            };
+            self.refusals.insert(txn, refusal);
         }
     }
 
-    /// Reports a debit that was refused only because of the step that `txn` has now compensated.
-    /// `min_balance` is the lowest restored balance among the step's `accounts`.
-    fn check_refusals(&self, txn: AttemptId, accounts: &[u32], min_balance: i64) -> Option<String> {
-        let partial = self.partials.get(&txn)?;
-        let mut refusals =
-            accounts.iter().filter_map(|account| partial.refused_debits.get(account));
-        let refused = refusals.find(|refused| refused.amount <= min_balance)?;
-        Some(format!(
-            "{} was refused because of a step of {} that was later compensated (G1a)",
-            txn_name(refused.txn),
-            txn_name(txn)
-        ))
+    /// Reports a transfer that was refused only because of the step on `accounts` that `txn` has now
+    /// compensated.
+    fn check_refusals(
+        &mut self,
+        txn: AttemptId,
+        accounts: &[u32],
+        restored_balance: impl Fn(u32) -> i64,
+    ) -> Option<String> {
+        // Only a partial transfer can still be compensated.
+        self.refusals.retain(|_, refusal| {
+            refusal.cause.is_some()
+                || refusal.writers.iter().any(|writer| self.partials.contains_key(writer))
+        });
+        for refusal in self.refusals.values_mut().filter(|refusal| refusal.writers.contains(&txn)) {
+            refusal.uncovered_debits.retain(|debit| {
+                !accounts.contains(&debit.account)
+                    || restored_balance(debit.account) + debit.delta < 0
+            });
+            if refusal.uncovered_debits.is_empty() {
+                refusal.cause.get_or_insert(txn);
+            }
+        }
+        self.refusals.iter().find_map(|(refused, refusal)| refusal.aborted_read(*refused))
     }
 
     /// Records a compensation and checks for aborted reads.
@@ -351,6 +416,7 @@ mod tests {
                         &event,
                         Vec::from([Leg::new(account, 1)]),
                         leg_counts[txn_index],
+                        /* current_balance */ |_| 0,
                     );
                     if was_read {
                         break;
@@ -428,6 +494,7 @@ mod tests {
                     &event,
                     Vec::from([Leg::new(account, 1)]),
                     sagas[txn_index].0,
+                    /* current_balance */ |_| 0,
                 );
             }
             let is_serializable = isolation::check(&history).allows("serializable");
