@@ -80,8 +80,6 @@ pub(super) struct SagaObserver {
     commits: CowLog<Commit>,
     completed: u64,
     compensated: u64,
-    /// A last step has ended its saga by deleting the row or by giving it a state of its own.
-    has_retired_saga: bool,
     has_abandoned_saga: bool,
     has_foreign_progress: bool,
     /// The sagas that claimed to have run some steps when they were first seen.
@@ -108,7 +106,6 @@ impl SagaObserver {
             last_commit: Timestamp::ZERO,
             completed: 0,
             compensated: 0,
-            has_retired_saga: false,
             has_abandoned_saga: false,
             begun_midway: 0,
             has_foreign_progress: false,
@@ -179,6 +176,13 @@ impl SagaObserver {
         self.has_foreign_progress |= steps.is_some_and(|(old, new)| old != new);
     }
 
+    /// Counts a saga that ends with `progress`. Its row need not show that progress, because the last
+    /// step or compensation may delete the row or give it a state of its own.
+    fn count_outcome(&mut self, progress: Progress) {
+        self.completed += u64::from(progress.state == State::Done);
+        self.compensated += u64::from(progress.state == State::Undone);
+    }
+
     fn check_transition(&mut self, change: &Change, seq: u32) -> Transition {
         let (from, to) = (self.progress_before(change), self.progress(change.after.row()));
         let Some(to) = to else {
@@ -187,15 +191,14 @@ impl SagaObserver {
             };
             // A step that removes its own saga cannot be repeated, but later steps never run.
             self.has_abandoned_saga |= next.is_open();
-            self.has_retired_saga |= !next.is_open();
+            self.count_outcome(next);
             return Transition::Advanced;
         };
         // A new saga records no step. After a failover, though, the row may be an unseen one that moved.
         if from == Some(to) || from.is_none() && self.failover.is_none() {
             return Transition::Unchanged;
         }
-        self.completed += u64::from(to.state == State::Done);
-        self.compensated += u64::from(to.state == State::Undone);
+        self.count_outcome(to);
         let Some(from) = from else { return Transition::Restated };
         if !self.spec.is_legal(from, to) {
             let text = format!("a saga went from {} to {}", from.to_sql(", "), to.to_sql(", "));
@@ -256,7 +259,7 @@ impl SagaObserver {
             None if self.has_abandoned_saga => {
                 Verdict::Untested("a half-done saga was deleted or given an unknown state")
             }
-            None if self.completed + self.compensated == 0 && !self.has_retired_saga => {
+            None if self.completed + self.compensated == 0 => {
                 Verdict::Untested("no saga finished")
             }
             None if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) => {
