@@ -3,18 +3,19 @@
 //! If each column rounded a dual write by itself, neither value might follow from the other. For
 //! example, 1.496 is 1 as an integer but 1.50 as a NUMERIC(10,2), which rounds to 2. The backfill would
 //! take such rows for stale ones, and never finish under traffic. A dual write therefore first converts
-//! its copy to the type of the column that the application reads.
+//! its copy to the type of the column that the application reads. If the other column does not accept
+//! that type in an assignment, as an integer column does not accept text, the copy needs a second cast.
 
 use super::{Migration, Release};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 use core::ops::Range;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::{Column, Table};
 use shardlab_sql::parse::{find_identifier, lexemes};
 use shardlab_sql::types::Refinement;
-use shardlab_sql::value::Type;
+use shardlab_sql::value::{CastContext, Type};
 
 /// The functions that return another value at each call within a statement.
 const VOLATILE_FUNCTIONS: [&str; 4] = ["random", "nextval", "gen_random_uuid", "uuid_generate_v4"];
@@ -67,12 +68,26 @@ fn type_with_precision(column: &Column) -> String {
     }
 }
 
-/// The type to which a dual write must convert its copy of a value, if any.
-fn copy_type(spec: &Migration, table: &Table, release: Release) -> Option<String> {
+/// Whether a value of `source` can be stored in `target` only by an explicit cast.
+///
+/// No other copy is cast to its target, because a cast truncates a string that an assignment rejects.
+pub(super) fn needs_cast(source: &Column, target: &Column) -> bool {
+    !source.data_type.can_cast_to(target.data_type, CastContext::Assignment)
+}
+
+/// The types to which a dual write must convert its copy of a value, in order. `None` if the table
+/// lacks one of the columns.
+fn copy_types(spec: &Migration, table: &Table, release: Release) -> Option<Vec<String>> {
     let old = &table.columns[table.column_position(&spec.old)?];
     let new = &table.columns[table.column_position(&spec.new)?];
-    let read = if release >= Release::ReadNew { new } else { old };
-    may_round_differently([old.data_type, new.data_type]).then(|| type_with_precision(read))
+    let (read, other) = if release >= Release::ReadNew { (new, old) } else { (old, new) };
+    Some(if needs_cast(read, other) {
+        vec![type_with_precision(read), type_with_precision(other)]
+    } else if may_round_differently([old.data_type, new.data_type]) {
+        vec![type_with_precision(read)]
+    } else {
+        Vec::new()
+    })
 }
 
 /// `None` if the statement does not concern the migration. `table` is the migrated table, if known.
@@ -98,9 +113,9 @@ pub(super) fn rewrite(
         let is_renamed = release >= Release::ReadNew && token.eq_ignore_ascii_case(&spec.old);
         if is_renamed { spec.new.clone() } else { String::from(*token) }
     };
-    let copy_type = table.and_then(|table| copy_type(spec, table, release));
+    let copy_types = table.and_then(|table| copy_types(spec, table, release)).unwrap_or_default();
     let mut editor =
-        Editor { output: tokens.iter().map(rename).collect(), tokens, spec, copy_type };
+        Editor { output: tokens.iter().map(rename).collect(), tokens, spec, copy_types };
     if release < Release::StopOld {
         editor.write_both(if release == Release::DualWrite { &spec.new } else { &spec.old })?;
     }
@@ -112,7 +127,7 @@ struct Editor<'a> {
     tokens: Vec<&'a str>,
     /// The replacement of each token.
     output: Vec<String>,
-    copy_type: Option<String>,
+    copy_types: Vec<String>,
 }
 
 impl Editor<'_> {
@@ -175,8 +190,10 @@ impl Editor<'_> {
         }
         let mut copy = self.output[item.clone()].join(" ");
         let is_expression = !item.is_empty() && !self.is(item.start, "default");
-        if let Some(copy_type) = self.copy_type.as_ref().filter(|_| is_expression) {
-            copy = format!("cast({copy} as {copy_type})");
+        if is_expression {
+            for copy_type in &self.copy_types {
+                copy = format!("cast({copy} as {copy_type})");
+            }
         }
         self.output[item.end - 1] += &format!(", {prefix}{copy}");
         Ok(())

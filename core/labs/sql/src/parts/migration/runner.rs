@@ -2,6 +2,7 @@
 //!
 //! Every statement is idempotent, so errors are retried and a restarted worker repeats its last wave.
 
+use super::rewrite::needs_cast;
 use super::{Event, Migration, Release, Step};
 use crate::bugs::Bug;
 use crate::parts::shape::literal;
@@ -181,6 +182,21 @@ impl Runner {
         }
     }
 
+    /// Makes `value`, an expression of the old column's type, assignable to the new column.
+    fn convert(&self, value: &str) -> String {
+        let Migration { table, old, new, new_type, .. } = &*self.spec;
+        let column = |name: &str| {
+            let table = self.catalog.tables.get(table)?;
+            table.columns.get(table.column_position(name)?)
+        };
+        match column(old).zip(column(new)) {
+            Some((source, target)) if needs_cast(source, target) => {
+                format!("cast({value} as {new_type})")
+            }
+            _ => value.into(),
+        }
+    }
+
     /// The UPDATE rereads each row under its lock, so it cannot undo a concurrent dual write.
     fn write_batch(&mut self, shard: u64, rows: &[Row], cx: &mut PartContext<'_, '_>) {
         let Migration { table, old, new, batch, .. } = &*self.spec;
@@ -188,10 +204,11 @@ impl Runner {
         let sql = if cx.config.has_bug(Bug::BackfillStaleValues) {
             let arm = |row: &Row| format!("when {} then {}", literal(&row[0]), literal(&row[1]));
             let arms = Vec::from_iter(rows.iter().map(arm)).join(" ");
-            format!("update {table} set {new} = case rowid {arms} end where rowid in ({ids})")
+            let value = self.convert(&format!("case rowid {arms} end"));
+            format!("update {table} set {new} = {value} where rowid in ({ids})")
         } else {
-            let condition = self.needs_copy(cx);
-            format!("update {table} set {new} = {old} where rowid in ({ids}) and {condition}")
+            let (value, condition) = (self.convert(old), self.needs_copy(cx));
+            format!("update {table} set {new} = {value} where rowid in ({ids}) and {condition}")
         };
         let is_last = (rows.len() as u64) < *batch;
         self.run(shard, Purpose::WriteBatch { is_last }, sql, cx);
@@ -260,7 +277,9 @@ impl Runner {
 
 impl Part for Runner {
     fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        self.catalog = Rc::clone(catalog);
+        if catalog.version > self.catalog.version {
+            self.catalog = Rc::clone(catalog);
+        }
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {

@@ -259,9 +259,7 @@ impl SagaObserver {
             None if self.has_abandoned_saga => {
                 Verdict::Untested("a half-done saga was deleted or given an unknown state")
             }
-            None if self.completed + self.compensated == 0 => {
-                Verdict::Untested("no saga finished")
-            }
+            None if self.completed + self.compensated == 0 => Verdict::Untested("no saga finished"),
             None if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) => {
                 Verdict::Untested("a saga is stuck on a step or compensation")
             }
