@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 /// PostgreSQL's row lock modes, weakest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LockMode {
     /// Blocks only deletes and key updates.
     KeyShare,
@@ -26,7 +26,9 @@ pub enum LockMode {
 }
 
 impl LockMode {
-    fn conflicts_with(self, other: Self) -> bool {
+    /// Whether two transactions cannot hold these modes on one key at the same time.
+    #[must_use]
+    pub fn conflicts_with(self, other: Self) -> bool {
         match self.max(other) {
             Self::Update => true,
             Self::NoKeyUpdate => self.min(other) > Self::KeyShare,

@@ -27,6 +27,18 @@ pub struct Effects {
     pub changes: Vec<Rc<Change>>,
     /// The rows that a pushed-down UPDATE computed and left uncommitted. No request contains them.
     pub uncommitted_rows: Vec<Row>,
+    /// The row locks that the command was granted.
+    pub locks: Vec<RowLock>,
+}
+
+/// A granted lock on a row.
+#[derive(Clone, Debug, PartialEq, Hash)]
+pub struct RowLock {
+    pub table: Rc<str>,
+    pub row_id: i64,
+    pub mode: LockMode,
+    /// Rolling back this sequence number releases the lock.
+    pub seq: u32,
 }
 
 impl ShardStore {
@@ -121,7 +133,7 @@ impl ShardStore {
         match request {
             ShardRequest::Lock { locks, wait } => {
                 effects.rows_processed += locks.len() as u64;
-                return Ok(self.lock_all(context, locks, *wait));
+                return Ok(self.lock_all(context, locks, *wait, effects));
             }
             ShardRequest::Write { writes, claim_keys, commit } => {
                 for write in writes {
@@ -186,13 +198,14 @@ impl ShardStore {
         context: &TxnContext,
         locks: &[LockRequest],
         wait: bool,
+        effects: &mut Effects,
     ) -> ShardResponse {
         let mut statuses: Vec<LockStatus> = Vec::with_capacity(locks.len());
         for lock in locks {
             if wait && statuses.last().is_some_and(|it| !it.blockers.is_empty()) {
                 break;
             }
-            statuses.push(self.lock(context, lock, wait));
+            statuses.push(self.lock(context, lock, wait, effects));
         }
         ShardResponse::Locks(statuses)
     }
@@ -202,12 +215,19 @@ impl ShardStore {
         context: &TxnContext,
         lock: &LockRequest,
         wait: bool,
+        effects: &mut Effects,
     ) -> LockStatus {
         let (id, LockRequest { target, mode, seq, is_for_write }) = (context.txn.id, lock);
         let blockers =
             self.state.locks.try_acquire(id, target, *mode, *seq).err().unwrap_or_default();
         if wait && !blockers.is_empty() {
             self.state.locks.enqueue(id, target, *mode, *seq);
+        }
+        if let LockTarget::Row { row_id, table } = target
+            && blockers.is_empty()
+        {
+            let table = Rc::clone(table);
+            effects.locks.push(RowLock { table, row_id: *row_id, mode: *mode, seq: *seq });
         }
         let change = match target {
             LockTarget::Row { row_id, table } => self.concurrent_change(context, table, *row_id),

@@ -23,7 +23,7 @@ mod vendor_hash;
 mod wire;
 
 pub use chunk::Chunk;
-pub use commands::Effects;
+pub use commands::{Effects, RowLock};
 pub use contents::ValueVisitor;
 pub(crate) use contents::visit_expr;
 pub use layout::{Layout, Split, SplitRule};

@@ -95,6 +95,7 @@ impl ShardStore {
                 context,
                 &LockRequest { target, mode, seq: context.seq, is_for_write: true },
                 modification.is_single_shard,
+                effects,
             );
             let is_blocked = !status.blockers.is_empty();
             match status.change {

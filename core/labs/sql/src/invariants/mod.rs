@@ -8,6 +8,7 @@
 //! - `commits` matches the outcomes of each transaction, and feeds its writes to `history`, a
 //!   multi-version copy of the tables, which `schema_change` carries over each ALTER TABLE.
 //! - `prepared` matches the outcomes of prepared transactions with their clients' decisions.
+//! - `row_locks` finds writes to rows that another transaction had locked, such as lost updates.
 //! - `results` replays scripted statements on a `reference` database loaded from that copy.
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
 //! - `cleanup` decides whether the work that is `unfinished` in that state is stuck.
@@ -32,6 +33,7 @@ mod reference;
 mod replay;
 mod results;
 mod rounding;
+mod row_locks;
 mod schema_change;
 mod tables;
 mod unfinished;
@@ -62,6 +64,7 @@ use final_state::FinalState;
 use logs::Logs;
 use prepared::PreparedChecker;
 use results::ResultChecker;
+use row_locks::RowLockChecker;
 use schema_change::SchemaChange;
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
@@ -116,6 +119,7 @@ pub struct Checkers {
     logs: Logs,
     commits: CommitChecker,
     prepared: PreparedChecker,
+    row_locks: RowLockChecker,
     results: ResultChecker,
     workload: TrafficChecker,
     audit_scopes: AuditScopes,
@@ -280,6 +284,7 @@ impl Checkers {
         if let Some(change) = effects.changes.first() {
             self.results.on_commit(change.timestamp);
         }
+        self.row_locks.on_applied(meta.seq, applied);
         let is_workload = ClientId::serves_workload(&txn.client);
         let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
         for change in
@@ -406,6 +411,8 @@ impl Monitor<Process> for Checkers {
         let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
         let kept_schema = audit::check_schema_versions(&settled.history, &copies);
         settled.violations.record(self.disk_fault_seq, kept_writes.and(kept_schema));
+        let mut violations = core::mem::take(&mut settled.violations);
+        self.row_locks.check(&settled, &mut violations);
         self.results.finish(&settled);
         let tables = FinalTables {
             history: &settled.history,
@@ -415,7 +422,7 @@ impl Monitor<Process> for Checkers {
             now: cluster.now(),
         };
         self.workload_gap = tables.audit_workload(&mut self.workload, &mut self.audit_scopes);
-        self.commits.violations = settled.violations;
+        self.commits.violations = violations;
         self.audit = Some(audit);
     }
 }

@@ -1,0 +1,131 @@
+//! Checks that a row lock keeps other writers out until its holder commits.
+//!
+//! A transaction that overlaps another commit cannot be replayed, and that is exactly when an update
+//! can be lost. But at every isolation level, UPDATE, DELETE and SELECT FOR UPDATE lock their rows until
+//! the transaction ends. The checker therefore keeps its own list of the locks that shards have granted.
+//!
+//! For example, Bob increments a row, and the shard then moves and forgets his lock. Cy locks the row
+//! too, and commits. That is harmless if Bob aborts, or rolls back to a savepoint before the increment.
+//! If he commits instead, he erases Cy's update.
+//!
+//! Only writes under a conflicting lock count, because FOR KEY SHARE admits some updates, and because a
+//! write that needs no lock on its shard, such as an insert, is not ordered by that shard's locks.
+
+use super::Violations;
+use super::commits::CommitChecker;
+use crate::service::AppliedCall;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql::shard::{Change, RowLock};
+use shardlab_sql::txn::{SeqSet, Timestamp, TxnId};
+
+/// The row locks of one transaction on one shard.
+#[derive(Clone, Debug, Default)]
+struct HeldLocks {
+    /// By row ID, oldest first. Rows of different tables may share an ID.
+    by_row: BTreeMap<i64, Vec<RowLock>>,
+    /// The latest set that was released, so that a long transaction is not scanned at each command.
+    rolled_back: SeqSet,
+}
+
+impl HeldLocks {
+    fn on_row(&self, table: &str, row_id: i64) -> impl Iterator<Item = &RowLock> {
+        self.by_row.get(&row_id).into_iter().flatten().filter(move |lock| *lock.table == *table)
+    }
+
+    fn grant(&mut self, lock: &RowLock) {
+        if !self.on_row(&lock.table, lock.row_id).any(|held| held.mode >= lock.mode) {
+            self.by_row.entry(lock.row_id).or_default().push(lock.clone());
+        }
+    }
+
+    fn roll_back(&mut self, rolled_back: &SeqSet) {
+        if self.rolled_back != *rolled_back {
+            self.rolled_back = rolled_back.clone();
+            for locks in self.by_row.values_mut() {
+                locks.retain(|lock| !rolled_back.contains(lock.seq));
+            }
+        }
+    }
+
+    /// The oldest of these locks that should have kept `writer` from making `change`.
+    fn conflict(&self, writer: &Self, change: &Change) -> Option<RowLock> {
+        let mode = writer.on_row(&change.table, change.row_id).map(|lock| lock.mode).max()?;
+        let mut locks = self.on_row(&change.table, change.row_id);
+        locks.find(|lock| lock.mode.conflicts_with(mode)).cloned()
+    }
+}
+
+/// A lock in spite of which another transaction committed a write.
+#[derive(Clone, Debug)]
+struct BrokenLock {
+    lock: RowLock,
+    shard: usize,
+    writer: TxnId,
+    written_at: Timestamp,
+    /// The trace event of the writer's commit.
+    event: u32,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct RowLockChecker {
+    /// By shard and transaction.
+    held: BTreeMap<(usize, TxnId), Rc<HeldLocks>>,
+    /// By holder.
+    broken: BTreeMap<TxnId, Vec<BrokenLock>>,
+}
+
+impl RowLockChecker {
+    pub(super) fn on_applied(&mut self, event: u32, applied: &AppliedCall) {
+        let AppliedCall { call, effects, .. } = applied;
+        let (txn, shard) = (call.context.txn.id, call.shard.index());
+        let rolled_back = &call.context.rolled_back;
+        if let Some(broken_locks) = self.broken.get_mut(&txn) {
+            // A command that is executed again, because its log entry was lost, reads the row anew.
+            broken_locks.retain(|broken| {
+                let is_repeated = broken.shard == shard && effects.locks.contains(&broken.lock);
+                !is_repeated && !rolled_back.contains(broken.lock.seq)
+            });
+        }
+        if effects.locks.is_empty() && !self.held.contains_key(&(shard, txn)) {
+            return;
+        }
+        let mut own = self.held.remove(&(shard, txn)).unwrap_or_default();
+        let locks = Rc::make_mut(&mut own);
+        locks.roll_back(rolled_back);
+        for lock in &effects.locks {
+            locks.grant(lock);
+        }
+        if effects.ended.is_none() {
+            self.held.insert((shard, txn), own);
+            return;
+        }
+        for ((_, holder), held) in self.held.range((shard, TxnId::ZERO)..=(shard, TxnId::MAX)) {
+            for change in &effects.changes {
+                let Some(lock) = held.conflict(&own, change) else { continue };
+                let written_at = change.timestamp;
+                let broken = BrokenLock { lock, shard, writer: txn, written_at, event };
+                self.broken.entry(*holder).or_default().push(broken);
+            }
+        }
+    }
+
+    /// Reports each transaction that committed after one of its locks was broken. The outcome comes
+    /// from `commits`, because a shard that holds only locks may never learn it.
+    pub(super) fn check(&self, commits: &CommitChecker, violations: &mut Violations) {
+        for (holder, broken_locks) in &self.broken {
+            let Some(committed_at) = commits.commit_timestamp(*holder) else { continue };
+            let first = broken_locks.iter().find(|broken| broken.written_at < committed_at);
+            if let Some(BrokenLock { lock, shard, writer, event, .. }) = first {
+                let RowLock { table, row_id, .. } = lock;
+                let description = format!(
+                    "transaction {holder} committed although s{shard} let transaction {writer} \
+                     write row {row_id} of {table}, which it had locked"
+                );
+                violations.record(Some(*event), Err(description));
+            }
+        }
+    }
+}
