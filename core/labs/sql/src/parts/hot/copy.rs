@@ -89,6 +89,11 @@ pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) ->
             ))
         }
         // Other writes may not have locked the row. The next read copies it again.
-        _ => Route::DualWrite(format!("delete from {side} where {filter}")),
+        _ => Route::DualWrite(delete(tables, access.key.as_ref())),
     }
+}
+
+/// Deletes the copies of one key, or all.
+pub(super) fn delete(tables: &TablePair, key: Option<&Value>) -> String {
+    format!("delete from {} where {}", identifier(&tables.side.name), tables.filter(key))
 }

@@ -36,6 +36,14 @@ impl Job {
         }
     }
 
+    /// Replaces the last of two statements. Has no effect unless the first has just succeeded.
+    pub(super) fn replace_second_statement(&mut self, sql: Sql) {
+        let has_succeeded = self.result.as_ref().is_some_and(Result::is_ok);
+        if has_succeeded && self.steps.len() == 1 + usize::from(self.is_transaction) {
+            self.steps[0] = sql;
+        }
+    }
+
     /// Takes the result of the running step, and decides which steps remain.
     pub(super) fn record(&mut self, result: PartResult) {
         self.steps.pop_front();

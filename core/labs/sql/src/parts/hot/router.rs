@@ -246,6 +246,19 @@ impl Router {
         self.jobs.insert(id, job);
     }
 
+    /// The write to the original may be the first to reveal a schema change. Updating the copies as
+    /// planned could then round or reject the new values, so they are deleted instead.
+    fn revise_dual_write(&self, job: &mut Job) {
+        if self.spec.mode == Mode::Copy
+            && let Owner::Request(request) = &job.owner
+            && let Some(tables) = &self.tables
+            && !copy::is_complete(&tables.base, &tables.side)
+        {
+            let deletion = copy::delete(tables, request.key.as_ref());
+            job.replace_second_statement(deletion.into());
+        }
+    }
+
     fn finish(&mut self, id: u64, job: Job, cx: &mut PartContext<'_, '_>) {
         let Some(result) = job.result else { return };
         match (job.owner, &result) {
@@ -387,6 +400,7 @@ impl Part for Router {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
         if let Some(mut job) = self.jobs.remove(&token) {
             job.record(result);
+            self.revise_dual_write(&mut job);
             self.run(token, job, cx);
         }
     }
