@@ -39,6 +39,7 @@ use shardlab_sharding::configuration::{ConfigChange, Configuration, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::display::controller_command;
 use shardlab_sharding::message::ShardingEvent;
+use shardlab_sql::gateway::ReshardPhase;
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::{TxnId, TxnRef};
 
@@ -77,7 +78,7 @@ pub(super) struct CleanupChecker {
     last_release: Option<Time>,
     /// When a script last continued an open transaction. One that only reads is unknown to the shards.
     last_continuation: Option<Time>,
-    /// When a schema change was last seen to wait for a transaction that ends by itself.
+    /// When a schema change was last seen to wait for something that ends by itself.
     last_finite_wait: Option<Time>,
     has_migrated: bool,
     /// When a migration last copied a chunk, plus the pause that `throttle-moves` imposes after it.
@@ -150,17 +151,18 @@ impl CleanupChecker {
         }
     }
 
-    /// Whether a schema change is waiting for a transaction of the workload or of a part, such as a
-    /// backup. Unlike a script, these end their transactions however long they take.
+    /// Whether a schema change is waiting for its own copy of rows, or for a transaction of the
+    /// workload or of a part, such as a backup. Unlike a script, these end however long they take.
     fn is_wait_finite(&self, cluster: &ClusterView<'_, Process>) -> bool {
         let mut awaited = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
             Process::Server(server) => server.handler.awaited_txn(),
             _ => None,
         });
-        awaited.any(|txn| {
+        let ends_by_itself = |txn: TxnId| {
             let request = latest_request(cluster, txn);
             request.is_none_or(|request| !self.scripts.contains_key(&*request.client))
-        })
+        };
+        is_copying_rows(cluster) || awaited.any(ends_by_itself)
     }
 
     /// Notes progress of a transaction on all of its shards.
@@ -269,21 +271,21 @@ impl CleanupChecker {
         let are_txns_advancing = is_long_txn_advancing
             || self.last_release.is_some_and(may_advance)
             || self.progress.iter().any(is_active_txn);
+        let is_schema_wait_finite =
+            self.last_finite_wait.is_some_and(may_advance) || self.is_wait_finite(cluster);
         for Unfinished { work, owner, description } in unfinished_work(state) {
             let progress = self.progress.get(&work).copied().unwrap_or_default();
             let is_undisturbed = self.disturbed_at <= progress;
             let is_overdue = !may_advance(progress.max(self.disturbed_at));
             // Work can wait for long in a queue that is moving, of locks or of migrations.
             let is_queued = match work {
-                Work::Txn(..) => {
-                    are_txns_advancing && owner.is_some_and(|txn| is_running(cluster, txn))
-                }
+                Work::Txn(..) => owner.is_some_and(|txn| {
+                    let is_schema_change = txn.primary.is_none();
+                    is_schema_change && is_schema_wait_finite
+                        || are_txns_advancing && is_running(cluster, txn)
+                }),
                 // A schema change waits only for older transactions, so newer ones do not excuse it.
-                Work::SchemaChange => {
-                    is_long_txn_advancing
-                        || self.last_finite_wait.is_some_and(may_advance)
-                        || self.is_wait_finite(cluster)
-                }
+                Work::SchemaChange => is_long_txn_advancing || is_schema_wait_finite,
                 Work::Migration(_) => self.next_copy.is_some_and(may_advance),
                 Work::Prepared(_) => false,
             };
@@ -362,6 +364,17 @@ fn is_running(cluster: &ClusterView<'_, Process>, txn: &TxnRef) -> bool {
 fn is_computing(cluster: &ClusterView<'_, Process>) -> bool {
     cluster.nodes().any(|node| match cluster.machine(node) {
         Some(Process::Gateway(gateway)) => gateway.is_computing_for_statement(),
+        _ => false,
+    })
+}
+
+/// Whether a resharding is preparing its cut-over. Its scans and checksums leave no trace in the logs,
+/// and its gateway gives up by itself if a shard stops answering.
+fn is_copying_rows(cluster: &ClusterView<'_, Process>) -> bool {
+    cluster.nodes().any(|node| match cluster.machine(node) {
+        Some(Process::Gateway(gateway)) => gateway
+            .resharding()
+            .is_some_and(|(_, progress)| progress.phase != ReshardPhase::CutOver),
         _ => false,
     })
 }
