@@ -23,6 +23,7 @@ use shardlab_raft::host::GroupId;
 use shardlab_raft::{App, Durable, EntryData, Index, Log};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
+use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_storage::{Item, Key, Value, Version};
 
 /// A key whose acknowledged version no group stores on enough running nodes.
@@ -137,10 +138,24 @@ impl SurvivingLogs {
     /// The state of each data group according to its most up-to-date log.
     pub(super) fn newest_states(&self) -> BTreeMap<GroupId, Rc<ReplicaState>> {
         let newest_state = |group: GroupId| {
-            let newest = self.0.get(&group)?.iter().max_by_key(|disk| disk.log.last())?;
+            let newest = self.newest_disk(group)?;
             Some((group, replay(newest, &newest.log)))
         };
         self.data_groups().filter_map(newest_state).collect()
+    }
+
+    /// The state of each data group without the entries that no replica has `applied` yet. Unlike
+    /// the newest state, it reflects nothing that the trace has yet to report.
+    pub(super) fn applied_states(&self, applied: &AppliedIndexes) -> Vec<Rc<ReplicaState>> {
+        let applied_state = |group: GroupId| {
+            let newest = self.newest_disk(group)?;
+            Some(replay_through(newest, &newest.log, applied.highest(group)))
+        };
+        self.data_groups().filter_map(applied_state).collect()
+    }
+
+    fn newest_disk(&self, group: GroupId) -> Option<&Durable<ShardsApp>> {
+        self.0.get(&group)?.iter().max_by_key(|disk| disk.log.last())
     }
 
     /// The last index of the group's most up-to-date log; zero if it has none.
@@ -203,12 +218,21 @@ fn replay_group(disks: &[Durable<ShardsApp>]) -> Vec<Rc<ReplicaState>> {
 
 /// Applies the disk's log to its snapshot, up to the first entry that conflicts with `newest`.
 fn replay(disk: &Durable<ShardsApp>, newest: &Log<ShardsApp>) -> Rc<ReplicaState> {
+    replay_through(disk, newest, disk.log.last().index)
+}
+
+/// Like `replay`, but applies no entry after `last_index`.
+fn replay_through(
+    disk: &Durable<ShardsApp>,
+    newest: &Log<ShardsApp>,
+    last_index: Index,
+) -> Rc<ReplicaState> {
     let (applied, mut state) = match &disk.snapshot {
         Some(snapshot) => (snapshot.last_included.index, snapshot.state.clone()),
         None => (Index(0), ShardsApp::initial_state()),
     };
     for (index, entry) in disk.log.iter_from(applied.next()) {
-        if newest.term(index).is_some_and(|term| term != entry.term) {
+        if index > last_index || newest.term(index).is_some_and(|term| term != entry.term) {
             break;
         }
         if let EntryData::Command(command) = &entry.data {

@@ -221,14 +221,6 @@ impl ShardData {
             || self.lock(&lock.key).is_some_and(|held| held.txn_id == lock.txn_id)
     }
 
-    /// Whether `lock` is still held here, or its transaction is known here to have ended.
-    #[must_use]
-    pub fn remembers(&self, lock: &TxnLock) -> bool {
-        let status =
-            self.locks.as_ref().and_then(|state| state.final_status(lock.txn_id, &lock.key));
-        status.is_some() || self.has_write_of(lock)
-    }
-
     /// Drops all locks. This implements a deliberately planted bug in which a split loses them.
     #[must_use]
     pub fn without_locks(mut self) -> Self {

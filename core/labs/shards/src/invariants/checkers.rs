@@ -482,8 +482,14 @@ impl Monitor<Process> for ShardCheckers {
             self.final_state.inspect_disks(&states, &self.truncated_groups);
             let states: Vec<Rc<ReplicaState>> = states.into_values().collect();
             self.check_pending_writes(&states);
+        }
+        if self.locks.held_count() > 0 {
+            // A record of the outcome does not prove a release, because a step that finds its lock
+            // missing writes one too. The lock itself must exist until a release has been applied.
+            let states = logs.applied_states(&self.applied);
             self.locks.mark_lost(|lock| {
-                states.iter().any(|state| shard_contents(state).any(|data| data.remembers(lock)))
+                let mut shards = states.iter().flat_map(|state| shard_contents(state));
+                shards.any(|data| data.locks().iter().any(|stored| **stored == *lock))
             });
         }
     }

@@ -35,7 +35,7 @@ struct HeldLock {
     acquired_at: Time,
     /// The latest time at which a leader may have started to count the transaction's TTL.
     ttl_started_at: Time,
-    /// Set at the end: no replica has the lock or a record of its outcome.
+    /// Set at the end: no group has the lock, although none has released it.
     is_lost: bool,
 }
 
@@ -97,9 +97,9 @@ impl LockChecker {
         }
     }
 
-    pub(super) fn mark_lost(&mut self, is_remembered: impl Fn(&TxnLock) -> bool) {
+    pub(super) fn mark_lost(&mut self, is_stored: impl Fn(&TxnLock) -> bool) {
         for held in &mut self.held {
-            held.is_lost = !is_remembered(&held.lock);
+            held.is_lost = !is_stored(&held.lock);
         }
     }
 
