@@ -81,9 +81,11 @@ fn copy_types(spec: &Migration, table: &Table, release: Release) -> Option<Vec<S
     let old = &table.columns[table.column_position(&spec.old)?];
     let new = &table.columns[table.column_position(&spec.new)?];
     let (read, other) = if release >= Release::ReadNew { (new, old) } else { (old, new) };
+    // A string would keep the spelling of the value, such as 5 where a NUMERIC(10,2) stores 5.00.
+    let becomes_string = other.data_type.is_string() && !read.data_type.is_string();
     Some(if needs_cast(read, other) {
         vec![type_with_precision(read), type_with_precision(other)]
-    } else if may_round_differently([old.data_type, new.data_type]) {
+    } else if becomes_string || may_round_differently([old.data_type, new.data_type]) {
         vec![type_with_precision(read)]
     } else {
         Vec::new()
