@@ -4,7 +4,7 @@
 //! of all labs with their types erased; `get::<L>()` downcasts them.
 
 use super::metrics::ClusterMetrics;
-use super::{ClusterSpec, Lab, Message, Process};
+use super::{ClusterSpec, Lab, Lookahead, Message, Process};
 use core::marker::PhantomData;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{DiskProfile, PowerState, World};
@@ -35,6 +35,12 @@ impl<'w, L: Lab> ClusterView<'w, L> {
     #[must_use]
     pub fn now(&self) -> Time {
         self.world.now()
+    }
+
+    /// Copies the simulation, so that a checker can let it run on.
+    #[must_use]
+    pub fn look_ahead(&self) -> Lookahead<'w, L> {
+        Lookahead::new(self.world.clone(), self.nodes, self.cluster_index)
     }
 
     /// See [`World::next_request_id`].

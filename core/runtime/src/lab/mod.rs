@@ -11,6 +11,7 @@ mod erased;
 mod explanation;
 pub mod hooks;
 mod invariants;
+mod lookahead;
 pub mod metrics;
 mod mutation;
 mod placement_view;
@@ -29,6 +30,7 @@ pub use hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, Reque
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, MonitorResult, NoInvariant, NoMonitor, Observation,
 };
+pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
 pub use mutation::MessageMutation;
 pub use placement_view::{KeyLocation, MemberStatus, MemberView, PlacementView, StreamView};

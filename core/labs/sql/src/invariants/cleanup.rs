@@ -12,6 +12,10 @@
 //! For example, the locks of a gateway that crashed 100 ms before the end are in the third class,
 //! because its lease has not expired yet. Five seconds later they are leftovers.
 //!
+//! Slow work can stand still for just as long, for instance behind a disk that takes seconds to sync.
+//! Before it reports such work, the checker therefore lets a copy of the cluster run on for up to a
+//! minute. Whatever ends in the copy belongs to the third class.
+//!
 //! A migration that never began leaves nothing behind either, so the invariant is also untested if
 //! the controllers did not execute an operator's command. The same goes for a replica that has not
 //! moved yet, because the logs do not show how its copy advances.
@@ -45,6 +49,9 @@ use shardlab_sql::txn::{TxnId, TxnRef};
 
 /// Work counts as advancing for this many ticks after its latest progress.
 const ACTIVE_TICKS: u64 = 3;
+
+/// The times after the end of the run at which a copy of the cluster is searched for overdue work.
+const LOOKAHEAD_SECONDS: [u64; 5] = [1, 3, 10, 30, 60];
 
 /// What the final state shows about `cleaned-up`.
 #[derive(Clone, Debug, Default)]
@@ -273,6 +280,7 @@ impl CleanupChecker {
             || self.progress.iter().any(is_active_txn);
         let is_schema_wait_finite =
             self.last_finite_wait.is_some_and(may_advance) || self.is_wait_finite(cluster);
+        let mut overdue = BTreeMap::new();
         for Unfinished { work, owner, description } in unfinished_work(state) {
             let progress = self.progress.get(&work).copied().unwrap_or_default();
             let is_undisturbed = self.disturbed_at <= progress;
@@ -289,10 +297,20 @@ impl CleanupChecker {
                 Work::Migration(_) => self.next_copy.is_some_and(may_advance),
                 Work::Prepared(_) => false,
             };
-            if self.is_left_open(&work, is_undisturbed, prepared) || is_overdue && !is_queued {
+            if self.is_left_open(&work, is_undisturbed, prepared) {
                 cleanup.leftovers.record(None, Err(description));
+            } else if is_overdue && !is_queued {
+                overdue.insert(work, description);
             } else if is_undisturbed && is_recent(progress) {
                 cleanup.in_progress += 1;
+            } else {
+                cleanup.doubtful.push(description);
+            }
+        }
+        let stuck = stuck_work(overdue.keys().cloned().collect(), state, cluster);
+        for (work, description) in overdue {
+            if stuck.contains(&work) {
+                cleanup.leftovers.record(None, Err(description));
             } else {
                 cleanup.doubtful.push(description);
             }
@@ -333,6 +351,28 @@ impl CleanupChecker {
         let undelivered = is_any_undelivered.then(|| String::from("a command"));
         names.chain(undelivered).map(|name| format!("{name} was never executed")).collect()
     }
+}
+
+/// The `suspects` that would not end even if the run went on.
+fn stuck_work(
+    mut suspects: BTreeSet<Work>,
+    state: &FinalState,
+    cluster: &ClusterView<'_, Process>,
+) -> BTreeSet<Work> {
+    if suspects.is_empty() {
+        return suspects;
+    }
+    let mut lookahead = cluster.look_ahead();
+    for seconds in LOOKAHEAD_SECONDS {
+        lookahead.run_until(cluster.now() + Duration::seconds(seconds));
+        let later = state.collect_later(&lookahead.cluster());
+        let remaining = unfinished_work(&later).into_iter().map(|unfinished| unfinished.work);
+        suspects = remaining.filter(|work| suspects.contains(work)).collect();
+        if suspects.is_empty() {
+            break;
+        }
+    }
+    suspects
 }
 
 /// The longest that a healthy cluster takes to notice and resolve abandoned work: the gateway's lease

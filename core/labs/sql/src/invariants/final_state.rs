@@ -45,6 +45,8 @@ pub(super) type ShardCopies = BTreeMap<usize, Vec<ShardStore>>;
 #[derive(Debug)]
 pub(super) struct FinalState {
     replicas: Vec<Replica>,
+    /// The last log entry that each group is known to have committed.
+    applied: BTreeMap<GroupId, Index>,
 }
 
 impl FinalState {
@@ -67,7 +69,20 @@ impl FinalState {
         for (group, committed) in missing {
             replicas.extend(best_disk(cluster, group).map(|disk| replay(&disk, committed)));
         }
-        Self { replicas }
+        Self { replicas, applied: applied.clone() }
+    }
+
+    /// The state of `cluster` at some time after this one, in which a replica may have fallen behind.
+    pub(super) fn collect_later(&self, cluster: &ClusterView<'_, Process>) -> Self {
+        let mut applied = self.applied.clone();
+        for node in cluster.nodes() {
+            let Some(Process::Server(server)) = cluster.machine(node) else { continue };
+            for (group, replica) in server.replicas() {
+                let index = applied.entry(group).or_default();
+                *index = replica.node().applied_index().max(*index);
+            }
+        }
+        Self::collect(cluster, &applied)
     }
 
     /// Also includes the groups that are down, unless they have lost committed log entries.
