@@ -262,7 +262,7 @@ impl Pipeline {
             && cx.now().since(self.started_at) < SETUP_GRACE;
         if !is_transient(error) && !awaits_setup && self.last_reported != Some(error.state) {
             self.last_reported = Some(error.state);
-            cx.report_error(format!("`{}` cannot apply changes: {error}", self.subscription.name));
+            cx.report_error(format!("{}{error}", self.subscription.error_prefix()));
         }
         self.start_over();
         self.steps.push_front(Step::Rollback);

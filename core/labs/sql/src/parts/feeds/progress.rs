@@ -11,6 +11,7 @@
 use super::cursor::Cursor;
 use super::delta::Checksum;
 use super::subscription::Subscription;
+use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::observer::STALL_TIME;
 use crate::parts::{Observation, Verdict};
@@ -54,6 +55,9 @@ pub(super) struct Progress {
     schema_version: Timestamp,
     poll: Duration,
     advanced_at: Time,
+    error_prefix: String,
+    /// A batch has failed with an error that a retry cannot fix, and the cursor has not moved since.
+    has_failed_batch: bool,
     pub(super) cursor: Cursor,
     /// The commit timestamp of the promotion.
     pub(super) promotion: Option<Timestamp>,
@@ -77,6 +81,7 @@ impl Progress {
             source: subscription.source.clone(),
             cursor_table: subscription.cursor_table_name(),
             poll: subscription.poll,
+            error_prefix: subscription.error_prefix(),
             ..Self::default()
         }
     }
@@ -97,6 +102,9 @@ impl Progress {
                         self.on_cursor_change(at, change);
                     }
                 }
+            }
+            Observation::Other(SqlEvent::PartError(message)) => {
+                self.has_failed_batch |= message.starts_with(&self.error_prefix);
             }
             _ => {}
         }
@@ -125,6 +133,7 @@ impl Progress {
             self.peak_lag = self.peak_lag.max(self.lag(at));
         }
         let is_move = self.cursor.is_backfilled() && cursor.position > self.cursor.position;
+        self.has_failed_batch &= cursor.position == self.cursor.position;
         (self.cursor, self.advanced_at) = (cursor, at);
         self.promotion = self.promotion.or(cursor.is_promoted.then_some(change.timestamp));
         let applied = Rc::make_mut(&mut self.pending)
@@ -182,7 +191,8 @@ impl Progress {
     /// The verdict when everything up to the cursor matches, as `matched` describes it.
     pub(super) fn verdict_on_match(&self, matched: String, now: Time) -> Verdict {
         let waiting = self.lag(now).min(now.since(self.advanced_at));
-        if waiting > self.poll + STALL_TIME {
+        let patience = if self.has_failed_batch { Duration::ZERO } else { self.poll + STALL_TIME };
+        if waiting > patience {
             return Verdict::Untested("the cursor stopped advancing while changes were waiting");
         }
         let backlog = self.pending.values().map(|commit| commit.changes).sum();

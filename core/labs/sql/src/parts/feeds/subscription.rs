@@ -32,6 +32,11 @@ pub(super) struct Subscription {
 }
 
 impl Subscription {
+    /// Begins the report of an error that a retry cannot fix.
+    pub(super) fn error_prefix(&self) -> String {
+        format!("`{}` cannot apply changes: ", self.name)
+    }
+
     /// Parses `options`, and passes those that are not shared to `parse_other`.
     pub(super) fn parse(
         name: Rc<str>,
