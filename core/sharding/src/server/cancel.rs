@@ -56,7 +56,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         };
         let store = replica.state().store.clone();
         if store.has_aborted_incoming(shard, epoch) {
-            return self.send_aborted((shard, epoch), ctx);
+            // The first confirmation went to a guessed leader, which may be down.
+            return self.send_aborted((shard, epoch), Some(from), ctx);
         }
         // Once the target has received the whole shard, it is too late to abort. The proposal also
         // has no effect if the handoff precedes it in the log.
@@ -65,9 +66,11 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
+    /// Confirms the abort to the `requester` or, without one, to the source's presumed leader.
     pub(super) fn send_aborted(
         &mut self,
         migration: (ShardId, u32),
+        requester: Option<NodeId>,
         ctx: &mut ServerContext<'_, H>,
     ) {
         let (shard, epoch) = migration;
@@ -75,7 +78,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let previous_config =
             (epoch as usize).checked_sub(2).and_then(|index| self.configurations.get(index));
         let Some(group) = previous_config.and_then(|it| it.owner(shard)) else { return };
-        if let Some(source_leader) = self.presumed_leader(group, ctx.id) {
+        if let Some(source_leader) = requester.or_else(|| self.presumed_leader(group, ctx.id)) {
             self.send_or_loopback(
                 source_leader,
                 ShardingMessage::MigrationAborted { group, shard, epoch },

@@ -84,7 +84,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             }
             ApplyResult::IncomingAborted { shard, epoch } => {
                 self.pending_chunks.remove(&(*shard, *epoch));
-                return self.send_aborted((*shard, *epoch), ctx);
+                return self.send_aborted((*shard, *epoch), /* requester */ None, ctx);
             }
             _ => return,
         };
