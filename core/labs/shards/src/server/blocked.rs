@@ -90,7 +90,16 @@ impl KvHandler {
             return;
         };
         let epoch = store.epoch();
-        if let Some(to) = server.presumed_leader(source_group, ctx.id) {
+        // The presumed leader may be down, so a retry asks every replica. The followers answer with
+        // redirects, which correct the guess for later fetches.
+        let mut recipients = Vec::from_iter(server.presumed_leader(source_group, ctx.id));
+        if blocked.last_fetch_sent_at > blocked.since {
+            recipients.extend(server.machines(source_group).iter().copied());
+            recipients.sort();
+            recipients.dedup();
+        }
+        for to in recipients {
+            let key = key.clone();
             Self::deliver(
                 server,
                 to,
