@@ -204,8 +204,11 @@ impl ShardMetrics {
         Rc::make_mut(&mut self.groups).entry(group).or_default()
     }
 
+    /// The migration that the groups perform on adopting `epoch`. It may date from an earlier epoch,
+    /// if they skipped configurations under the planted bug `skip-configuration`.
     fn migration_mut(&mut self, shard: ShardId, epoch: u32) -> Option<&mut MigrationRecord> {
-        self.migrations.iter_mut().rev().find(|it| (it.shard, it.epoch) == (shard, epoch))
+        let mut newest_first = self.migrations.iter_mut().rev();
+        newest_first.find(|record| record.shard == shard && record.epoch <= epoch)
     }
 
     fn on_configured(
@@ -299,7 +302,9 @@ impl ShardMetrics {
         for shard in &transition.started {
             status.serving.insert(*shard, ());
         }
-        for shard in &transition.stopped {
+        // A region that a merge absorbs is stopped too, but does not migrate.
+        let handed_off = transition.outgoing.iter().map(|(shard, _)| shard);
+        for shard in handed_off.filter(|shard| transition.stopped.contains(shard)) {
             if let Some(record) = self.migration_mut(*shard, epoch) {
                 record.source_stopped_at = Some(at);
             }
