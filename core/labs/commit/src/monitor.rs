@@ -60,6 +60,8 @@ pub struct BankMonitor {
     /// Attempts whose client gave up without learning the outcome.
     pub(super) unanswered_count: u64,
     pub(super) overdrawn: FirstViolation,
+    /// The sum of the withdrawals from the shared account that shards have reported as durable.
+    durable_withdrawals: i64,
     pub(super) atomicity: Box<AtomicityChecker>,
     pub(super) audits: Box<AuditChecker>,
     pub(super) serializability: Box<SerializabilityChecker>,
@@ -184,7 +186,7 @@ impl BankMonitor {
         }
         let is_overdraft = match event.kind {
             BankEventKind::Applied { min_balance, .. } => {
-                min_balance < 0 || ledger.shared_balance() < 0
+                self.record_withdrawal(event.txn, ledger) || min_balance < 0
             }
             BankEventKind::Compensated { min_balance, .. } => min_balance < 0,
             _ => false,
@@ -193,6 +195,20 @@ impl BankMonitor {
             self.overdrawn =
                 Some((meta.seq, format!("{} overdrew an account", txn_name(event.txn))));
         }
+    }
+
+    /// Counts an applied transfer against the shared account, if there is one, and returns whether
+    /// that account is now overdrawn. The ledger alone cannot tell, because it includes withdrawals
+    /// that other shards are still logging, and which a crash would undo before any client saw them.
+    fn record_withdrawal(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
+        if !ledger.settings.protocol.has_shared_account() {
+            return false;
+        }
+        // The last leg credits the payee with the amount withdrawn.
+        let legs = self.atomicity.legs(txn, ledger);
+        self.durable_withdrawals += legs.last().map_or(0, |leg| leg.delta);
+        self.durable_withdrawals > ledger.settings.initial_shared_balance
+            && ledger.shared_balance() < 0
     }
 
     /// Records anomalies for `BankInvariant::Serializable`, which is evaluated at the end of the
@@ -225,6 +241,9 @@ impl BankMonitor {
         // A deposed leader may emit its events long after its successor has moved on.
         let is_stale_leader =
             self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
+        if matches!(event.kind, BankEventKind::BecameLeader(_)) && !is_stale_leader {
+            self.serializability.recover_saga_steps(meta.seq, shard, ledger);
+        }
         if !is_participant_event || self.has_shared_account || is_stale_leader {
             return;
         }
@@ -327,10 +346,13 @@ impl Monitor<Process> for BankMonitor {
                     self.audits.coverage.record_disk_loss(meta);
                     self.has_lost_lock |= self.atomicity.has_lost_prepare();
                 }
-                if matches!(fault, Fault::Crashed | Fault::Halted)
-                    && meta.node == ledger.settings.client_node
-                {
+                let is_crash = matches!(fault, Fault::Crashed | Fault::Halted);
+                if is_crash && meta.node == ledger.settings.client_node {
                     self.audits.coverage.record_auditor_crash(meta);
+                }
+                // The surviving steps of a Raft group are known only once it has a new leader.
+                if is_crash && ledger.settings.groups.is_empty() {
+                    self.serializability.recover_saga_steps(meta.seq, meta.node, ledger);
                 }
             }
             Observation::WriteCompleted | Observation::Client(_) => {}

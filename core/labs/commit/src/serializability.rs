@@ -12,8 +12,8 @@
 //!
 //! Dependencies into a transfer arise only when it writes, so only a transfer with writes still to
 //! come can close a cycle. The checker therefore keeps the transitive successors of partly applied
-//! transfers instead of a full graph. Events lost in a crash can hide an anomaly but never cause a
-//! false one.
+//! transfers instead of a full graph. A crash can lose the event of a durable saga step, so the
+//! checker then reads the missing steps from the shard's state (`recover_saga_steps`).
 //!
 //! A *leg* is a transfer's debit or credit of one account. A transfer is *partial* while only some
 //! of its legs are applied.
@@ -22,11 +22,14 @@
 
 use super::display::txn_name;
 use super::invariants::FirstViolation;
+use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
+use super::wal::SagaStepStatus;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 
 /// Beyond this limit the check is inconclusive.
 const MAX_PARTIAL_TRANSFERS: usize = 256;
@@ -174,6 +177,59 @@ impl SerializabilityChecker {
         }
     }
 
+    /// Processes the steps and compensations that `shard` made durable, but whose events were lost in
+    /// a crash or a change of leader. The shard must have no events pending.
+    pub(super) fn recover_saga_steps(
+        &mut self,
+        seq: u32,
+        shard: NodeId,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        let Some(state) = ledger.state_of(shard) else { return };
+        let balance = |id: u32| state.accounts.get(&id).map_or(0, |account| account.balance);
+        let mut missed_legs = BTreeMap::new();
+        for (&txn, saga) in ledger.nodes.iter().flat_map(|node| &node.state.sagas) {
+            let legs = &*saga.transfer.legs;
+            let is_complete = !self.partials.contains_key(&txn)
+                && ledger.applied_saga_legs(txn, legs) == Some(legs.len());
+            if is_complete {
+                continue;
+            }
+            for leg in legs {
+                match state.saga_steps.get(&(txn, leg.account)) {
+                    Some(SagaStepStatus::Applied) if !self.has_written(txn, leg.account) => {
+                        missed_legs.insert((txn, leg.account), (*leg, legs.len()));
+                    }
+                    Some(SagaStepStatus::Compensated) if self.has_written(txn, leg.account) => {
+                        let min_balance = balance(leg.account);
+                        let kind = BankEventKind::Compensated { delta: -leg.delta, min_balance };
+                        let event = BankEvent::without_cost(txn, kind);
+                        self.observe(seq, &event, Vec::from([*leg]), legs.len(), balance);
+                    }
+                    _ => {}
+                }
+            }
+        }
+        if missed_legs.is_empty() {
+            return;
+        }
+        // Dependencies follow the order in which the shard applied the legs.
+        for applied in state.applied_legs.iter_from(0) {
+            if let Some((leg, leg_count)) = missed_legs.remove(&(applied.txn, applied.account)) {
+                let min_balance = balance(leg.account);
+                let kind = BankEventKind::Applied { delta: leg.delta, min_balance };
+                let event = BankEvent::without_cost(applied.txn, kind);
+                self.observe(seq, &event, Vec::from([leg]), leg_count, balance);
+            }
+        }
+    }
+
+    /// Whether `txn` is partial and has an uncompensated write of `account`.
+    fn has_written(&self, txn: AttemptId, account: u32) -> bool {
+        let Some(partial) = self.partials.get(&txn) else { return false };
+        partial.successors.get(&Successor::Account(account)).is_some_and(|origin| origin.txn == txn)
+    }
+
     /// Handles a write of `accounts` by `txn`: marks other transfers' prepared reads of them as
     /// overwritten, removes its own, and reports a lost update if one of its own was overwritten.
     fn check_lost_update(&mut self, txn: AttemptId, accounts: &[u32]) -> Option<String> {
@@ -261,11 +317,8 @@ impl SerializabilityChecker {
             debits.retain(|debit| current_balance(debit.account) + debit.delta < 0);
         }
         let mut writers = Vec::new();
-        for (writer, partial) in &self.partials {
-            let has_written = |debit: &Leg| {
-                let origin = partial.successors.get(&Successor::Account(debit.account));
-                origin.is_some_and(|origin| origin.txn == *writer)
-            };
+        for writer in self.partials.keys() {
+            let has_written = |debit: &Leg| self.has_written(*writer, debit.account);
             if *writer != txn && debits.iter().any(has_written) {
                 writers.push(*writer);
             }
