@@ -139,7 +139,21 @@ impl History {
             Rc::make_mut(&mut self.exempt_rows)
                 .extend(orphans.map(|(row_id, _)| (created_at, row_id)));
         }
+        self.inherit_exemptions(&before);
         check
+    }
+
+    /// A detached partition becomes a table with its own identity, but its foreign keys are not
+    /// validated again. Its rows therefore keep the exemptions that they had in the partitioned table.
+    fn inherit_exemptions(&mut self, before: &Epoch) {
+        for (name, detached) in &self.current.tables {
+            let Some(root) = before.root_of_partition(name) else { continue };
+            for (row_id, _) in detached.rows_by_id() {
+                if self.exempt_rows.contains(&(root.table.created_at, row_id)) {
+                    Rc::make_mut(&mut self.exempt_rows).insert((detached.table.created_at, row_id));
+                }
+            }
+        }
     }
 
     /// Adds `table` to the current epoch.
