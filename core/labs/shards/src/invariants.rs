@@ -129,11 +129,11 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
             incomplete.to.0, incomplete.shard.0
         ));
     }
-    // A source that splits a region after its handoff deletes only the left half.
-    for shard in config.shards() {
-        let mut servers = input.monitor.serving_groups.get(&shard).into_iter().flatten();
+    // A source that splits a region after its handoff deletes only the left half, and a group
+    // that skips a merge keeps a region that no longer exists.
+    for (shard, servers) in input.monitor.serving_groups.iter() {
         if let Some(group) =
-            servers.find(|group| config.owner(shard) != Some(**group) && !is_lagging(group))
+            servers.iter().find(|group| config.owner(*shard) != Some(**group) && !is_lagging(group))
         {
             return Some(format!("g{} still serves s{}, which it does not own", group.0, shard.0));
         }

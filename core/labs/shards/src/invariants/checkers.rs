@@ -9,7 +9,7 @@ use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
 use crate::app::{ApplyResult, KvOutput};
-use crate::configuration::{CONTROLLER, ConfigChange, ShardId};
+use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::ControllerCommand;
 use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
@@ -58,6 +58,8 @@ pub struct ShardCheckers {
     pub(super) atomicity: AtomicityChecker,
     pub(super) locks: LockChecker,
     misplaced_writes: MisplacedWrites,
+    /// Regions that a group kept although a merge had abolished them. Their keys are already dropped.
+    unmerged_regions: BTreeSet<(GroupId, ShardId)>,
     /// The ledger was last told of some lost write among `misplaced_writes`.
     has_reported_loss: bool,
     /// The node to which the runtime attributes the preloaded keys, although it stores none of them.
@@ -235,6 +237,34 @@ impl ShardCheckers {
                 self.truncated_groups.insert(*group);
             }
         }
+    }
+
+    /// Drops the keys of each region that `group` still serves although `config` no longer has it,
+    /// and returns whether there was such a region. A group that skips a merge leaves one behind.
+    /// Region IDs are never reused, so no request will find those keys again.
+    fn drop_unmerged_regions(
+        &mut self,
+        group: GroupId,
+        config: &Configuration,
+        cluster: &ClusterView<'_, Process>,
+        ledger: &mut ReplicaLedger,
+    ) -> bool {
+        let mut has_unmerged_region = false;
+        for (shard, servers) in self.serving_groups.iter() {
+            let is_unmerged = config.regions.is_some()
+                && config.owner(*shard).is_none()
+                && servers.contains(&group);
+            if !is_unmerged || !self.unmerged_regions.insert((group, *shard)) {
+                continue;
+            }
+            has_unmerged_region = true;
+            let states = SurvivingLogs::read(cluster).newest_states();
+            let data = states.get(&group).and_then(|state| state.store.served_shard(*shard));
+            for item in data.into_iter().flat_map(|data| data.items()) {
+                ledger.drop_key(ledger_id(group), &item.key, cluster.now());
+            }
+        }
+        has_unmerged_region
     }
 
     fn check_pending_writes(&mut self, states: &[Rc<ReplicaState>]) {
@@ -428,7 +458,12 @@ impl Monitor<Process> for ShardCheckers {
                 {
                     self.check_pending_writes(&SurvivingLogs::read(cluster).data_states());
                 }
-                let metrics_changed = self.report_writes(meta.at, common);
+                let mut metrics_changed = self.report_writes(meta.at, common);
+                if let ApplyResult::Adopted(transition) = result {
+                    let config = &transition.configuration;
+                    metrics_changed |=
+                        self.drop_unmerged_regions(*group, config, cluster, &mut common.ledger);
+                }
                 self.has_lost_keys |=
                     common.ledger.lost() > 0 || self.misplaced_writes.has_discarded_write();
                 MonitorResult { violated: before != violations(self), metrics_changed }
