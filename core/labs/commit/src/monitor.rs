@@ -218,6 +218,7 @@ impl BankMonitor {
         &mut self,
         meta: EventMeta,
         event: &BankEvent,
+        cluster: &ClusterView<'_, Process>,
         ledger: &GlobalLedger<'_>,
     ) {
         let settings = ledger.settings;
@@ -241,8 +242,13 @@ impl BankMonitor {
         // A deposed leader may emit its events long after its successor has moved on.
         let is_stale_leader =
             self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
-        if matches!(event.kind, BankEventKind::BecameLeader(_)) && !is_stale_leader {
-            self.serializability.recover_saga_steps(meta.seq, shard, ledger);
+        if matches!(event.kind, BankEventKind::BecameLeader(_))
+            && !is_stale_leader
+            && let Some(Process::Replica(member)) = cluster.machine(meta.node)
+        {
+            // The leader's own state may already include requests that waited for the election, so
+            // the inherited steps are read from the state that its group has committed.
+            self.serializability.recover_saga_steps(meta.seq, member.replica.state(), ledger);
         }
         if !is_participant_event || self.has_shared_account || is_stale_leader {
             return;
@@ -334,7 +340,7 @@ impl Monitor<Process> for BankMonitor {
         match observation {
             Observation::Lab(event) => {
                 self.track_event(meta, event, ledger);
-                self.check_serializability(meta, event, ledger);
+                self.check_serializability(meta, event, cluster, ledger);
             }
             Observation::Fault(fault) => {
                 self.excuse_drained_shards(ledger);
@@ -351,8 +357,11 @@ impl Monitor<Process> for BankMonitor {
                     self.audits.coverage.record_auditor_crash(meta);
                 }
                 // The surviving steps of a Raft group are known only once it has a new leader.
-                if is_crash && ledger.settings.groups.is_empty() {
-                    self.serializability.recover_saga_steps(meta.seq, meta.node, ledger);
+                if is_crash
+                    && ledger.settings.groups.is_empty()
+                    && let Some(state) = ledger.state_of(meta.node)
+                {
+                    self.serializability.recover_saga_steps(meta.seq, state, ledger);
                 }
             }
             Observation::WriteCompleted | Observation::Client(_) => {}

@@ -24,12 +24,11 @@ use super::display::txn_name;
 use super::invariants::FirstViolation;
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
-use super::wal::SagaStepStatus;
+use super::wal::{DurableState, SagaStepStatus};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
 
 /// Beyond this limit the check is inconclusive.
 const MAX_PARTIAL_TRANSFERS: usize = 256;
@@ -177,15 +176,14 @@ impl SerializabilityChecker {
         }
     }
 
-    /// Processes the steps and compensations that `shard` made durable, but whose events were lost in
-    /// a crash or a change of leader. The shard must have no events pending.
+    /// Processes the steps and compensations that a shard made durable, but whose events were lost in
+    /// a crash or a change of leader. `state` must not include writes whose events are still to come.
     pub(super) fn recover_saga_steps(
         &mut self,
         seq: u32,
-        shard: NodeId,
+        state: &DurableState,
         ledger: &GlobalLedger<'_>,
     ) {
-        let Some(state) = ledger.state_of(shard) else { return };
         let balance = |id: u32| state.accounts.get(&id).map_or(0, |account| account.balance);
         let mut missed_legs = BTreeMap::new();
         for (&txn, saga) in ledger.nodes.iter().flat_map(|node| &node.state.sagas) {
