@@ -205,9 +205,15 @@ pub(super) fn lost_deletes(states: &[Rc<ReplicaState>], ledger: &ReplicaLedger) 
     shards.flat_map(ShardData::items).filter_map(lost_delete).collect()
 }
 
-/// The shards that a replica serves or has yet to hand over.
+/// The shards that a replica serves or has yet to hand over. A region that is left over from a
+/// skipped merge is omitted, because no request reaches it.
 pub(super) fn shard_contents(state: &ReplicaState) -> impl Iterator<Item = &ShardData> {
-    let local = state.store.shards().map(|(_, shard)| &*shard.data);
+    let config = state.store.configuration().filter(|config| config.regions.is_some());
+    let local = state
+        .store
+        .shards()
+        .filter(move |(id, _)| config.is_none_or(|config| config.owner(*id).is_some()))
+        .map(|(_, shard)| &*shard.data);
     local.chain(state.store.outgoing_shards().map(|outgoing| &*outgoing.data))
 }
 

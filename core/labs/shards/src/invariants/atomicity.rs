@@ -44,6 +44,8 @@ struct Secondary {
     is_missing: bool,
     /// The write has been added to `lost_writes`.
     is_lost: bool,
+    /// A former owner has committed the key, so requests may see the write although it is locked.
+    is_visible: bool,
 }
 
 /// A secondary key that has committed.
@@ -83,6 +85,14 @@ impl AtomicityChecker {
                 ..
             }) => self.check_missed_write(&|key, _| *key == item.key, "a request missed", seq),
             _ => {}
+        }
+    }
+
+    /// Records that a former owner has committed `step`'s key. The secondary remains pending,
+    /// because only the commit of the present owner lasts.
+    pub(super) fn on_redundant_commit(&mut self, step: &TxnStepResult) {
+        for secondary in &mut self.secondaries {
+            secondary.is_visible |= step.lock.as_ref() == Some(&secondary.lock);
         }
     }
 
@@ -161,7 +171,8 @@ impl AtomicityChecker {
         description: &str,
         seq: u32,
     ) {
-        for Secondary { lock, commit, .. } in &self.secondaries {
+        let hidden = self.secondaries.iter().filter(|secondary| !secondary.is_visible);
+        for Secondary { lock, commit, .. } in hidden {
             if let Some(commit) =
                 commit.filter(|commit| should_include_write(&lock.key, commit.timestamp))
             {
@@ -188,6 +199,7 @@ impl AtomicityChecker {
                     is_acknowledged: false,
                     is_missing: false,
                     is_lost: false,
+                    is_visible: false,
                 });
             }
             // The primary may commit only once.
@@ -215,6 +227,7 @@ impl AtomicityChecker {
                 if self.secondaries[index].lock.key == *key =>
             {
                 if self.secondaries[index].commit.is_some() && !self.secondaries[index].is_lost {
+                    self.secondaries[index].is_visible = false;
                     self.lost_writes.push(self.secondaries[index].clone());
                     self.check_missed_write(
                         &|secondary, _| secondary == key,

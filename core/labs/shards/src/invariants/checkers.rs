@@ -264,6 +264,11 @@ impl ShardCheckers {
                 ledger.drop_key(ledger_id(group), &item.key, cluster.now());
             }
         }
+        if has_unmerged_region {
+            // The region's locks are lost with it, and may hold committed writes.
+            let states = SurvivingLogs::read(cluster).newest_states();
+            self.check_pending_writes(&states.into_values().collect::<Vec<_>>());
+        }
         has_unmerged_region
     }
 
@@ -332,6 +337,18 @@ impl ShardCheckers {
 
     fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
         let seq = meta.seq;
+        if let ApplyResult::Service(KvOutput::TxnStep(step)) = result {
+            if let Some((snapshots, (item, at))) =
+                self.snapshot_checker.as_mut().zip(step.written())
+            {
+                snapshots.record_write_at(&item, at, seq);
+            }
+            if self.misplaced_writes.is_redundant_commit(group, step) {
+                self.atomicity.on_redundant_commit(step);
+                return;
+            }
+            self.locks.on_step(group, step, meta.at);
+        }
         self.atomicity.on_applied(result, meta);
         self.misplaced_writes.on_applied(group, result);
         match result {
@@ -362,14 +379,6 @@ impl ShardCheckers {
             }
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.snapshot_checker.iter_mut().for_each(|it| it.check_read(read, seq));
-            }
-            ApplyResult::Service(KvOutput::TxnStep(step)) => {
-                self.locks.on_step(group, step, meta.at);
-                if let Some((snapshots, (item, at))) =
-                    self.snapshot_checker.as_mut().zip(step.written())
-                {
-                    snapshots.record_write_at(&item, at, seq);
-                }
             }
             // The group switched to a new configuration.
             ApplyResult::Adopted(transition) => {
@@ -458,12 +467,13 @@ impl Monitor<Process> for ShardCheckers {
                 {
                     self.check_pending_writes(&SurvivingLogs::read(cluster).data_states());
                 }
-                let mut metrics_changed = self.report_writes(meta.at, common);
+                let mut metrics_changed = false;
                 if let ApplyResult::Adopted(transition) = result {
                     let config = &transition.configuration;
                     metrics_changed |=
                         self.drop_unmerged_regions(*group, config, cluster, &mut common.ledger);
                 }
+                metrics_changed |= self.report_writes(meta.at, common);
                 self.has_lost_keys |=
                     common.ledger.lost() > 0 || self.misplaced_writes.has_discarded_write();
                 MonitorResult { violated: before != violations(self), metrics_changed }

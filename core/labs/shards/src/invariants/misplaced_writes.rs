@@ -14,10 +14,14 @@
 //! Under `keep-serving`, a source may split a region that it has already handed off. The migration
 //! deletes only the left half, so the right half is *orphaned*: the source serves it indefinitely, but
 //! its writes never reach the owner. They are therefore discarded at once as well.
+//!
+//! Such a source may also commit a secondary key that was locked before the handoff. This *redundant
+//! commit* loses nothing, because the frozen copy still has the lock, and its owner commits it again.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{ConfigChange, Configuration, ShardId};
-use crate::data::ShardData;
+use crate::data::{ShardData, TxnLock, TxnStatus};
+use crate::store::TxnStepResult;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -50,6 +54,8 @@ pub(super) struct MisplacedWrites {
     /// Copies that their group still serves although it has frozen the shard for a migration.
     handed_off: BTreeSet<ShardCopy>,
     orphaned: BTreeSet<ShardCopy>,
+    /// Locks that were acquired after a handoff, and which the frozen copy therefore lacks.
+    late_locks: Vec<Rc<TxnLock>>,
     writes: Vec<MisplacedWrite>,
 }
 
@@ -76,8 +82,12 @@ impl MisplacedWrites {
                 outcome: Outcome::Written(item),
             }) => self.on_write(ShardCopy { group, shard: *shard }, item),
             ApplyResult::Service(KvOutput::TxnStep(step)) => {
+                let copy = ShardCopy { group, shard: step.shard };
+                if matches!(step.status, TxnStatus::Locked(_)) && self.is_left_behind(copy) {
+                    self.late_locks.extend(step.lock.clone());
+                }
                 if let Some((item, _)) = step.written() {
-                    self.on_write(ShardCopy { group, shard: step.shard }, &Rc::new(item));
+                    self.on_write(copy, &Rc::new(item));
                 }
             }
             ApplyResult::Installed(installed) => {
@@ -106,10 +116,23 @@ impl MisplacedWrites {
         }
     }
 
+    fn is_left_behind(&self, copy: ShardCopy) -> bool {
+        self.handed_off.contains(&copy) || self.orphaned.contains(&copy)
+    }
+
+    /// Whether `step` commits a secondary key whose lock `group` has already handed off.
+    pub(super) fn is_redundant_commit(&self, group: GroupId, step: &TxnStepResult) -> bool {
+        let is_frozen_secondary =
+            |lock: &Rc<TxnLock>| !lock.is_primary() && !self.late_locks.contains(lock);
+        matches!(step.status, TxnStatus::Committed(..))
+            && self.is_left_behind(ShardCopy { group, shard: step.shard })
+            && step.lock.as_ref().is_some_and(is_frozen_secondary)
+    }
+
     fn track_orphans(&mut self, group: GroupId, transition: &ConfigTransition) {
         let copy = |shard: ShardId| ShardCopy { group, shard };
         if let ConfigChange::Split { left, right, .. } = transition.configuration.reason
-            && (self.handed_off.contains(&copy(left)) || self.orphaned.contains(&copy(left)))
+            && self.is_left_behind(copy(left))
         {
             self.orphaned.insert(copy(right));
         }

@@ -89,10 +89,18 @@ impl SnapshotChecker {
 
     pub(super) fn record_write_at(&mut self, item: &Item, commit_ts: MvccTimestamp, seq: u32) {
         let key = &item.key;
-        self.writes
-            .get_or_insert_with(key, || KeyHistory { key: key.clone(), items: Vec::new() })
+        let history = self
+            .writes
+            .get_or_insert_with(key, || KeyHistory { key: key.clone(), items: Vec::new() });
+        // Two groups may commit the same lock, and the second commit changes no snapshot.
+        let is_repeated = history
             .items
-            .push((commit_ts, item.clone()));
+            .last()
+            .is_some_and(|(last_ts, last)| *last_ts == commit_ts && last.value == item.value);
+        history.items.push((commit_ts, item.clone()));
+        if is_repeated {
+            return;
+        }
         // Search the answered reads, newest first, until all remaining ones have lower timestamps.
         let mut candidate_reads =
             self.reads.iter_from(0).rev().take_while(|(.., max_read_ts)| *max_read_ts >= commit_ts);
