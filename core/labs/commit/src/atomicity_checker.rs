@@ -173,6 +173,13 @@ impl AtomicityChecker {
         self.record_mut(txn, ledger).legs.clone()
     }
 
+    /// The number of a transfer's legs; `None` if it is no longer tracked.
+    pub(super) fn leg_count(&self, txn: AttemptId) -> Option<usize> {
+        let attempts = self.transfers.get(&txn.client)?;
+        let (_, record) = attempts.iter().find(|(attempt, _)| *attempt == txn.attempt)?;
+        (!record.legs.is_empty()).then_some(record.legs.len())
+    }
+
     /// Whether the client has been told that the transfer committed.
     pub(super) fn is_acknowledged(&self, txn: AttemptId) -> bool {
         let mut attempts = self.transfers.get(&txn.client).into_iter().flatten();
@@ -374,8 +381,10 @@ impl AtomicityChecker {
         let has_lost_prepare =
             !record.lost_prepares.is_empty() && ledger.settings.protocol != Protocol::Calvin;
         let was_told_committed = record.reported_committed == Some(true);
+        let is_local = || ledger.settings.shards_of(&record.legs).len() == 1;
 
-        let partial_commit = if is_applied && record.has_aborted_shard {
+        // A sole shard that loses its commit record and then aborts has kept no part of the transfer.
+        let partial_commit = if is_applied && record.has_aborted_shard && !is_local() {
             Some("committed on one shard and aborted on another")
         } else if is_applied && has_lost_prepare {
             Some("committed on one shard, but another lost its prepare")

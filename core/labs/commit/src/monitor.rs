@@ -247,8 +247,9 @@ impl BankMonitor {
             && let Some(Process::Replica(member)) = cluster.machine(meta.node)
         {
             // The leader's own state may already include requests that waited for the election, so
-            // the inherited steps are read from the state that its group has committed.
-            self.serializability.recover_saga_steps(meta.seq, member.replica.state(), ledger);
+            // the inherited writes are read from the state that its group has committed.
+            let leg_count = |txn| self.atomicity.leg_count(txn);
+            self.serializability.recover(meta.seq, member.replica.state(), ledger, leg_count);
         }
         if !is_participant_event || self.has_shared_account || is_stale_leader {
             return;
@@ -356,12 +357,13 @@ impl Monitor<Process> for BankMonitor {
                 if is_crash && meta.node == ledger.settings.client_node {
                     self.audits.coverage.record_auditor_crash(meta);
                 }
-                // The surviving steps of a Raft group are known only once it has a new leader.
+                // The surviving writes of a Raft group are known only once it has a new leader.
                 if is_crash
                     && ledger.settings.groups.is_empty()
                     && let Some(state) = ledger.state_of(meta.node)
                 {
-                    self.serializability.recover_saga_steps(meta.seq, state, ledger);
+                    let leg_count = |txn| self.atomicity.leg_count(txn);
+                    self.serializability.recover(meta.seq, state, ledger, leg_count);
                 }
             }
             Observation::WriteCompleted | Observation::Client(_) => {}

@@ -12,8 +12,8 @@
 //!
 //! Dependencies into a transfer arise only when it writes, so only a transfer with writes still to
 //! come can close a cycle. The checker therefore keeps the transitive successors of partly applied
-//! transfers instead of a full graph. A crash can lose the event of a durable saga step, so the
-//! checker then reads the missing steps from the shard's state (`recover_saga_steps`).
+//! transfers instead of a full graph. A crash can lose the event of a durable write, so the checker
+//! then reads the missing prepares, commits and saga steps from the shard's state (`recover`).
 //!
 //! A *leg* is a transfer's debit or credit of one account. A transfer is *partial* while only some
 //! of its legs are applied.
@@ -25,7 +25,7 @@ use super::invariants::FirstViolation;
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
 use super::wal::{DurableState, SagaStepStatus};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -176,14 +176,58 @@ impl SerializabilityChecker {
         }
     }
 
-    /// Processes the steps and compensations that a shard made durable, but whose events were lost in
-    /// a crash or a change of leader. `state` must not include writes whose events are still to come.
-    pub(super) fn recover_saga_steps(
+    /// Processes the writes that a shard made durable, but whose events were lost in a crash or a
+    /// change of leader. `state` must not include writes whose events are still to come. `leg_count`
+    /// counts a transfer's legs on all shards, if they are known.
+    pub(super) fn recover(
         &mut self,
         seq: u32,
         state: &DurableState,
         ledger: &GlobalLedger<'_>,
+        leg_count: impl Fn(AttemptId) -> Option<usize>,
     ) {
+        self.recover_saga_steps(seq, state, ledger);
+        self.recover_commits(seq, state, leg_count);
+        // The order of the missed prepares and commits is unknown. The prepares come last, because
+        // that order cannot invent a lost update.
+        for (&txn, prepared) in &state.prepared {
+            for &Leg { account, .. } in &*prepared.branch.legs {
+                let is_known =
+                    self.reads.iter().any(|read| read.txn == txn && read.account == account);
+                if !is_known && !txn.is_migration() {
+                    self.reads.push(PreparedRead { txn, account, overwritten_by: None });
+                }
+            }
+        }
+    }
+
+    /// Processes the legs that the shard has applied, although their last event was a prepare.
+    fn recover_commits(
+        &mut self,
+        seq: u32,
+        state: &DurableState,
+        leg_count: impl Fn(AttemptId) -> Option<usize>,
+    ) {
+        let mut prepared_legs: BTreeSet<(AttemptId, u32)> =
+            self.reads.iter().map(|read| (read.txn, read.account)).collect();
+        if prepared_legs.is_empty() {
+            return;
+        }
+        for applied in state.applied_legs.iter_from(0) {
+            if prepared_legs.remove(&(applied.txn, applied.account))
+                && let Some(leg_count) = leg_count(applied.txn)
+            {
+                // Amounts and balances matter only to sagas, which never prepare.
+                let kind = BankEventKind::Applied { delta: 0, min_balance: 0 };
+                let event = BankEvent::without_cost(applied.txn, kind);
+                let legs = Vec::from([Leg::new(applied.account, 0)]);
+                self.observe(seq, &event, legs, leg_count, |_| 0);
+            }
+        }
+    }
+
+    /// Processes the steps and compensations in `state` that no event has reported.
+    fn recover_saga_steps(&mut self, seq: u32, state: &DurableState, ledger: &GlobalLedger<'_>) {
         let balance = |id: u32| state.accounts.get(&id).map_or(0, |account| account.balance);
         let mut missed_legs = BTreeMap::new();
         for (&txn, saga) in ledger.nodes.iter().flat_map(|node| &node.state.sagas) {
