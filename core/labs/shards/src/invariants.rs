@@ -10,6 +10,7 @@ mod final_state;
 mod locks;
 mod misplaced_writes;
 mod snapshots;
+mod unreachable_keys;
 
 use self::checkers::DualOwnership;
 pub use self::checkers::ShardCheckers;

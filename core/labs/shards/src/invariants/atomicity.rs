@@ -202,12 +202,15 @@ impl AtomicityChecker {
                     is_visible: false,
                 });
             }
-            // The primary may commit only once.
+            // A former and a present owner may both commit the primary, but only at one timestamp.
             (TxnStatus::Committed(timestamp, version), Some(lock), Some(index))
                 if lock.is_primary() =>
             {
                 let commit = PrimaryCommit { timestamp, version, seq };
-                self.secondaries[index].commit.replace(commit).is_none()
+                self.secondaries[index]
+                    .commit
+                    .replace(commit)
+                    .is_none_or(|first| first.timestamp == timestamp)
             }
             // The secondary must commit after the primary, with the same timestamp.
             (TxnStatus::Committed(commit_ts, _), Some(_), Some(index)) => {

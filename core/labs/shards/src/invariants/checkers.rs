@@ -8,7 +8,9 @@ use super::final_state::{FinalState, unexecuted_commands};
 use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
+use super::unreachable_keys::unreachable_keys;
 use crate::app::{ApplyResult, KvOutput};
+use crate::bugs::BugSet;
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::ControllerCommand;
 use crate::message::{Request, ShardingEvent};
@@ -31,7 +33,7 @@ use shardlab_runtime::metric::CommonMetrics;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sim::Fault;
-use shardlab_storage::{Item, Version};
+use shardlab_storage::{Item, Key, Version};
 
 /// A healthy follower has stored an entry within this time.
 const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
@@ -60,7 +62,11 @@ pub struct ShardCheckers {
     misplaced_writes: MisplacedWrites,
     /// Regions that a group kept although a merge had abolished them. Their keys are already dropped.
     unmerged_regions: BTreeSet<(GroupId, ShardId)>,
-    /// The ledger was last told of some lost write among `misplaced_writes`.
+    latest_config: Option<Rc<Configuration>>,
+    has_planted_bug: bool,
+    /// Keys whose owner lacks their acknowledged write and is not waiting for it.
+    unreachable_keys: BTreeSet<Key>,
+    /// The ledger was last told of some misplaced or unreachable write that is lost.
     has_reported_loss: bool,
     /// The node to which the runtime attributes the preloaded keys, although it stores none of them.
     preload_node: Option<NodeId>,
@@ -92,6 +98,21 @@ pub struct ShardCheckers {
 /// A group is up while a majority of its nodes is.
 fn is_up(machines: &[NodeId], cluster: &ClusterView<'_, Process>) -> bool {
     2 * machines.iter().filter(|node| cluster.machine(**node).is_some()).count() > machines.len()
+}
+
+/// Whether a group may have gained, completed or lost a shard. Client requests never cause that.
+fn changes_shards(result: &ApplyResult) -> bool {
+    !matches!(
+        result,
+        ApplyResult::NoOp
+            | ApplyResult::Rejected(..)
+            | ApplyResult::Service(
+                KvOutput::Executed { .. }
+                    | KvOutput::SnapshotRead(_)
+                    | KvOutput::TxnStep(_)
+                    | KvOutput::BlockedByLock(_)
+            )
+    )
 }
 
 impl ShardCheckers {
@@ -292,9 +313,43 @@ impl ShardCheckers {
         !lost_writes.is_empty()
     }
 
-    /// Tells the ledger which misplaced writes are lost. Returns whether its counts may have changed.
+    /// Examines the owner of `key`, or of every key if it is `None`. A pass over all keys for each
+    /// step of a migration would slow down large runs, so only a run with a planted bug is checked.
+    fn check_owners(
+        &mut self,
+        key: Option<&Key>,
+        cluster: &ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) {
+        let is_checked = self.has_planted_bug && !self.has_lost_configurations;
+        let Some(latest) = self.latest_config.as_ref().filter(|_| is_checked) else { return };
+        if let Some(key) = key {
+            let keys = core::iter::once(key);
+            self.unreachable_keys.remove(key);
+            self.unreachable_keys.extend(unreachable_keys(
+                keys,
+                latest,
+                &self.applied,
+                cluster,
+                ledger,
+            ));
+        } else {
+            let keys = ledger.acked_versions().map(|(key, _)| key);
+            self.unreachable_keys.extend(unreachable_keys(
+                keys,
+                latest,
+                &self.applied,
+                cluster,
+                ledger,
+            ));
+        }
+    }
+
+    /// Tells the ledger which misplaced or unreachable writes are lost. Returns whether its counts
+    /// may have changed.
     fn report_misplaced_writes(&mut self, common: &mut CommonMetrics) -> bool {
-        let lost_keys = self.misplaced_writes.lost_keys();
+        let mut lost_keys = self.misplaced_writes.lost_keys();
+        lost_keys.extend(self.unreachable_keys.iter().cloned());
         let has_loss = !lost_keys.is_empty();
         let is_news = has_loss || self.has_reported_loss;
         self.has_reported_loss = has_loss;
@@ -310,6 +365,7 @@ impl ShardCheckers {
         common.implicit_ack = self.atomicity.take_acknowledged_write();
         if let Some(ack) = &common.implicit_ack {
             self.misplaced_writes.on_acknowledged(&ack.item);
+            self.unreachable_keys.remove(&ack.item.key);
         }
         let has_misplaced_write = self.report_misplaced_writes(common);
         let has_lost_write = self.record_lost_writes(now, common);
@@ -354,11 +410,13 @@ impl ShardCheckers {
         match result {
             // The controller issued a new configuration, which groups adopt later.
             ApplyResult::Configured(next) => {
+                self.latest_config = Some(next.clone());
                 for group in next.groups.iter() {
                     self.group_nodes.insert(group.id, group.machines.clone());
                 }
             }
             ApplyResult::Bootstrapped(bootstrap) => {
+                self.has_planted_bug = bootstrap.state.bugs != BugSet::default();
                 for (shard, _) in &bootstrap.shards {
                     self.start_serving(*shard, group, seq);
                 }
@@ -473,6 +531,9 @@ impl Monitor<Process> for ShardCheckers {
                     metrics_changed |=
                         self.drop_unmerged_regions(*group, config, cluster, &mut common.ledger);
                 }
+                if changes_shards(result) {
+                    self.check_owners(None, cluster, &common.ledger);
+                }
                 metrics_changed |= self.report_writes(meta.at, common);
                 self.has_lost_keys |=
                     common.ledger.lost() > 0 || self.misplaced_writes.has_discarded_write();
@@ -499,6 +560,7 @@ impl Monitor<Process> for ShardCheckers {
             }) => {
                 self.misplaced_writes.on_acknowledged(item);
                 self.atomicity.on_acknowledged(item);
+                self.check_owners(Some(&item.key), cluster, &common.ledger);
                 let metrics_changed = self.report_writes(meta.at, common);
                 MonitorResult { violated: false, metrics_changed }
             }

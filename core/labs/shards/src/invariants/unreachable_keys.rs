@@ -1,0 +1,62 @@
+//! Finds acknowledged writes that the owner of their key lacks and is no longer waiting for.
+//!
+//! The ledger counts a write as safe while any group stores it, but requests reach only the shard
+//! that the latest configuration names. For example, a group that skips a split keeps the right
+//! half's keys in the old region, where nobody looks for them. Instead of following each such
+//! history, this checker examines the owner's state. The owner must have adopted the latest
+//! configuration, and must neither await nor fetch the shard. If it then lacks the write, the key
+//! is lost.
+//!
+//! Only applied state counts, because a logged entry may never commit. A later version stands in
+//! for the acknowledged one, whether or not it was itself acknowledged.
+
+use crate::configuration::Configuration;
+use crate::store::{GroupStore, ShardPhase};
+use crate::{Process, ReplicaState};
+use alloc::collections::{BTreeMap, BTreeSet};
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::metric::ledger::{LatestAck, ReplicaLedger};
+use shardlab_sharding::applied::AppliedIndexes;
+use shardlab_storage::{Key, Value};
+
+/// Those of the `keys` whose acknowledged write is out of reach under the `latest` configuration.
+pub(super) fn unreachable_keys<'k>(
+    keys: impl Iterator<Item = &'k Key>,
+    latest: &Configuration,
+    applied: &AppliedIndexes,
+    cluster: &ClusterView<'_, Process>,
+    ledger: &ReplicaLedger,
+) -> BTreeSet<Key> {
+    let mut stores: BTreeMap<GroupId, &GroupStore> = BTreeMap::new();
+    for node in cluster.nodes() {
+        let Some(Process::Server(server)) = cluster.machine(node) else { continue };
+        for (group, replica) in server.replicas() {
+            let state: &ReplicaState = replica.state();
+            // A replica that lags, or whose group has lost entries, may lack an acknowledged write.
+            if replica.node().applied_index() >= applied.highest(group)
+                && state.store.epoch() == latest.epoch
+            {
+                stores.insert(group, &state.store);
+            }
+        }
+    }
+    let is_unreachable = |key: &&Key| {
+        let store = latest.owner(latest.shard(key)).and_then(|owner| stores.get(&owner));
+        store.zip(ledger.latest_ack(key)).is_some_and(|(store, ack)| lacks_write(store, key, ack))
+    };
+    keys.filter(is_unreachable).cloned().collect()
+}
+
+fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> bool {
+    let Some(config) = store.configuration() else { return false };
+    let Some(shard) = store.shard(config.shard(key)) else { return !ack.is_tombstone };
+    // A lock may hold the write, which a former owner has already committed.
+    if shard.phase != ShardPhase::Serving || shard.data.lock(key).is_some() {
+        return false;
+    }
+    // A delete needs no tombstone as long as the key has no value.
+    let item = shard.data.item(key);
+    let has_value = item.is_some_and(|item| item.value != Value::Tombstone);
+    item.is_none_or(|item| item.version < ack.version) && (has_value || !ack.is_tombstone)
+}
