@@ -21,8 +21,11 @@ use shardlab_runtime::lab::{CheckInput, Invariant};
 /// Event sequence number and description of an invariant's first violation.
 pub(super) type FirstViolation = Option<(u32, String)>;
 
-/// An older lock counts as leaked.
+/// An older lock counts as leaked, provided that it has also outlived its recovery time.
 const MAX_LOCK_AGE: Duration = Duration::seconds(1);
+/// A lock's recovery time, in timeouts. A prepared shard waits for two timeouts before it asks for
+/// the outcome, and the others allow for the answer and one retransmission.
+const LOCK_RECOVERY_TIMEOUTS: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BankInvariant {
@@ -52,6 +55,12 @@ const ALL: [BankInvariant; 8] = [
 ];
 
 type BankCheckInput<'p> = CheckInput<'p, BankMonitor, BankMetrics>;
+
+/// The age of the oldest lock on a running shard, if it exceeds `MAX_LOCK_AGE`.
+fn excessive_lock_age(input: BankCheckInput<'_>) -> Option<Duration> {
+    let lock_age = input.now.since(input.monitor.oldest_lock_since?);
+    (lock_age > MAX_LOCK_AGE).then_some(lock_age)
+}
 
 impl BankInvariant {
     fn violation(self, input: BankCheckInput<'_>) -> Option<(u32, String)> {
@@ -91,8 +100,10 @@ impl BankInvariant {
                     .or_else(|| Self::TotalConserved.violation(input))
             }
             Self::LocksReleased => {
-                let lock_age = input.now.since(monitor.oldest_lock_since?);
-                (lock_age > MAX_LOCK_AGE)
+                let lock_age = excessive_lock_age(input)?;
+                let recovery_time =
+                    Duration(monitor.protocol_timeout.0.saturating_mul(LOCK_RECOVERY_TIMEOUTS));
+                (lock_age > recovery_time)
                     .then(|| (monitor.last_event, format!("a lock has been held for {lock_age}")))
             }
         }
@@ -148,6 +159,9 @@ impl Invariant<Process> for BankInvariant {
             Self::LocksReleased if monitor.prepare_count == 0 => Some("no shard ever held a lock"),
             Self::LocksReleased if monitor.has_lock_on_down_shard => {
                 Some("a shard that is down or paused still holds a lock")
+            }
+            Self::LocksReleased if excessive_lock_age(input).is_some() => {
+                Some("a lock is older than one second, but its recovery time has not passed")
             }
             Self::LocksReleased if monitor.has_lost_lock => Some("a shard's disk lost a lock"),
             Self::LocksReleased => {

@@ -19,7 +19,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
@@ -43,6 +43,8 @@ pub struct BankMonitor {
     pub(super) is_imbalance_in_doubt: bool,
     /// Acquisition time of the oldest lock on a running shard.
     pub(super) oldest_lock_since: Option<Time>,
+    /// The timeout for requests between nodes, which determines how soon a lock can be recovered.
+    pub(super) protocol_timeout: Duration,
     /// When each shard's current locks were first seen. The time that a shard itself records is of no
     /// use here, because its clock may drift.
     locked_since: BTreeMap<(NodeId, AttemptId), Time>,
@@ -272,6 +274,7 @@ impl BankMonitor {
         cluster: &ClusterView<'_, Process>,
         ledger: &GlobalLedger<'_>,
     ) {
+        self.protocol_timeout = ledger.settings.timeout;
         self.oldest_lock_since = None;
         let mut lock_count = 0;
         for node in &ledger.nodes {
@@ -345,7 +348,12 @@ impl Monitor<Process> for BankMonitor {
             }
             Observation::Fault(fault) => {
                 self.excuse_drained_shards(ledger);
+                let had_lost_transfer = self.atomicity.has_lost_acknowledged_transfer;
                 self.atomicity.recheck_all(meta.seq, ledger);
+                // Even a plain crash loses data if a planted bug has kept that data off the disk.
+                if self.atomicity.has_lost_acknowledged_transfer && !had_lost_transfer {
+                    self.audits.coverage.record_disk_loss(meta);
+                }
                 if matches!(
                     fault,
                     Fault::Wiped | Fault::Corrupted | Fault::UnsyncedWritesLost { .. }
