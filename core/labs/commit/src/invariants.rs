@@ -15,7 +15,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_base::{Duration, NodeTable};
+use shardlab_base::{Duration, NodeTable, Time};
 use shardlab_runtime::lab::{CheckInput, Invariant};
 
 /// Event sequence number and description of an invariant's first violation.
@@ -23,9 +23,6 @@ pub(super) type FirstViolation = Option<(u32, String)>;
 
 /// An older lock counts as leaked, provided that it has also outlived its recovery time.
 const MAX_LOCK_AGE: Duration = Duration::seconds(1);
-/// A lock's recovery time, in timeouts. A prepared shard waits for two timeouts before it asks for
-/// the outcome, and the others allow for the answer and one retransmission.
-const LOCK_RECOVERY_TIMEOUTS: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BankInvariant {
@@ -56,9 +53,9 @@ const ALL: [BankInvariant; 8] = [
 
 type BankCheckInput<'p> = CheckInput<'p, BankMonitor, BankMetrics>;
 
-/// The age of the oldest lock on a running shard, if it exceeds `MAX_LOCK_AGE`.
-fn excessive_lock_age(input: BankCheckInput<'_>) -> Option<Duration> {
-    let lock_age = input.now.since(input.monitor.oldest_lock_since?);
+/// The age of a lock, if there is one and its age exceeds `MAX_LOCK_AGE`.
+fn excessive_lock_age(acquired_at: Option<Time>, now: Time) -> Option<Duration> {
+    let lock_age = now.since(acquired_at?);
     (lock_age > MAX_LOCK_AGE).then_some(lock_age)
 }
 
@@ -100,11 +97,9 @@ impl BankInvariant {
                     .or_else(|| Self::TotalConserved.violation(input))
             }
             Self::LocksReleased => {
-                let lock_age = excessive_lock_age(input)?;
-                let recovery_time =
-                    Duration(monitor.protocol_timeout.0.saturating_mul(LOCK_RECOVERY_TIMEOUTS));
-                (lock_age > recovery_time)
-                    .then(|| (monitor.last_event, format!("a lock has been held for {lock_age}")))
+                let acquired_at = monitor.oldest_overdue_lock_since(input.now);
+                let lock_age = excessive_lock_age(acquired_at, input.now)?;
+                Some((monitor.last_event, format!("a lock has been held for {lock_age}")))
             }
         }
     }
@@ -160,7 +155,9 @@ impl Invariant<Process> for BankInvariant {
             Self::LocksReleased if monitor.has_lock_on_down_shard => {
                 Some("a shard that is down or paused still holds a lock")
             }
-            Self::LocksReleased if excessive_lock_age(input).is_some() => {
+            Self::LocksReleased
+                if excessive_lock_age(monitor.oldest_lock_since, input.now).is_some() =>
+            {
                 Some("a lock is older than one second, but its recovery time has not passed")
             }
             Self::LocksReleased if monitor.has_lost_lock => Some("a shard's disk lost a lock"),

@@ -24,6 +24,20 @@ use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Obse
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
 
+/// A lock's recovery time, in timeouts. A prepared shard waits for two timeouts before it asks for
+/// the outcome, and the others allow for the answer and one retransmission.
+const LOCK_RECOVERY_TIMEOUTS: u64 = 4;
+
+/// The monitor's own record of a lock's age. The time that a shard records is of no use here, because
+/// its clock may drift.
+#[derive(Clone, Copy, Debug)]
+struct LockTimes {
+    acquired_at: Time,
+    /// The start of the lock's recovery time; `None` while its shard is not running. A stopped shard
+    /// cannot ask for the outcome, so the recovery time begins anew when the shard returns.
+    recoverable_since: Option<Time>,
+}
+
 /// The quantities that a bank must conserve.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Totals {
@@ -44,10 +58,9 @@ pub struct BankMonitor {
     /// Acquisition time of the oldest lock on a running shard.
     pub(super) oldest_lock_since: Option<Time>,
     /// The timeout for requests between nodes, which determines how soon a lock can be recovered.
-    pub(super) protocol_timeout: Duration,
-    /// When each shard's current locks were first seen. The time that a shard itself records is of no
-    /// use here, because its clock may drift.
-    locked_since: BTreeMap<(NodeId, AttemptId), Time>,
+    protocol_timeout: Duration,
+    /// Each shard's current locks.
+    locks: BTreeMap<(NodeId, AttemptId), LockTimes>,
     /// Set at the end: a shard that is down, is paused or has no leader holds a lock.
     pub(super) has_lock_on_down_shard: bool,
     /// A lock, which may have been orphaned, vanished with the data on a shard's disk.
@@ -86,6 +99,16 @@ impl BankMonitor {
     /// Money created or destroyed, after allowing for transfers in flight.
     pub(super) fn permanent_imbalance(&self) -> u64 {
         self.imbalance.money.unsigned_abs()
+    }
+
+    /// Acquisition time of the oldest lock on a running shard that has outlived its recovery time.
+    pub(super) fn oldest_overdue_lock_since(&self, now: Time) -> Option<Time> {
+        let recovery_time =
+            Duration(self.protocol_timeout.0.saturating_mul(LOCK_RECOVERY_TIMEOUTS));
+        let is_overdue = |lock: &&LockTimes| {
+            lock.recoverable_since.is_some_and(|since| now.since(since) > recovery_time)
+        };
+        self.locks.values().filter(is_overdue).map(|lock| lock.acquired_at).min()
     }
 
     /// The number of violated invariants, among those that must hold at every moment.
@@ -280,15 +303,20 @@ impl BankMonitor {
         for node in &ledger.nodes {
             lock_count += node.state.prepared.len();
             for txn in node.state.prepared.keys() {
-                let since = *self.locked_since.entry((node.address, *txn)).or_insert(now);
-                if is_running(node, cluster) {
-                    self.oldest_lock_since = Time::earlier(self.oldest_lock_since, Some(since));
+                let new_lock = LockTimes { acquired_at: now, recoverable_since: None };
+                let lock = self.locks.entry((node.address, *txn)).or_insert(new_lock);
+                if !is_running(node, cluster) {
+                    lock.recoverable_since = None;
+                    continue;
                 }
+                lock.recoverable_since.get_or_insert(now);
+                self.oldest_lock_since =
+                    Time::earlier(self.oldest_lock_since, Some(lock.acquired_at));
             }
         }
         // Most events release no lock, and so need no search for entries to remove.
-        if self.locked_since.len() > lock_count {
-            self.locked_since.retain(|(shard, txn), _| {
+        if self.locks.len() > lock_count {
+            self.locks.retain(|(shard, txn), _| {
                 let node = ledger.nodes.iter().find(|node| node.address == *shard);
                 node.is_some_and(|node| node.state.prepared.contains_key(txn))
             });
