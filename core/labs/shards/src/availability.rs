@@ -171,6 +171,9 @@ pub(super) fn outage(
     if monitor.has_lost_misplaced_value() {
         return Some("an acknowledged write went to the wrong place, and no group can serve it");
     }
+    if monitor.has_unreachable_value(ledger) {
+        return Some("the owner of a key lacks its acknowledged value, and is not waiting for it");
+    }
     let mut running_by_group: BTreeMap<GroupId, BTreeMap<_, _>> = BTreeMap::new();
     let mut states: Vec<(GroupId, &ReplicaState)> = Vec::new();
     for node in cluster.nodes() {

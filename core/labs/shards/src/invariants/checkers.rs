@@ -8,7 +8,7 @@ use super::final_state::{FinalState, unexecuted_commands};
 use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
-use super::unreachable_keys::unreachable_keys;
+use super::unreachable_keys::update_unreachable_keys;
 use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::BugSet;
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
@@ -149,6 +149,13 @@ impl ShardCheckers {
     /// still counts its key as available, since the group that wrote it is up.
     pub(crate) fn has_lost_misplaced_value(&self) -> bool {
         self.misplaced_writes.has_lost_value()
+    }
+
+    /// Whether the owner of some key lacks its acknowledged value. The ledger still counts the key
+    /// as available if a running group has a copy that no request reaches.
+    pub(crate) fn has_unreachable_value(&self, ledger: &ReplicaLedger) -> bool {
+        let mut acks = self.unreachable_keys.iter().filter_map(|key| ledger.latest_ack(key));
+        acks.any(|ack| !ack.is_tombstone)
     }
 
     /// The groups that hold an acknowledged write which is still only a lock, and which the ledger
@@ -323,25 +330,14 @@ impl ShardCheckers {
     ) {
         let is_checked = self.has_planted_bug && !self.has_lost_configurations;
         let Some(latest) = self.latest_config.as_ref().filter(|_| is_checked) else { return };
+        let (unreachable, applied) = (&mut self.unreachable_keys, &self.applied);
         if let Some(key) = key {
+            unreachable.remove(key);
             let keys = core::iter::once(key);
-            self.unreachable_keys.remove(key);
-            self.unreachable_keys.extend(unreachable_keys(
-                keys,
-                latest,
-                &self.applied,
-                cluster,
-                ledger,
-            ));
+            update_unreachable_keys(unreachable, keys, latest, applied, cluster, ledger);
         } else {
             let keys = ledger.acked_versions().map(|(key, _)| key);
-            self.unreachable_keys.extend(unreachable_keys(
-                keys,
-                latest,
-                &self.applied,
-                cluster,
-                ledger,
-            ));
+            update_unreachable_keys(unreachable, keys, latest, applied, cluster, ledger);
         }
     }
 

@@ -5,7 +5,7 @@
 //! half's keys in the old region, where nobody looks for them. Instead of following each such
 //! history, this checker examines the owner's state. The owner must have adopted the latest
 //! configuration, and must neither await nor fetch the shard. If it then lacks the write, the key
-//! is lost.
+//! is lost until the owner is seen to have it again, as after a merge that undoes the split.
 //!
 //! Only applied state counts, because a logged entry may never commit. A later version stands in
 //! for the acknowledged one, whether or not it was itself acknowledged.
@@ -20,14 +20,17 @@ use shardlab_runtime::metric::ledger::{LatestAck, ReplicaLedger};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_storage::{Key, Value};
 
-/// Those of the `keys` whose acknowledged write is out of reach under the `latest` configuration.
-pub(super) fn unreachable_keys<'k>(
+/// Adds to `unreachable` those of the `keys` whose acknowledged write is out of reach under the
+/// `latest` configuration, and removes those whose owner has it. A key whose owner cannot be judged
+/// yet keeps its status, so that a new configuration does not hide a loss.
+pub(super) fn update_unreachable_keys<'k>(
+    unreachable: &mut BTreeSet<Key>,
     keys: impl Iterator<Item = &'k Key>,
     latest: &Configuration,
     applied: &AppliedIndexes,
     cluster: &ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
-) -> BTreeSet<Key> {
+) {
     let mut stores: BTreeMap<GroupId, &GroupStore> = BTreeMap::new();
     for node in cluster.nodes() {
         let Some(Process::Server(server)) = cluster.machine(node) else { continue };
@@ -41,22 +44,31 @@ pub(super) fn unreachable_keys<'k>(
             }
         }
     }
-    let is_unreachable = |key: &&Key| {
+    for key in keys {
         let store = latest.owner(latest.shard(key)).and_then(|owner| stores.get(&owner));
-        store.zip(ledger.latest_ack(key)).is_some_and(|(store, ack)| lacks_write(store, key, ack))
-    };
-    keys.filter(is_unreachable).cloned().collect()
+        let Some((store, ack)) = store.zip(ledger.latest_ack(key)) else { continue };
+        match lacks_write(store, key, ack) {
+            Some(true) => {
+                unreachable.insert(key.clone());
+            }
+            Some(false) => {
+                unreachable.remove(key);
+            }
+            None => {}
+        }
+    }
 }
 
-fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> bool {
-    let Some(config) = store.configuration() else { return false };
-    let Some(shard) = store.shard(config.shard(key)) else { return !ack.is_tombstone };
+/// Whether the store lacks the acknowledged write; `None` if the write may still be on its way.
+fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> Option<bool> {
+    let config = store.configuration()?;
+    let Some(shard) = store.shard(config.shard(key)) else { return Some(!ack.is_tombstone) };
     // A lock may hold the write, which a former owner has already committed.
     if shard.phase != ShardPhase::Serving || shard.data.lock(key).is_some() {
-        return false;
+        return None;
     }
     // A delete needs no tombstone as long as the key has no value.
     let item = shard.data.item(key);
     let has_value = item.is_some_and(|item| item.value != Value::Tombstone);
-    item.is_none_or(|item| item.version < ack.version) && (has_value || !ack.is_tombstone)
+    Some(item.is_none_or(|item| item.version < ack.version) && (has_value || !ack.is_tombstone))
 }
