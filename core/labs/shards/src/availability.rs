@@ -174,6 +174,9 @@ pub(super) fn outage(
     if monitor.has_unreachable_value(ledger) {
         return Some("the owner of a key lacks its acknowledged value, and is not waiting for it");
     }
+    if monitor.has_stuck_key {
+        return Some("a key depends on a group that waits for a shard which nobody will send");
+    }
     let mut running_by_group: BTreeMap<GroupId, BTreeMap<_, _>> = BTreeMap::new();
     let mut states: Vec<(GroupId, &ReplicaState)> = Vec::new();
     for node in cluster.nodes() {

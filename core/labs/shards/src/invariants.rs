@@ -10,6 +10,7 @@ mod final_state;
 mod locks;
 mod misplaced_writes;
 mod snapshots;
+mod stuck_groups;
 mod unreachable_keys;
 
 use self::checkers::DualOwnership;
@@ -118,7 +119,11 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
     {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
-    if let Some(undeleted) = metrics.migrations.iter().find(|record| record.ended_at.is_none()) {
+    // A migration that the groups skipped never ends, although it leaves no copy behind. After a
+    // skipped configuration, only the disks can therefore tell, and they are examined below.
+    if !input.monitor.has_skipped_configuration
+        && let Some(undeleted) = metrics.migrations.iter().find(|record| record.ended_at.is_none())
+    {
         return Some(format!(
             "g{} has not deleted its copy of migrated shard s{}",
             undeleted.from.0, undeleted.shard.0

@@ -8,7 +8,8 @@ use super::final_state::{FinalState, unexecuted_commands};
 use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
-use super::unreachable_keys::update_unreachable_keys;
+use super::stuck_groups::has_stuck_key;
+use super::unreachable_keys::{up_to_date_stores, update_unreachable_keys};
 use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::BugSet;
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
@@ -64,8 +65,13 @@ pub struct ShardCheckers {
     unmerged_regions: BTreeSet<(GroupId, ShardId)>,
     latest_config: Option<Rc<Configuration>>,
     has_planted_bug: bool,
+    /// A group has skipped a configuration, so the migrations that the groups perform may differ
+    /// from those that the controller ordered.
+    pub(super) has_skipped_configuration: bool,
     /// Keys whose owner lacks their acknowledged write and is not waiting for it.
     unreachable_keys: BTreeSet<Key>,
+    /// Some key depends on a group that awaits a shard which nobody will send.
+    pub(crate) has_stuck_key: bool,
     /// The ledger was last told of some misplaced or unreachable write that is lost.
     has_reported_loss: bool,
     /// The node to which the runtime attributes the preloaded keys, although it stores none of them.
@@ -338,6 +344,9 @@ impl ShardCheckers {
         } else {
             let keys = ledger.acked_versions().map(|(key, _)| key);
             update_unreachable_keys(unreachable, keys, latest, applied, cluster, ledger);
+            let live_keys = ledger.live_versions().map(|(key, _)| key);
+            self.has_stuck_key = self.has_skipped_configuration
+                && has_stuck_key(live_keys, latest, &up_to_date_stores(applied, *cluster));
         }
     }
 
@@ -400,6 +409,11 @@ impl ShardCheckers {
                 return;
             }
             self.locks.on_step(group, step, meta.at);
+        }
+        if let ApplyResult::Adopted(transition) = result {
+            let previous_epoch = transition.configuration.epoch - 1;
+            self.has_skipped_configuration |=
+                self.has_planted_bug && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
         }
         self.atomicity.on_applied(result, meta);
         self.misplaced_writes.on_applied(group, result);
@@ -580,7 +594,7 @@ impl Monitor<Process> for ShardCheckers {
         self.final_state.down_groups = down.map(|(group, _)| *group).collect();
         self.final_state.unexecuted_commands = unexecuted_commands(&self.commands, cluster, &logs);
         // Replaying the logs takes time, and shows nothing new if all that they lack is traced.
-        if self.has_damaged_disk || self.locks.held_count() > 0 {
+        if self.has_damaged_disk || self.has_skipped_configuration || self.locks.held_count() > 0 {
             let states = logs.newest_states();
             self.final_state.inspect_disks(&states, &self.truncated_groups);
             let states: Vec<Rc<ReplicaState>> = states.into_values().collect();

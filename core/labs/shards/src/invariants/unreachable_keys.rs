@@ -31,19 +31,8 @@ pub(super) fn update_unreachable_keys<'k>(
     cluster: &ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
 ) {
-    let mut stores: BTreeMap<GroupId, &GroupStore> = BTreeMap::new();
-    for node in cluster.nodes() {
-        let Some(Process::Server(server)) = cluster.machine(node) else { continue };
-        for (group, replica) in server.replicas() {
-            let state: &ReplicaState = replica.state();
-            // A replica that lags, or whose group has lost entries, may lack an acknowledged write.
-            if replica.node().applied_index() >= applied.highest(group)
-                && state.store.epoch() == latest.epoch
-            {
-                stores.insert(group, &state.store);
-            }
-        }
-    }
+    let mut stores = up_to_date_stores(applied, *cluster);
+    stores.retain(|_, store| store.epoch() == latest.epoch);
     for key in keys {
         let store = latest.owner(latest.shard(key)).and_then(|owner| stores.get(&owner));
         let Some((store, ack)) = store.zip(ledger.latest_ack(key)) else { continue };
@@ -71,4 +60,23 @@ fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> Option<bool> {
     let item = shard.data.item(key);
     let has_value = item.is_some_and(|item| item.value != Value::Tombstone);
     Some(item.is_none_or(|item| item.version < ack.version) && (has_value || !ack.is_tombstone))
+}
+
+/// The store of each group that has a running replica with all of the `applied` entries.
+pub(super) fn up_to_date_stores<'w>(
+    applied: &AppliedIndexes,
+    cluster: ClusterView<'w, Process>,
+) -> BTreeMap<GroupId, &'w GroupStore> {
+    let mut stores: BTreeMap<GroupId, &GroupStore> = BTreeMap::new();
+    for node in cluster.nodes() {
+        let Some(Process::Server(server)) = cluster.machine(node) else { continue };
+        for (group, replica) in server.replicas() {
+            let state: &ReplicaState = replica.state();
+            // A replica that lags, or whose group has lost entries, may lack an acknowledged write.
+            if replica.node().applied_index() >= applied.highest(group) {
+                stores.insert(group, &state.store);
+            }
+        }
+    }
+    stores
 }
