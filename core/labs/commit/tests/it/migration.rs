@@ -197,10 +197,9 @@ fn lost_forwarding_address_reports_missing_account() {
              at 400ms restart c\nat 500ms pay 5 from 1 to 3\nend 2s\n{INVARIANTS}"
         ),
     );
-    // The disk of n1 took its half of the migration with it.
+    // The account is intact on n2, so the migration stays atomic. Only the way to it is lost.
     let violations = violations(&session);
-    assert_eq!(violations.len(), 2, "{violations:?}");
-    assert!(violations.iter().all(|it| it.contains("lost it.")), "{violations:?}");
+    assert!(violations.is_empty(), "{violations:?}");
     assert!(events(&session).iter().any(|it| it.text.ends_with("aborted (account not found)")));
 }
 
