@@ -114,9 +114,11 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
         group.machines.iter().any(|it| config.topology.is_marked_for_drain(*it))
     };
     let group_on_drained_node = config.groups.iter().find(uses_drained_node).map(|it| it.id);
-    if let Some(group) = group_on_drained_node
-        .or(metrics.replicas_awaiting_deletion.first().map(|(group, _)| *group))
-    {
+    let undeleted_replica = metrics
+        .replicas_awaiting_deletion
+        .iter()
+        .find(|(group, node)| !input.monitor.final_state.is_replica_gone(*group, *node));
+    if let Some(group) = group_on_drained_node.or(undeleted_replica.map(|(group, _)| *group)) {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
     // A migration that the groups skipped never ends, although it leaves no copy behind. After a

@@ -20,7 +20,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::GroupId;
-use shardlab_raft::{App, Durable, EntryData, Index, Log};
+use shardlab_raft::{App, Durable, EntryData, Index, Log, Membership};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::applied::AppliedIndexes;
@@ -49,6 +49,22 @@ pub(super) fn is_fully_connected(
         members.iter().all(|to| to == from || !cluster.are_disconnected(*from, *to))
     };
     members.len() >= replicas && members.iter().all(reaches_all)
+}
+
+/// The Raft membership in the most up-to-date log of the group's running or paused replicas; `None`
+/// if none of them knows it. The controller's configuration is no substitute, because it names the
+/// destination of a replica move before that node has any data.
+pub(super) fn raft_membership(
+    cluster: &ClusterView<'_, Process>,
+    group: GroupId,
+) -> Option<Rc<Membership>> {
+    let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+        Process::Server(server) => server.replica(group),
+        Process::Client(_) => None,
+    });
+    let newest = replicas.max_by_key(|replica| replica.node().log().last())?;
+    let members = newest.node().members();
+    (!members.voters.is_empty()).then(|| Rc::clone(members))
 }
 
 /// A deleted key is under-replicated only while some replica still has an older value.

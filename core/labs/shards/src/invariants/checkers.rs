@@ -18,16 +18,16 @@ use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
 use crate::preload::{initial_copy, record_holders};
 use crate::replication::{
-    LostDelete, SurvivingLogs, is_fully_connected, lost_deletes, lost_keys, shard_contents,
-    under_replicated,
+    LostDelete, SurvivingLogs, is_fully_connected, lost_deletes, lost_keys, raft_membership,
+    shard_contents, under_replicated,
 };
 use crate::{Config, Process, ReplicaState, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
+use shardlab_raft::{Index, Role};
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
@@ -101,8 +101,7 @@ pub struct ShardCheckers {
     pub(super) final_state: FinalState,
 }
 
-/// A group is up while a majority of its nodes is.
-fn is_up(machines: &[NodeId], cluster: &ClusterView<'_, Process>) -> bool {
+fn is_majority_up(machines: &[NodeId], cluster: &ClusterView<'_, Process>) -> bool {
     2 * machines.iter().filter(|node| cluster.machine(**node).is_some()).count() > machines.len()
 }
 
@@ -179,9 +178,27 @@ impl ShardCheckers {
         })
     }
 
+    /// A group is up while a majority of its Raft voters is. The `machines` that the controller has
+    /// assigned to it stand in for them until it has started.
+    fn is_up(
+        &self,
+        group: GroupId,
+        machines: &[NodeId],
+        cluster: &ClusterView<'_, Process>,
+    ) -> bool {
+        match raft_membership(cluster, group) {
+            Some(members) => {
+                is_majority_up(&members.voters, cluster)
+                    && (!members.is_joint() || is_majority_up(&members.outgoing, cluster))
+            }
+            None => self.applied.highest(group) == Index(0) && is_majority_up(machines, cluster),
+        }
+    }
+
     fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for (group, machines) in &self.group_nodes {
-            common.ledger.set_running(ledger_id(*group), is_up(machines, cluster), cluster.now());
+            let is_up = self.is_up(*group, machines, cluster);
+            common.ledger.set_running(ledger_id(*group), is_up, cluster.now());
         }
     }
 
@@ -377,16 +394,17 @@ impl ShardCheckers {
         has_misplaced_write || has_lost_write || common.implicit_ack.is_some()
     }
 
-    /// Marks a group's keys as lost if none of its nodes still has the group's replica on disk.
+    /// Marks a group's keys as lost if no node still has the group's replica on disk. During a
+    /// replica move, the only such node may be one that the latest configuration no longer names.
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        for (group, machines) in self.group_nodes.iter() {
+        for group in self.group_nodes.keys() {
             let has_replica = |node: &NodeId| {
                 let unsynced = cluster.acked_unsynced_state(*node);
                 let disk = unsynced.as_ref().or(cluster.durable(*node));
                 disk.is_some_and(|disk| disk.groups.contains_key(group))
                     || initial_copy(cluster, *node, *group).is_some()
             };
-            if !machines.iter().any(has_replica) {
+            if !cluster.nodes().any(|node| has_replica(&node)) {
                 common.ledger.reset_from_disk(
                     ledger_id(*group),
                     core::iter::empty(),
@@ -590,8 +608,12 @@ impl Monitor<Process> for ShardCheckers {
     fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
         self.has_ended = true;
         let logs = SurvivingLogs::read(cluster);
-        let down = self.group_nodes.iter().filter(|(_, machines)| !is_up(machines, cluster));
+        let down = self
+            .group_nodes
+            .iter()
+            .filter(|(group, machines)| !self.is_up(**group, machines, cluster));
         self.final_state.down_groups = down.map(|(group, _)| *group).collect();
+        self.final_state.find_replicas(self.group_nodes.keys().copied(), cluster);
         self.final_state.unexecuted_commands = unexecuted_commands(&self.commands, cluster, &logs);
         // Replaying the logs takes time, and shows nothing new if all that they lack is traced.
         if self.has_damaged_disk || self.has_skipped_configuration || self.locks.held_count() > 0 {

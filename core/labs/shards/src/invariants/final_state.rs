@@ -7,11 +7,12 @@
 
 use crate::configuration::CONTROLLER;
 use crate::controller::ControllerCommand;
-use crate::replication::{SurvivingLogs, shard_contents};
+use crate::replication::{SurvivingLogs, raft_membership, shard_contents};
 use crate::{Config, Process, ReplicaState};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::ClusterView;
 
@@ -26,11 +27,34 @@ pub(super) struct FinalState {
     pub(super) has_doubtful_lock: bool,
     /// Groups of which no majority is running.
     pub(super) down_groups: Vec<GroupId>,
+    /// The nodes that store each group or are still its Raft members.
+    replica_nodes: BTreeMap<GroupId, Vec<NodeId>>,
     /// Operator commands that the controllers have no record of executing or rejecting.
     pub(super) unexecuted_commands: Vec<Rc<ControllerCommand>>,
 }
 
 impl FinalState {
+    pub(super) fn find_replicas(
+        &mut self,
+        groups: impl Iterator<Item = GroupId>,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        for group in groups {
+            let members = raft_membership(cluster, group);
+            let has_replica = |node: &NodeId| {
+                cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(&group))
+                    || members.as_ref().is_some_and(|members| members.contains(*node))
+            };
+            self.replica_nodes.insert(group, cluster.nodes().filter(has_replica).collect());
+        }
+    }
+
+    /// Whether `node` is known to have no replica of `group`. A wiped node never reports a deletion,
+    /// because it has nothing left to delete.
+    pub(super) fn is_replica_gone(&self, group: GroupId, node: NodeId) -> bool {
+        self.replica_nodes.get(&group).is_some_and(|nodes| !nodes.contains(&node))
+    }
+
     /// Examines the state that each group's disks hold. The `truncated_groups` have lost committed
     /// entries.
     pub(super) fn inspect_disks(
