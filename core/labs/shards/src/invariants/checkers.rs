@@ -14,6 +14,7 @@ use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::BugSet;
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::ControllerCommand;
+use crate::data::ShardData;
 use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
 use crate::preload::{initial_copy, record_holders};
@@ -311,7 +312,7 @@ impl ShardCheckers {
             has_unmerged_region = true;
             let states = SurvivingLogs::read(cluster).newest_states();
             let data = states.get(&group).and_then(|state| state.store.served_shard(*shard));
-            for item in data.into_iter().flat_map(|data| data.items()) {
+            for item in data.into_iter().flat_map(ShardData::items) {
                 ledger.drop_key(ledger_id(group), &item.key, cluster.now());
             }
         }
