@@ -110,7 +110,8 @@ fn finds_split_that_drops_locks() {
     assert_eq!(violated_without_bug, Vec::<String>::new());
     // Shrink the atomicity violation, not the linearizability violation.
     let text = text(seed).replace("expect   linearizable\n", "");
-    let max_statements = 14;
+    // This seed's violation depends on the timing of six faults, each with its recovery.
+    let max_statements = 16;
     bugs::assert_shrinks(LABS, &text, max_statements);
 }
 
