@@ -226,15 +226,22 @@ fn check_position(domain: &Domain, name: &Ident) -> SqlResult<usize> {
 }
 
 fn new_check_name(domain: &Domain, domain_name: &str, name: Option<&Ident>) -> SqlResult<String> {
-    match (name, domain.checks.len()) {
-        (Some(name), _) if check_position(domain, name).is_ok() => Err(SqlError::at(
+    match name {
+        Some(name) if check_position(domain, name).is_ok() => Err(SqlError::at(
             SqlState::DuplicateObject,
             name.span,
             format!("constraint \"{}\" already exists", name.text),
         )),
-        (Some(name), _) => Ok(name.text.clone()),
-        (None, 0) => Ok(format!("{domain_name}_check")),
-        (None, count) => Ok(format!("{domain_name}_check{count}")),
+        Some(name) => Ok(name.text.clone()),
+        None => {
+            // Dropped constraints leave gaps in the numbering, which PostgreSQL fills first.
+            let (mut candidate, mut number) = (format!("{domain_name}_check"), 0);
+            while domain.checks.iter().any(|(taken, _)| *taken == candidate) {
+                number += 1;
+                candidate = format!("{domain_name}_check{number}");
+            }
+            Ok(candidate)
+        }
     }
 }
 

@@ -47,3 +47,23 @@ fn global_indexes_survive_renames_and_rewrites() {
         SqlState::UniqueViolation
     );
 }
+
+#[test]
+fn unnamed_domain_check_takes_a_free_name() {
+    let mut cluster = cluster(
+        "create domain d as int check (value > 0) check (value < 10);
+        alter domain d drop constraint d_check; alter domain d add check (value <> 5);
+        alter domain d drop constraint d_check1",
+    );
+    assert_eq!(cluster.run("select 5::d").unwrap_err().state, SqlState::CheckViolation);
+    assert_eq!(try_query_rows(&mut cluster, "select 11::d").unwrap(), ["11"]);
+}
+
+#[test]
+fn unique_constraint_cannot_take_the_name_of_a_check() {
+    let mut cluster =
+        cluster("create table t (a int constraint u unique, b int constraint c check (b > 0))");
+    let error = cluster.run("alter table t rename constraint u to c").unwrap_err();
+    assert_eq!(error.state, SqlState::DuplicateObject);
+    cluster.run("alter table t rename constraint u to v").unwrap();
+}

@@ -345,15 +345,15 @@ impl SchemaEdit<'_> {
         new: &Ident,
     ) -> SqlResult<()> {
         require_constraint(table, old, /* must_exist */ true)?;
+        let is_free = require_constraint(table, new, /* must_exist */ false);
         if let Some(index) =
             table.indexes.iter_mut().find(|it| it.is_constraint && it.name == old.text)
         {
-            return self
-                .gateway
-                .check_name_conflict(new, false)
-                .map(|_| index.name.clone_from(&new.text));
+            // The constraint's index is a relation, so its name must be free in the schema too.
+            self.gateway.check_name_conflict(new, false)?;
+            return is_free.map(|()| index.name.clone_from(&new.text));
         }
-        require_constraint(table, new, /* must_exist */ false)?;
+        is_free?;
         let names = table
             .checks
             .iter_mut()
