@@ -1,10 +1,32 @@
 //! Finds a sharding design for a schema and a query log; see `docs/design/advisor.md`.
 //!
-//! 1. `input` reads the files.
-//! 2. `access` finds the tables, filters and joins of each statement.
-//! 3. `search` ranks designs on a cost model.
-//! 4. `simulate` runs the finalists on the simulated database.
-//! 5. `answer` explains the result, and `export` renders it.
+//! Running every possible design would take too long. The advisor therefore compares designs on a
+//! cost model, and simulates only the best few. `Advisor` drives these stages:
+//!
+//! - `input` reads the user's files into a schema and a workload.
+//! - `access` finds the tables, filters and joins of each statement.
+//! - `search` ranks designs on the cost model. It asks `risks` which columns would make poor keys.
+//! - `simulate` runs the finalists on the simulated database.
+//! - `answer` explains the result, and `export` renders it.
+//!
+//! The modules share these terms:
+//!
+//! - A *template* is a statement with parameters in place of its values, such as
+//!   `SELECT * FROM orders WHERE id = $1`. A *call* is one execution of a template.
+//! - A workload is *traced* if it comes from a log of individual calls, and so shows their values
+//!   and transactions. Counters such as `pg_stat_statements` are not traced.
+//! - A template's *shape* is the result of its analysis. The shape has one *access* for each table
+//!   reference, and its *classes* are the sets of columns and values that the statement equates.
+//! - A *design* gives each table a *placement*. An *unsharded* table lives on the first shard, a
+//!   *reference table* is copied to every shard, and any other table is hashed by a shard key.
+//! - A *backfill* adds a shard key to a table that lacks it, by copying it from the parent rows.
+//! - A *co-location group* is a set of shard keys that hold the same identifier, so that rows with
+//!   equal values share a shard. One such value is a *tenant*.
+//! - A *scatter* is a call that goes to every shard because it does not give the shard key.
+//! - The *target* is the database product that the design is meant for.
+//! - A *pin* is the user's constraint on the placement, key or global indexes of one table.
+//! - The *finalists* are the designs that are simulated and reported. They are compared with the
+//!   *baseline*, which shards each table by the first column of its primary key.
 #![no_std]
 
 extern crate alloc;
@@ -26,7 +48,7 @@ use search::Ranking;
 
 /// A ranking of designs, refined by simulating one finalist at a time.
 pub struct Advisor {
-    /// Its schema has passed `export::checked_schema`.
+    /// The user's schema and workload. The schema has passed `export::checked_schema`.
     pub input: Input,
     pub options: Options,
     pub analysis: Analysis,
@@ -60,6 +82,7 @@ impl Advisor {
         true
     }
 
+    /// Explains the current ranking, with the measurements that have been made so far.
     #[must_use]
     pub fn report(&self) -> Report {
         answer::report(self)

@@ -1,4 +1,12 @@
 //! Assesses each column as a shard key, from its definition, its statistics and the log.
+//!
+//! A column can route every query and still be a poor key. It may have few values or one hot value,
+//! be updated, hold personal data, or send all current inserts to one shard. For example, hashing
+//! an `order_date` spreads the days evenly, but all of today's orders land on the same shard.
+//!
+//! Evidence from the log, which `trace` collects, and from statistics is preferred. Where it is
+//! missing, the column's type, default and English name serve as hints. This module only states the
+//! findings; `search` puts a price on them.
 
 mod trace;
 
@@ -58,13 +66,16 @@ const CATEGORIES: &[&str] = &[
 const PERIODS: &[&str] = &["date", "day", "hour", "month", "period", "quarter", "week", "year"];
 const INSTANTS: &[&str] = &["at", "created", "time", "timestamp", "ts"];
 
+/// The properties of one column that matter if it becomes a shard key.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KeyRisk {
+    /// The number of distinct values, if statistics, a unique key or the type show it.
     pub distinct: Option<f64>,
+    /// The share of the rows that have the most common value.
     pub largest_row_share: Option<f64>,
     /// The share of the logged transactions on the table that name the busiest value.
     pub largest_call_share: Option<f64>,
-    /// Zero without statistics.
+    /// The share of the rows in which the column is NULL; zero without statistics.
     pub null_share: f64,
     /// A statement of the workload changes the column.
     pub is_mutable: bool,
@@ -72,12 +83,13 @@ pub struct KeyRisk {
     pub is_email: bool,
     /// The name suggests few values, and there are no statistics.
     pub is_category: bool,
+    /// New rows get rising values, as from a sequence or a clock.
     pub is_monotonic: bool,
     /// Monotonic, and consecutive inserts share a value, so that hashing does not spread them.
     pub repeats: bool,
 }
 
-/// Indexed by table and column.
+/// Assesses every column. The result is indexed by table and column.
 #[must_use]
 pub fn assess(input: &Input, analysis: &Analysis) -> Vec<Vec<KeyRisk>> {
     let traces = trace::collect(input, analysis);
@@ -153,7 +165,8 @@ fn holds_emails(column: &Column) -> bool {
     })
 }
 
-/// Correlation alone is no evidence: rows that were loaded tenant by tenant are in tenant order.
+/// Guesses the trend of new values from a column's definition, name and statistics. Correlation
+/// alone is no evidence, because rows that were loaded tenant by tenant are in tenant order.
 fn presumed_trend(column: &Column, words: &[String], rows_per_value: Option<f64>) -> Trend {
     let correlation = column.stats.as_ref().and_then(|it| it.correlation);
     let is_ordered = correlation.map(|it| it >= MIN_RISING_CORRELATION);

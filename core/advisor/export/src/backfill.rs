@@ -1,4 +1,12 @@
 //! Gives tables the shard keys of their parents.
+//!
+//! Related rows can be co-located only if every table has the shard key, but a normalized schema
+//! often stores it in the parent alone. A *backfill* adds the column to the child and copies its
+//! values through the relation to the parent.
+//!
+//! For example, `orders` has a `customer_id`, and `order_items` has only an `order_id`. Each item
+//! gets the `customer_id` of its order. A table that refers to `order_items` can then copy the key
+//! from there, which is why parents are filled first.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use shardlab_advisor_model::{Column, Design, Relation, Schema};
@@ -18,6 +26,7 @@ pub fn backfills(design: &Design) -> Vec<Backfill<'_>> {
     for (table, relation) in tables().filter_map(|(at, it)| Some((at, it.backfill.as_ref()?))) {
         children.entry(&relation.parent).or_default().push((table, relation));
     }
+    // Walk down from the tables that need no backfill. A table is ready once it has its key.
     let mut ready: Vec<_> = tables().filter(|it| it.1.backfill.is_none()).map(|it| it.0).collect();
     let mut ordered = Vec::new();
     while let Some(parent) = ready.pop() {

@@ -1,4 +1,9 @@
-//! CQL tables, partitioned by the shard key and clustered by the rest of the primary key.
+//! Exports a design as Cassandra tables, in CQL.
+//!
+//! Cassandra divides a primary key into the partition key, whose hash places a row, and the
+//! clustering columns, which order the rows of a partition. The shard key becomes the former, and
+//! the rest of the primary key the latter. For example, `orders` with the key `id`, sharded by
+//! `customer_id`, gets `PRIMARY KEY (customer_id, id)`.
 
 use crate::ddl;
 use crate::migration::{Deployment, sql_file, transfer};
@@ -103,6 +108,7 @@ fn column_type(kind: Kind) -> &'static str {
     }
 }
 
+/// An expression that the PostgreSQL source evaluates to the column's CQL literal.
 fn value(column: &Column) -> String {
     match column_type(column.kind) {
         "blob" => format!("'0x' || encode({}, 'hex')", identifier(&column.name)),

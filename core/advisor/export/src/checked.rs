@@ -38,10 +38,12 @@ pub fn checked_schema(schema: &Schema) -> Schema {
     checked
 }
 
+/// Checks the fragments of one schema and records those that it leaves out.
 struct Checker<'a> {
     /// The table under which omissions are listed.
     table: String,
     omitted: &'a mut Vec<RefusedConstraint>,
+    /// The types whose definitions were left out. Their columns get a built-in type instead.
     omitted_types: BTreeSet<String>,
 }
 

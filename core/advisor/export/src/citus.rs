@@ -1,4 +1,8 @@
-//! Distributed, reference and local tables in Citus.
+//! Exports a design for Citus, an extension that shards PostgreSQL.
+//!
+//! The script first creates ordinary tables. It then turns each sharded table into a distributed
+//! table and each reference table into one of Citus's own. Unsharded tables need no further step
+//! and stay on the coordinator.
 
 use crate::ddl;
 use crate::migration::{Deployment, psql_file, transfer};
@@ -43,6 +47,8 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
     }
 }
 
+/// The calls that distribute the tables. Each table is co-located with the first of its group.
+///
 /// Groups are explicit, because Citus by default co-locates all tables with the same key type.
 fn distribute(plan: &Plan) -> Vec<String> {
     let mut first_of_group = BTreeMap::new();

@@ -1,4 +1,8 @@
-//! CockroachDB splits tables by primary key, so the shard key becomes that key's prefix.
+//! Exports a design for CockroachDB.
+//!
+//! CockroachDB has no separate shard key: it splits each table into ranges of its primary key. The
+//! plan therefore makes the shard key a prefix of the primary key, which keeps the rows of one key
+//! value adjacent. If the two keys are equal, the primary key is also hash-sharded.
 
 use crate::ddl;
 use crate::migration::{Deployment, psql_file, transfer};

@@ -1,4 +1,7 @@
-//! Definitions in PostgreSQL's dialect.
+//! Prints planned tables, indexes, foreign keys and sequences in PostgreSQL's dialect.
+//!
+//! The exports for postgres_fdw, Citus and CockroachDB share these functions. Names are quoted
+//! here, whereas types and expressions are inserted as they are, because the plan has checked them.
 
 use crate::migration::psql_file;
 use crate::plan::{Plan, PlannedTable};
@@ -19,6 +22,7 @@ pub(crate) fn body(parts: &[String]) -> String {
     format!("(\n    {}\n)", parts.join(",\n    "))
 }
 
+/// A column definition. If `sequence` is given, the column's default draws from that sequence.
 pub(crate) fn column(column: &Column, sequence: Option<&String>) -> String {
     let value = match (&column.generated, sequence, &column.default) {
         (Some(expression), ..) => format!(" GENERATED ALWAYS AS ({expression}) STORED"),
@@ -65,6 +69,7 @@ fn index_method(table: &PlannedTable, index: &Index) -> Option<&'static str> {
     }
 }
 
+/// The indexes for which no method can be chosen. The runbook asks the user to recreate them.
 pub(crate) fn omitted_indexes(table: &PlannedTable) -> impl Iterator<Item = &Index> {
     table.indexes.iter().filter(|it| index_method(table, it).is_none())
 }
@@ -100,7 +105,7 @@ pub(crate) fn foreign_keys(table: &PlannedTable) -> impl Iterator<Item = String>
     table.foreign_keys.iter().map(|it| add_foreign_key(it, identifier))
 }
 
-/// The prerequisites may define the same sequences.
+/// Creates the sequences of a table's serial columns, unless the prerequisites already have.
 pub(crate) fn create_sequences(table: &PlannedTable) -> impl Iterator<Item = String> {
     table.sequences.values().map(|it| format!("CREATE SEQUENCE IF NOT EXISTS {}", identifier(it)))
 }
@@ -115,6 +120,8 @@ pub(crate) fn advance_sequences(table: &PlannedTable) -> impl Iterator<Item = St
     })
 }
 
+/// The script to run once the rows are copied. Adding the foreign keys this late lets the tables be
+/// loaded in any order.
 pub(crate) fn after_load(plan: &Plan) -> ExportFile {
     let statements: Vec<_> =
         plan.tables.iter().flat_map(|it| foreign_keys(it).chain(advance_sequences(it))).collect();

@@ -1,4 +1,8 @@
-//! DynamoDB's CreateTable requests, with global secondary indexes.
+//! Exports a design as DynamoDB's CreateTable requests, with global secondary indexes.
+//!
+//! A DynamoDB table has one partition key attribute and at most one sort key attribute. The shard
+//! key becomes the former, and the rest of the primary key the latter. If either consists of
+//! several columns, their values are joined with `#` into a new attribute named `PK` or `SK`.
 
 use crate::migration::transfer::{self, Rows, as_text, tagged};
 use crate::migration::{Deployment, file, shell_file};
@@ -65,6 +69,7 @@ fn keys(table: &PlannedTable) -> impl Iterator<Item = (String, &[String])> {
     })
 }
 
+/// DynamoDB's code for an attribute type: number, binary or string.
 fn scalar_type(kind: Kind) -> &'static str {
     match kind {
         Kind::Integer | Kind::Numeric | Kind::Float => "N",
@@ -74,6 +79,8 @@ fn scalar_type(kind: Kind) -> &'static str {
 }
 
 fn create_table(table: &PlannedTable) -> Value {
+    // The request must declare the type of every attribute that a key or an index uses, so
+    // `element` records each attribute that it is given.
     let mut types = BTreeMap::new();
     let mut element = |name: &str, role: &str| {
         types.insert(
@@ -119,6 +126,7 @@ fn create_commands(table: &PlannedTable) -> String {
     )
 }
 
+/// The shell command that prints a table's rows as items, and the one that writes those items.
 fn pipeline(rows: &Rows<'_>) -> (String, String) {
     let table = rows.table;
     let columns = table.columns.iter().map(|it| (attribute_name(&it.name), value(table, it)));
@@ -141,7 +149,8 @@ fn value(table: &PlannedTable, column: &Column) -> String {
     }
 }
 
-/// Padding keeps non-negative integers in order, and escaping keeps different keys apart.
+/// An expression for one column's part of a concatenated key. Padding keeps non-negative integers
+/// in order, and escaping keeps different keys apart.
 fn key_part(column: &Column) -> String {
     match column.kind {
         Kind::Integer => format!("to_char({}, 'FM' || repeat('0', 19))", identifier(&column.name)),

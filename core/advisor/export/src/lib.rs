@@ -3,6 +3,16 @@
 //! A schema may come from a stranger, and its export is run by a superuser. Text from the input
 //! therefore enters a file in only two ways: names and values through `quote`, and *fragments* of
 //! SQL, such as defaults and types, through `fragment`, which parses them and prints them again.
+//!
+//! An export has three stages. `plan` adapts the schema to the design and the target, after
+//! `checked` has vetted its fragments and `backfill` has added the missing shard keys. The target's
+//! module, such as `citus`, then renders the plan as files. Finally, `migration` adds the scripts
+//! for the source and the runbook. Separately, `report` renders the advisor's answer.
+//!
+//! The *source* is the user's present database, and the *target* is the product to migrate to. A
+//! *repair* is a change to the schema that the target requires, such as adding the shard key to a
+//! unique constraint. A *lookup table* implements a global index as an ordinary sharded table. The
+//! *runbook* lists the steps of the migration for the person who performs it.
 #![no_std]
 
 extern crate alloc;

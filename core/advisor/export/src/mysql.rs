@@ -1,4 +1,7 @@
-//! Definitions in MySQL's dialect.
+//! Prints planned tables in MySQL's dialect, for the Vitess export.
+//!
+//! The model holds PostgreSQL's types and defaults, so this module translates them. It also keeps
+//! indexes within InnoDB's limit on the length of a key, by indexing only a prefix of long columns.
 
 use crate::fragment;
 use crate::plan::PlannedTable;
@@ -24,6 +27,9 @@ pub(crate) fn length(column: &Column) -> Option<usize> {
 }
 
 /// The greatest length to which the longest columns can be cut so that the key fits an index.
+///
+/// Short columns keep their length, and the others divide the remaining space equally. For example,
+/// a `varchar(100)` and two `text` columns give (768 - 100) / 2 = 334 characters.
 pub(crate) fn key_part_limit<'a>(columns: impl Iterator<Item = &'a Column>) -> usize {
     let fixed = |it: &Column| if it.kind == Kind::Integer { 2 } else { MAX_FIXED_CHARACTERS };
     let mut lengths: Vec<_> = columns.map(|it| length(it).unwrap_or_else(|| fixed(it))).collect();
@@ -103,6 +109,8 @@ fn column(column: &Column) -> String {
     format!("{} {}{not_null}{default}", identifier(&column.name), column_type(column))
 }
 
+/// An index clause for CREATE TABLE, or `None` if a column is stored as JSON, which MySQL cannot
+/// index directly.
 fn index(table: &PlannedTable, index: &Index) -> Option<String> {
     let columns = || table.columns_named(&index.columns);
     if columns().any(|it| matches!(it.kind, Kind::Json | Kind::Array)) {
@@ -120,7 +128,8 @@ fn index(table: &PlannedTable, index: &Index) -> Option<String> {
     })
 }
 
-/// The binary collation agrees with the `xxhash` vindex on which strings are equal.
+/// A CREATE TABLE statement. Its binary collation agrees with the `xxhash` vindex on which strings
+/// are equal.
 pub(crate) fn create_table(table: &PlannedTable) -> String {
     let indexes = table.indexes.iter().filter_map(|it| index(table, it));
     let parts: Vec<_> = table.columns.iter().map(column).chain(indexes).collect();
@@ -128,7 +137,8 @@ pub(crate) fn create_table(table: &PlannedTable) -> String {
     format!("CREATE TABLE {} {body} COLLATE utf8mb4_0900_bin", identifier(&table.name))
 }
 
-/// MySQL needs the columns in the order of the parent's index.
+/// An ALTER TABLE that adds a foreign key. The columns are put in the order of the parent's unique
+/// index, as MySQL requires.
 pub(crate) fn add_foreign_key(relation: &Relation, parent: &PlannedTable) -> String {
     let index = parent.unique_index(&relation.parent_columns);
     let mut pairs: Vec<(String, String)> =

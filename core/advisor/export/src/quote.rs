@@ -1,9 +1,13 @@
-//! Quoting and escaping. Every name from the input passes through this module.
+//! Quotes and escapes text for each reader of an export: SQL dialects, the shell and Markdown.
+//!
+//! Every name from the input passes through this module, so that a hostile name cannot end its
+//! quotes and become a command. Where a target restricts names even between quotes, `restricted`
+//! derives a similar name that it accepts.
 
 use alloc::{format, string::String, vec::Vec};
 use shardlab_base::hash::fnv1a_32;
 
-/// PostgreSQL truncates longer names; MySQL's limit is one more.
+/// The longest name that PostgreSQL keeps without truncation. MySQL's limit is one more.
 pub const MAX_NAME_BYTES: usize = 63;
 
 /// An identifier in PostgreSQL, CockroachDB or CQL.
@@ -77,7 +81,8 @@ pub(crate) fn mysql_identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// Hexadecimal digits avoid backslashes, whose meaning depends on `NO_BACKSLASH_ESCAPES`.
+/// A string literal for MySQL. Text with a backslash or an unprintable character is written in
+/// hexadecimal, because the meaning of a backslash depends on `NO_BACKSLASH_ESCAPES`.
 pub(crate) fn mysql_literal(text: &str) -> String {
     if text.contains(|character| character == '\\' || is_unprintable(character)) {
         format!("X'{}'", hexadecimal(text.as_bytes()))
@@ -138,6 +143,7 @@ pub(crate) fn is_word_character(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 
+/// Formats each item and puts `separator` between the results.
 pub(crate) fn join<T>(
     items: impl IntoIterator<Item = T>,
     separator: &str,

@@ -1,4 +1,7 @@
-//! Reads PostgreSQL's type names.
+//! Reads PostgreSQL's type names, which the model keeps as text.
+//!
+//! One type has several spellings, such as `int4` and `integer`. The plan and the targets use these
+//! functions to compare types, to read their modifiers and to choose substitutes.
 
 use alloc::string::String;
 use shardlab_advisor_model::{Column, Kind};

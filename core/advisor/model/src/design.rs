@@ -1,4 +1,7 @@
-//! Sharding designs and the user's choices.
+//! Sharding designs, and the options with which the user steers the search for one.
+//!
+//! A design gives each table a placement and, if it is sharded, a key. It names tables and columns,
+//! but leaves the schema itself unchanged; the export derives the migrated schema from both.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -6,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Relation;
 
+/// The database product for which a design is made and exported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Target {
@@ -43,6 +47,7 @@ impl Target {
     }
 }
 
+/// The user's settings for one run of the advisor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Options {
@@ -70,6 +75,7 @@ pub struct Pin {
     pub global_indexes: Option<Vec<String>>,
 }
 
+/// The way in which a table's rows are assigned to shards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Placement {
@@ -85,6 +91,7 @@ pub enum Placement {
 }
 
 impl Placement {
+    /// Whether the table is distributed by a shard key, be it its own or a backfilled one.
     #[must_use]
     pub fn has_key(self) -> bool {
         matches!(self, Self::Sharded | Self::Backfill)
@@ -101,6 +108,7 @@ impl Placement {
     }
 }
 
+/// A placement for every table of a schema.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Design {
@@ -108,11 +116,13 @@ pub struct Design {
     pub tables: Vec<TableDesign>,
 }
 
+/// The placement, the shard key and the global indexes of one table.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TableDesign {
     pub table: String,
     pub placement: Placement,
+    /// The columns of the shard key; empty for unsharded and reference tables.
     pub key: Vec<String>,
     /// The name of the co-location group, such as `warehouse`; empty without a key.
     pub group: String,

@@ -12,6 +12,7 @@ use crate::RefusedConstraint;
 /// A value in PostgreSQL's text format; `None` is NULL.
 pub type Cell = Option<String>;
 
+/// Everything that the advisor knows about a database, combined from all of the user's files.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Input {
@@ -31,6 +32,7 @@ pub struct Source {
     pub warnings: Vec<String>,
 }
 
+/// The definitions of a database, in PostgreSQL's syntax even if they came from MySQL.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Schema {
@@ -43,6 +45,7 @@ pub struct Schema {
     pub omitted: Vec<RefusedConstraint>,
 }
 
+/// A table's definition, with whatever the input shows of its size and its rows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Table {
@@ -53,12 +56,14 @@ pub struct Table {
     pub foreign_keys: Vec<Relation>,
     /// Conditions in PostgreSQL's syntax.
     pub checks: Vec<String>,
+    /// The number of rows in the real table, if known.
     pub rows: Option<u64>,
     pub bytes: Option<u64>,
     /// A bounded sample of the user's rows, in their original order.
     pub sample: Vec<Vec<Cell>>,
 }
 
+/// A column's definition and its statistics.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Column {
@@ -77,6 +82,7 @@ pub struct Column {
     pub stats: Option<ColumnStats>,
 }
 
+/// The family of a column's type, without details such as width or precision.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -96,20 +102,22 @@ pub enum Kind {
     Other,
 }
 
-/// From `pg_stats`, or computed from rows.
+/// The distribution of a column's values, from `pg_stats` or computed from rows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ColumnStats {
+    /// The number of distinct values. Unlike `n_distinct` in `pg_stats`, it is an absolute count.
     pub distinct: f64,
     pub null_share: f64,
     pub average_bytes: u32,
     /// Values with their shares of the rows, most common first.
     pub common_values: Vec<(String, f64)>,
     pub histogram: Vec<String>,
-    /// Between the order of the values and that of the rows.
+    /// The correlation between the order of the values and that of the rows, from -1 to 1.
     pub correlation: Option<f64>,
 }
 
+/// An index, a primary key or a unique constraint.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Index {
@@ -119,10 +127,11 @@ pub struct Index {
     pub expression: Option<String>,
     pub is_unique: bool,
     pub is_primary: bool,
+    /// The WHERE condition of a partial index.
     pub predicate: Option<String>,
 }
 
-/// `columns` of `table` refer to `parent_columns` of `parent`.
+/// A declared or inferred foreign key: `columns` of `table` refer to `parent_columns` of `parent`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Relation {
@@ -137,15 +146,20 @@ pub struct Relation {
     pub evidence: Evidence,
 }
 
+/// The reason to believe that a relation exists, from the strongest to the weakest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Evidence {
+    /// The schema has a foreign key.
     #[default]
     Declared,
+    /// A statement joins the columns with a unique key of the parent.
     Join,
+    /// The names suggest it, as `user_id` suggests `users`.
     Name,
 }
 
+/// The statements that the application runs, with their frequencies and a sample of their values.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Workload {
@@ -159,6 +173,7 @@ pub struct Workload {
     pub seconds: Option<f64>,
 }
 
+/// A statement without its values, with totals over all of its calls.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Template {
@@ -169,6 +184,7 @@ pub struct Template {
     pub total_rows: Option<u64>,
 }
 
+/// One execution of a template, with the values that it was given.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Call {
@@ -196,7 +212,7 @@ impl Table {
         self.columns.iter().find(|it| it.name == name)
     }
 
-    /// Empty if there is none.
+    /// The columns of the primary key; empty if there is none.
     #[must_use]
     pub fn primary_key(&self) -> &[String] {
         self.indexes.iter().find(|it| it.is_primary).map_or(&[], |it| &it.columns)

@@ -1,4 +1,7 @@
-//! The advisor's answer.
+//! The advisor's answer and its exported files.
+//!
+//! The advisor fills these types with numbers and finished sentences, and the export crate renders
+//! a `Report` as HTML or as plain text.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -6,6 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Design, Options, Relation, Source};
 
+/// The complete answer for one input: whether to shard, the best designs, and what the recommended
+/// one requires of the schema and the queries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
@@ -37,27 +42,32 @@ pub struct Verdict {
     pub explanation: String,
 }
 
+/// One of the compared designs, with its cost and its metrics.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Candidate {
     /// For example `By warehouse`.
     pub name: String,
     pub design: Design,
-    /// Shards every table by the first column of its primary key.
+    /// Whether this is the naive design, which shards every table by the first column of its
+    /// primary key.
     pub is_baseline: bool,
     /// The cost model's objective; lower is better.
     pub cost: f64,
+    /// The cost model's predictions.
     pub estimated: Metrics,
+    /// The results of the simulation, if the design was simulated.
     pub measured: Option<Measurement>,
 }
 
-/// A figure is `None` if the input cannot show it.
+/// Measures of how well a design routes calls and spreads data. A metric is `None` if the input
+/// cannot show it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Metrics {
-    /// Of the calls.
+    /// The share of the calls that need only one shard.
     pub single_shard_share: Option<f64>,
-    /// The calls that go to every shard for lack of a key.
+    /// The share of the calls that go to every shard for lack of a key.
     pub scatter_share: Option<f64>,
     pub shards_per_call: Option<f64>,
     /// The share of the transactions that touch several shards.
@@ -88,11 +98,13 @@ pub struct Measurement {
 #[serde(default)]
 pub struct QueryAdvice {
     pub sql: String,
+    /// The statement's share of all calls.
     pub share: f64,
     pub problem: String,
     pub change: String,
 }
 
+/// A part of the schema that cannot be exported as it is, with the reason and the export's repair.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RefusedConstraint {
@@ -102,6 +114,7 @@ pub struct RefusedConstraint {
     pub repair: String,
 }
 
+/// A risk of sharding by a column, which was either chosen or passed over as a key.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KeyWarning {
@@ -112,6 +125,7 @@ pub struct KeyWarning {
     pub message: String,
 }
 
+/// A possible shard key for one table, with the metrics by which a user can compare it to others.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct KeyCandidate {
@@ -126,6 +140,7 @@ pub struct KeyCandidate {
     pub risks: Vec<String>,
 }
 
+/// The extent to which the advisor understood the input, and the limits of that input.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Coverage {
@@ -137,6 +152,7 @@ pub struct Coverage {
     pub blind_spots: Vec<String>,
 }
 
+/// The files that create a design on a target and migrate the data to it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Export {
@@ -145,6 +161,7 @@ pub struct Export {
     pub validation: String,
 }
 
+/// One generated file, such as a SQL script or the runbook.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ExportFile {

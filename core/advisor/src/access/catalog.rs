@@ -1,12 +1,16 @@
-//! Looks up tables and views. An exact name wins; otherwise case is ignored, as MySQL may.
+//! Looks up the tables and views that a statement names.
+//!
+//! A table with exactly the given name wins. Otherwise case is ignored, as MySQL may do.
 
 use super::rewrite;
 use crate::model::Schema;
 use alloc::{collections::BTreeMap, string::String};
 use shardlab_sql::parse::statement::{CreateView, Statement};
 
+/// A schema's tables and parsed views, by name. A view that does not parse is left out.
 pub(super) struct Catalog<'a> {
     pub schema: &'a Schema,
+    /// Positions in `Schema::tables`, under both the exact and the lowercase name.
     tables: BTreeMap<String, usize>,
     views: BTreeMap<String, CreateView>,
 }

@@ -1,4 +1,13 @@
 //! Groups the terms of a statement into equivalence classes, by union-find.
+//!
+//! A statement can fix a column without comparing it with a value directly. In
+//! `a.x = b.y AND b.y = $1`, both columns equal `$1`, so both tables can be routed by it. Each
+//! equality therefore merges the classes of its two terms. The root with the more specific binding
+//! stays the root, so it tells what the whole class is equal to.
+//!
+//! Not every equality holds for all rows. In `a LEFT JOIN b ON a.x = $1`, every row of `a` is still
+//! read. Each equality thus remembers the first access that it may filter, and a merge is skipped
+//! if it would narrow the binding of an earlier one.
 
 use super::{Access, Binding, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
@@ -14,32 +23,38 @@ pub(super) struct Term {
     pub column: Option<(usize, usize)>,
     /// The parameters that supply the term's value.
     pub parameters: Vec<usize>,
+    /// The next term on the path to the root of the class; `None` for a root.
     parent: Option<TermId>,
     /// Of a root: the earliest access with a column in the class.
     first_access: Option<usize>,
+    /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
 }
 
+/// The terms and equalities found so far in one statement, and the shape that is built from them.
 #[derive(Default)]
 pub(super) struct Classes {
     pub shape: Shape,
     pub terms: Vec<Term>,
-    /// Conditions cannot filter earlier accesses: those outside the current outer join or subquery.
+    /// The first access that the current condition may filter. Earlier accesses are outside the
+    /// current outer join or subquery.
     pub first_filtered: usize,
     /// Columns with their new values.
     pub assignments: Vec<(TermId, TermId)>,
-    /// Each with the `first_filtered` of its condition.
+    /// The equalities that `finish` will merge, each after the `first_filtered` of its condition.
     equalities: Vec<(usize, TermId, TermId)>,
     /// The output columns of set operations, with those of their operands.
     set_outputs: Vec<(TermId, Vec<TermId>)>,
 }
 
 impl Binding {
+    /// Whether the binding fixes a single value, as opposed to several or none.
     #[must_use]
     pub fn is_one_value(&self) -> bool {
         matches!(self, Self::Parameter(_) | Self::Constant)
     }
 
+    /// Ranks bindings by how specific they are. A merged class keeps the higher one.
     fn precedence(&self) -> u8 {
         match self {
             Self::Free => 0,
@@ -93,6 +108,8 @@ impl Classes {
         self.add(if parameters.is_empty() { Binding::Constant } else { Binding::List(parameters) })
     }
 
+    /// A term for an output column of a set operation, such as UNION, given that column's term in
+    /// each operand.
     pub(super) fn add_set_output(&mut self, operands: Vec<TermId>) -> TermId {
         let output = self.add_alternatives(&operands);
         self.set_outputs.push((output, operands));
@@ -114,6 +131,7 @@ impl Classes {
         }
     }
 
+    /// Records an equality. The classes are not merged until `finish`.
     pub(super) fn equate(&mut self, left: TermId, right: TermId) {
         self.associate(left, right);
         self.equalities.push((self.first_filtered, left, right));
@@ -128,6 +146,7 @@ impl Classes {
         }
     }
 
+    /// Finds the root of a term's class, and shortens the path to it on the way.
     fn root(&mut self, mut term: TermId) -> TermId {
         while let Some(parent) = self.terms[term].parent {
             self.terms[term].parent = self.terms[parent].parent.or(Some(parent));
@@ -136,6 +155,7 @@ impl Classes {
         term
     }
 
+    /// Unites the classes of two terms, unless that would filter an access before `first_filtered`.
     fn merge(&mut self, first_filtered: usize, left: TermId, right: TermId) {
         if let (Some(left), Some(right)) = (self.terms[left].column, self.terms[right].column) {
             self.shape.joins.push([left, right]);
@@ -169,7 +189,10 @@ impl Classes {
         }
     }
 
+    /// Merges the recorded equalities and returns the finished shape.
     pub(super) fn finish(mut self) -> Shape {
+        // Outer conditions go first, so that the values they fix can pass into the outer joins and
+        // subqueries.
         self.equalities.sort_by_key(|it| it.0);
         for (first_filtered, left, right) in core::mem::take(&mut self.equalities) {
             self.merge(first_filtered, left, right);
@@ -177,11 +200,14 @@ impl Classes {
         while let Some((output, operands)) = self.set_outputs.pop() {
             self.push_into_operands(output, &operands);
         }
+        // An assignment changes nothing if the column already equals the value, as in
+        // `SET a = $1 WHERE a = $1`.
         for (column, value) in core::mem::take(&mut self.assignments) {
             if self.root(column) != self.root(value) {
                 self.mark(column, |it| &mut it.updated);
             }
         }
+        // Number the classes that contain a column, and list each column under its access.
         let mut classes = BTreeMap::new();
         for term in 0..self.terms.len() {
             let Term { column: Some((access, column)), is_equated: true, .. } = self.terms[term]

@@ -1,4 +1,10 @@
 //! Finds the equalities and ranges that a condition implies.
+//!
+//! An equality can route a statement only if every matching row satisfies it. An AND implies the
+//! equalities of all its operands, but an OR restricts a column only if every branch does. For
+//! example, `a = $1 OR a = $2` limits `a` to a list of two values, whereas `a = $1 OR b = $2`
+//! limits neither column. A condition that is not recognized implies nothing, and is only searched
+//! for subqueries.
 
 use super::Binding;
 use super::classes::TermId;
@@ -8,11 +14,13 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 use shardlab_sql::operator::{BinaryOp, Comparison};
 use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, QuantifiedOperator, Query};
 
+/// Names that a condition may use although the schema has no such column.
 const SYSTEM_COLUMNS: [&str; 6] = ["ctid", "oid", "tableoid", "user", "xmax", "xmin"];
 
 type Equalities = Vec<(TermId, TermId)>;
 
 impl Walker<'_> {
+    /// Records the equalities that a WHERE or ON condition implies.
     pub(super) fn filter(&mut self, condition: &Expr) -> Result<()> {
         for (left, right) in self.implied(condition)? {
             self.classes.equate(left, right);
@@ -20,6 +28,7 @@ impl Walker<'_> {
         Ok(())
     }
 
+    /// The pairs of terms that are equal whenever `condition` is true.
     fn implied(&mut self, condition: &Expr) -> Result<Equalities> {
         self.nested(|walker| match &condition.kind {
             ExprKind::And(all) => Ok(walker.implied_by_each(all)?.concat()),
@@ -50,6 +59,7 @@ impl Walker<'_> {
         conditions.iter().map(|it| self.implied(it)).collect()
     }
 
+    /// Handles `x = ANY (array)`. Any other condition yields no equalities.
     fn other_condition(&mut self, condition: &Expr) -> Result<Equalities> {
         if let Some(CompositeExpr::Quantified { left, operator, all: false, right }) =
             as_composite(condition)
@@ -88,6 +98,7 @@ impl Walker<'_> {
         }
     }
 
+    /// The equalities of `left IN (list)`, field by field. A plain `=` is a list of one item.
     fn membership<'e>(
         &mut self,
         left: &Expr,
@@ -98,6 +109,7 @@ impl Walker<'_> {
         Ok(left.into_iter().zip(self.alternative_rows(&rows)).collect())
     }
 
+    /// The equalities of `left IN (query)`, which pair its fields with the query's columns.
     fn semi_join(&mut self, left: &Expr, query: &Query) -> Result<Equalities> {
         // The parser expresses the LIMIT of UPDATE and DELETE as a subquery on the row ID.
         if matches!(&left.kind, ExprKind::Column { name, .. } if name.text == "rowid")
@@ -108,6 +120,7 @@ impl Walker<'_> {
         Ok(self.row(left)?.into_iter().zip(self.query(query)?.into_iter().map(|it| it.1)).collect())
     }
 
+    /// Marks the columns of a comparison such as `<` or BETWEEN, which implies no equality.
     fn range(&mut self, left: &Expr, bounds: &[&Expr]) -> Result<Equalities> {
         let left = self.row(left)?;
         for bound in bounds {
@@ -123,6 +136,8 @@ impl Walker<'_> {
 
     /// A disjunction restricts a column only if every branch does.
     fn disjunction(&mut self, branches: &[Expr]) -> Result<Equalities> {
+        // For each unbound term, collect one value from every branch that equates it with
+        // something.
         let mut values: BTreeMap<TermId, Vec<TermId>> = BTreeMap::new();
         for branch in self.preserving_rows(|walker| walker.implied_by_each(branches))? {
             let both_ways: BTreeMap<_, _> =

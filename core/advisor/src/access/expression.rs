@@ -1,4 +1,8 @@
 //! Turns expressions into terms, and finds the subqueries in them.
+//!
+//! The analysis never evaluates an expression; it only needs to know whether the expression has one
+//! value for the whole call. For example, `$1 + 1` does and becomes a constant, whereas `price + 1`
+//! varies by row and is free. Casts are ignored, so `$1::uuid` is still the parameter `$1`.
 
 use super::Binding;
 use super::classes::TermId;
@@ -13,6 +17,7 @@ use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, FunctionCall, Quer
 /// Functions whose arguments are of the same domain as their result.
 const DOMAIN_PRESERVING: [&str; 7] =
     ["coalesce", "greatest", "ifnull", "least", "lower", "nullif", "upper"];
+/// Built-in functions that are known not to run statements on the user's tables.
 const SESSION_FUNCTIONS: [&str; 8] = [
     "currval",
     "database",
@@ -67,9 +72,12 @@ impl Walker<'_> {
         exprs.into_iter().map(|it| self.term(it)).collect()
     }
 
+    /// The term that stands for an expression. Subqueries in it add their accesses to the shape.
     pub(super) fn term(&mut self, expr: &Expr) -> Result<TermId> {
         self.nested(|walker| match &expr.kind {
             ExprKind::Literal(Value::Text(text)) => {
+                // `rewrite` has turned each parameter into a string such as `'$1'`. A parameter's
+                // position is also its term ID.
                 let count = walker.classes.shape.parameters.len();
                 let parameter = parameter_position(text).filter(|it| *it < count);
                 Ok(parameter.unwrap_or_else(|| walker.classes.add(Binding::Constant)))
@@ -101,6 +109,8 @@ impl Walker<'_> {
             return Ok(self.classes.add(Binding::Free));
         }
         let terms = self.terms(operands(expr))?;
+        // In a comparison or in arithmetic on a number, such as `balance + $1`, the parameters are
+        // values of the same kind as the first operand's column.
         let shares_domain = match &expr.kind {
             ExprKind::Chain(_, rest) => {
                 matches!(rest[..], [(BinaryOp::Compare(_), _)]) || self.is_number(terms[0])
@@ -124,6 +134,7 @@ impl Walker<'_> {
         })
     }
 
+    /// A term for the result of an operation: constant if each operand has one value, or else free.
     fn computed(&mut self, operands: &[TermId]) -> TermId {
         let is_constant = operands.iter().all(|it| self.classes.terms[*it].binding.is_one_value());
         self.classes.add(if is_constant { Binding::Constant } else { Binding::Free })

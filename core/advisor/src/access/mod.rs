@@ -1,7 +1,21 @@
-//! Finds the tables, filters and joins of each statement. Tables and columns are positions.
+//! Finds the tables, filters and joins of each statement.
 //!
-//! The analysis walks the syntax tree without binding it, so unknown functions, types and operators
-//! do not prevent a statement from being classified.
+//! To tell which shards a statement needs under any design, the advisor must know which columns it
+//! fixes. The analysis reduces each template to a *shape*: one *access* for each table reference,
+//! and *classes* of columns that are equal to each other. A class has a *binding*, which is the
+//! value, if any, that the statement gives it.
+//!
+//! For example, `SELECT * FROM orders o JOIN items i ON i.order_id = o.id WHERE o.id = $1` has two
+//! accesses and one class, which holds `o.id` and `i.order_id` and is bound to `$1`. The statement
+//! needs only one shard if the tables are co-located by those columns.
+//!
+//! `rewrite` parses a template, and `statement`, `query`, `condition` and `expression` walk its
+//! syntax tree, looking up names in `catalog`. They report equalities to `classes`, which builds
+//! the shape. `relations` then infers undeclared foreign keys from the joins and from names.
+//!
+//! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
+//! statement from being classified. Tables and columns are identified by their positions in the
+//! schema.
 
 mod catalog;
 mod classes;
@@ -19,14 +33,16 @@ pub(crate) use relations::unique_keys;
 use crate::model::{Input, Relation, Schema};
 use alloc::{format, string::String, vec::Vec};
 
+/// The result of analyzing a whole workload against its schema.
 #[derive(Clone, Debug, Default)]
 pub struct Analysis {
     /// For each template, its shape or the reason why it was not understood.
     pub shapes: Vec<Result<Shape, String>>,
-    /// Declared and inferred.
+    /// The relations between the tables, both declared and inferred.
     pub relations: Vec<Relation>,
 }
 
+/// The properties of a statement that decide its routing, independent of any design.
 #[derive(Clone, Debug, Default)]
 pub struct Shape {
     /// One for each table reference, including those in subqueries, CTEs and views.
@@ -39,6 +55,7 @@ pub struct Shape {
     pub joins: Vec<[(usize, usize); 2]>,
 }
 
+/// One reference to a table in a statement, with the columns that the statement constrains.
 #[derive(Clone, Debug, Default)]
 pub struct Access {
     pub table: usize,
@@ -53,6 +70,7 @@ pub struct Access {
     pub optional: Vec<usize>,
 }
 
+/// The action that an access performs on its table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Operation {
     #[default]
@@ -62,14 +80,16 @@ pub enum Operation {
     Delete,
 }
 
-/// Parameters are positions in `Call::arguments`.
+/// The value or values that a statement gives to a class of equal columns. Parameters are positions
+/// in `Call::arguments`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Binding {
-    /// Only joined.
+    /// No value is given, although the columns may be joined with each other.
     #[default]
     Free,
     /// One value that is not a parameter, such as a default or `now()`.
     Constant,
+    /// The value of one parameter.
     Parameter(usize),
     /// An IN list, alternatives under OR, or the rows of an INSERT.
     List(Vec<usize>),
@@ -78,6 +98,7 @@ pub enum Binding {
 }
 
 impl Access {
+    /// The index in `Shape::classes` of the column's class, if the column is equated with anything.
     #[must_use]
     pub fn class_of(&self, column: usize) -> Option<usize> {
         self.equalities.iter().find(|it| it.0 == column).map(|it| it.1)
@@ -85,6 +106,7 @@ impl Access {
 }
 
 impl Shape {
+    /// The value that the statement gives to a column of `access`; `Free` if there is none.
     #[must_use]
     pub fn binding(&self, access: &Access, column: usize) -> &Binding {
         access.class_of(column).map_or(&Binding::Free, |class| &self.classes[class])
@@ -113,6 +135,7 @@ pub(crate) fn syntax_check(schema: &Schema) -> impl Fn(&str) -> bool {
     move |sql| rewrite::parse_template(&catalog, sql).is_ok()
 }
 
+/// Finds the shape of every template, and then infers the relations between the tables.
 #[must_use]
 pub fn analyze(input: &Input) -> Analysis {
     let catalog = catalog::Catalog::new(&input.schema);

@@ -1,4 +1,8 @@
 //! Splits identifiers into comparable words.
+//!
+//! Schemas spell one concept in many ways, such as `order_items` and `OrderItem`. These functions
+//! remove the differences of case, separators, English plurals and column prefixes, so that tables
+//! and columns can be matched by name.
 
 use crate::model::Table;
 use alloc::{format, string::String, vec::Vec};
@@ -34,7 +38,8 @@ fn stem(word: &str) -> String {
     }
 }
 
-/// Equal for `order_items`, `OrderItem` and `orderitem`.
+/// A normalized name for the thing that `words` denote. It is equal for `order_items`, `OrderItem`
+/// and `orderitem`.
 pub(crate) fn entity(words: &[String]) -> String {
     stem(&words.concat())
 }

@@ -1,4 +1,9 @@
-//! Walks queries and resolves names.
+//! Walks queries and resolves the names in them.
+//!
+//! Each item of FROM becomes a source, which maps column names to terms, and a query returns the
+//! terms of its output columns. A subquery, a CTE or a view thus exposes the very terms of the
+//! tables beneath it. In `SELECT * FROM (SELECT id AS n FROM t) s WHERE n = $1`, the name `n`
+//! resolves to the term of `t.id`, so the outer filter routes the access to `t`.
 
 use super::classes::TermId;
 use super::statement::{Columns, Result, Source, Walker, find_column};
@@ -35,6 +40,7 @@ impl Source {
 }
 
 impl Walker<'_> {
+    /// The term of a column name, searching from the innermost query outwards.
     pub(super) fn resolve(&self, table: Option<&Ident>, name: &str) -> Option<TermId> {
         let sources = self.scopes.iter().rev().flatten();
         sources.filter(|it| it.matches(table)).find_map(|it| find_column(&it.columns, name))
@@ -44,8 +50,11 @@ impl Walker<'_> {
         self.scopes.last().map_or(&[], |it| it)
     }
 
-    /// Each CTE is walked once, and all references to it share its accesses.
+    /// Declares the CTEs of a WITH clause. Each is walked once, and all references to it share its
+    /// accesses.
     pub(super) fn with(&mut self, ctes: &[Cte]) -> Result<()> {
+        // A recursive CTE refers to itself before its columns are known, so it is first declared
+        // without any.
         for cte in ctes.iter().filter(|it| it.recursive) {
             self.has_unknown_columns = true;
             self.ctes.push(Source { name: cte.name.text.clone(), columns: Vec::new() });
@@ -63,6 +72,7 @@ impl Walker<'_> {
         Ok(())
     }
 
+    /// Walks a query and returns its output columns.
     pub(super) fn query(&mut self, query: &Query) -> Result<Columns> {
         self.scoped(|walker| {
             walker.with(&query.with)?;
@@ -137,7 +147,8 @@ impl Walker<'_> {
         })
     }
 
-    /// The left operand consists of the sources from `first` on.
+    /// Walks the right operand and the condition of a join. The left operand consists of the
+    /// current scope's sources from `first` on.
     fn join(&mut self, first: usize, join: &Join) -> Result<()> {
         let middle = self.sources().len();
         self.table_ref(&join.source)?;
@@ -206,6 +217,7 @@ impl Walker<'_> {
         Ok(if is_constant { self.classes.add(Binding::Free) } else { term })
     }
 
+    /// The columns of the CTE, table or view that a name in FROM denotes.
     fn named_relation(&mut self, name: &Ident) -> Result<Columns> {
         if let Some(cte) = self.ctes.iter().rfind(|it| it.matches(Some(name))) {
             return Ok(cte.columns.clone());
@@ -213,6 +225,7 @@ impl Walker<'_> {
         let catalog = self.catalog;
         match (catalog.table(&name.text), catalog.view(&name.text)) {
             (None, Some(view)) => {
+                // A view's definition cannot see the names of the statement that uses it.
                 let outer = (take(&mut self.scopes), take(&mut self.ctes));
                 let columns = self.query(&view.query);
                 (self.scopes, self.ctes) = outer;

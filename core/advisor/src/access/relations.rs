@@ -1,11 +1,20 @@
 //! Combines declared foreign keys with the relations that joins and names suggest.
+//!
+//! Many schemas declare few foreign keys, but the search needs relations to co-locate tables. A
+//! join that covers a unique key of one table suggests that the other table refers to it. For
+//! example, `orders.buyer = users.id` suggests that `buyer` refers to `users`, because `id` is
+//! unique there. `relations_by_name` makes further suggestions from naming conventions.
+//!
+//! Suggestions are considered from the strongest to the weakest: those that a join and a name agree
+//! on, then those from joins, then those from names. One is skipped if its columns already have a
+//! parent, if it reverses a known relation, or if a sequence fills one of its columns.
 
 use super::{Shape, relations_by_name};
 use crate::model::{Evidence, Relation, Schema, Table};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{string::String, vec::Vec};
 
-/// An inferred relation.
+/// An inferred relation, with tables and columns as positions instead of names.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Reference {
     pub table: usize,
@@ -26,6 +35,7 @@ pub(crate) fn unique_keys(table: &Table) -> Vec<Vec<usize>> {
         .collect()
 }
 
+/// All relations of the schema, declared and inferred, grouped by the referring table.
 pub(super) fn infer(schema: &Schema, shapes: &[Result<Shape, String>]) -> Vec<Relation> {
     let keys: Vec<_> = schema.tables.iter().map(unique_keys).collect();
     let named = relations_by_name::infer(schema, &keys);
@@ -47,6 +57,9 @@ pub(super) fn infer(schema: &Schema, shapes: &[Result<Shape, String>]) -> Vec<Re
     for (reference, evidence) in by_join.chain(named.iter().map(|it| (it, Evidence::Name))) {
         let new = reference.to_relation(schema, evidence);
         let covers = |columns: &[String]| new.columns.iter().all(|it| columns.contains(it));
+        // A known relation makes the new one redundant if it is a declared one to the same parent
+        // through the same last column, or if it covers all the new columns. An inferred relation
+        // with more columns and another parent does not count.
         let is_known = relations[reference.table].iter().any(|it| {
             let is_declared = it.evidence == Evidence::Declared;
             let is_variant = it.parent == new.parent
@@ -78,6 +91,8 @@ fn from_joins(shape: &Shape, keys: &[Vec<Vec<usize>>]) -> Vec<Reference> {
     let references =
         both_ways.into_iter().filter_map(|((child, column), (parent, parent_column))| {
             let (child, parent) = (&shape.accesses[child], &shape.accesses[parent]);
+            // Finds the child's column that equals a column of the parent's key. The other columns
+            // of a composite key may be equated indirectly, through a shared class.
             let counterpart = |key_column: &usize| {
                 if *key_column == parent_column {
                     return Some(column);

@@ -1,4 +1,12 @@
-//! Infers relations from naming conventions. Types must agree, and ambiguous names are ignored.
+//! Infers relations from naming conventions.
+//!
+//! Each table is registered under the *entities* that may denote it: its own name, the subject of
+//! its key column, and its name without a prefix that other tables share. A column's name is then
+//! stripped of a suffix such as `id` and looked up among these entities.
+//!
+//! For example, `billing_address_id` leaves `billing address`. If no table has that name, the
+//! leading word is taken for a role, and `address` finds the table `addresses`. To limit wrong
+//! guesses, the types must agree, and a name that fits several tables is ignored.
 
 use super::names::{column_words, entity, words};
 use super::relations::Reference;
@@ -7,8 +15,10 @@ use alloc::{collections::BTreeMap, string::String, vec, vec::Vec};
 
 const ID_SUFFIXES: [&str; 4] = ["id", "fk", "sk", "key"];
 
+/// The names of a schema, split into words and indexed for matching.
 struct Names<'a> {
     tables: &'a [Table],
+    /// For each table, its unique keys, with the primary key first.
     keys: &'a [Vec<Vec<usize>>],
     table_words: Vec<Vec<String>>,
     column_words: Vec<Vec<Vec<String>>>,
@@ -65,7 +75,8 @@ impl<'a> Names<'a> {
         names
     }
 
-    /// Later rules take precedence.
+    /// Registers each table under the entity that `rule` gives it. A later rule replaces the
+    /// entries of earlier ones for the same entity.
     fn add_entities(&mut self, rule: fn(&Self, usize) -> Option<String>) {
         let mut entities: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for table in 0..self.tables.len() {
@@ -119,7 +130,8 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Prefers a table that has the same prefix as `from`, unless that is `from` itself.
+    /// The one table that `name` denotes in a column of the table `from`. A table with the same
+    /// prefix as `from` is preferred, unless that is `from` itself.
     fn table_named(&self, from: usize, name: &[String]) -> Option<usize> {
         let find = |words: &[String]| match self.entities.get(&entity(words))?[..] {
             [table] => Some(table),
@@ -132,6 +144,7 @@ impl<'a> Names<'a> {
             .or_else(|| find(name))
     }
 
+    /// The relation that one column's name suggests, if any.
     fn by_column(&self, table: usize, column: usize) -> Option<Reference> {
         let (name, definition) =
             (&self.column_words[table][column], &self.tables[table].columns[column]);

@@ -1,5 +1,10 @@
 //! Prepares a template for the parser by dropping syntax that cannot affect routing.
 //!
+//! Real logs contain PostgreSQL and MySQL syntax that the engine's parser does not accept. A pass
+//! over the tokens removes or replaces it, so `SELECT SQL_NO_CACHE a FROM public.t` is parsed as
+//! `SELECT a FROM t`. The result is only analyzed and never run, so it need not compute the same
+//! values.
+//!
 //! `$n` becomes the string `'$n'`, because normalization also puts parameters where the grammar
 //! requires a literal.
 
@@ -101,6 +106,8 @@ fn unqualify(catalog: &Catalog<'_>, clause: &str, previous: &str, words: &[&str]
     (is_schema || is_assigned).then(|| (2, String::new()))
 }
 
+/// The edit for the syntax at the start of `words`, if it needs one. `previous` is the token
+/// before.
 fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
     let is_value = |word: &str| word.starts_with(['$', '\'', '?']);
     let (length, text) = match (previous, words) {

@@ -1,4 +1,9 @@
-//! The walker's state, and INSERT, UPDATE and DELETE.
+//! Defines the `Walker`, which reduces a statement to its shape, and walks INSERT, UPDATE and
+//! DELETE.
+//!
+//! A write is described in the same terms as a query. An INSERT equates each column with the value
+//! that it receives, so `INSERT INTO t (a) VALUES ($1)` binds `a` just as `WHERE a = $1` would. The
+//! modules `query`, `condition` and `expression` hold the walker's other methods.
 
 use super::catalog::Catalog;
 use super::classes::{Classes, TermId};
@@ -7,11 +12,14 @@ use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::parse::ast::{ExprKind, Ident};
 use shardlab_sql::parse::statement::{ConflictTarget, Insert, OnConflictClause, Statement};
 
-/// Views multiply the work and the nesting that the parser allows for one statement.
+/// Bounds the work for one statement. The parser's own limits are not enough, because expanding
+/// views multiplies both the work and the nesting.
 const MAX_STEPS: usize = 500_000;
 const MAX_DEPTH: usize = 128;
 
+/// A result whose error tells the user why a statement was not understood.
 pub(super) type Result<T> = core::result::Result<T, String>;
+/// The columns of a table or a query, in order, each with its name and its term.
 pub(super) type Columns = Vec<(String, TermId)>;
 
 /// An item of FROM, or a CTE.
@@ -21,6 +29,7 @@ pub(super) struct Source {
     pub columns: Columns,
 }
 
+/// The state of the walk over one statement: the names in scope and the terms found so far.
 pub(super) struct Walker<'a> {
     pub catalog: &'a Catalog<'a>,
     pub classes: Classes,
@@ -35,6 +44,8 @@ pub(super) struct Walker<'a> {
     depth: usize,
 }
 
+/// Analyzes one template. A statement that names no table but calls an unknown function is an
+/// error, because the function may use any table.
 pub(super) fn shape(catalog: &Catalog<'_>, sql: &str) -> Result<Shape> {
     let (statement, parameters) = rewrite::parse_template(catalog, sql)?;
     let mut walker = Walker {
@@ -69,6 +80,7 @@ fn target_column(columns: &Columns, name: &Ident) -> Result<TermId> {
 }
 
 impl Walker<'_> {
+    /// Counts `steps` of work, and fails once the statement exceeds any limit on its complexity.
     pub(super) fn charge(&mut self, steps: usize) -> Result<()> {
         self.steps += steps;
         let is_over = self.steps > MAX_STEPS
@@ -77,6 +89,7 @@ impl Walker<'_> {
         if is_over { Err("the statement is too complex to analyze".into()) } else { Ok(()) }
     }
 
+    /// Runs `walk` one level deeper, so that the limit on depth bounds the recursion.
     pub(super) fn nested<T>(&mut self, walk: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         self.charge(1)?;
         self.depth += 1;
@@ -85,7 +98,7 @@ impl Walker<'_> {
         result
     }
 
-    /// Drops the sources and CTEs that `walk` declares.
+    /// Runs `walk` in a new scope, and afterwards drops the sources and CTEs that it declared.
     pub(super) fn scoped<T>(&mut self, walk: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let ctes = self.ctes.len();
         self.scopes.push(Vec::new());
@@ -104,12 +117,14 @@ impl Walker<'_> {
         result
     }
 
+    /// Makes `columns` visible in the innermost scope, under the table name or alias `name`.
     pub(super) fn declare(&mut self, name: &str, columns: Columns) {
         if let Some(scope) = self.scopes.last_mut() {
             scope.push(Source { name: name.into(), columns });
         }
     }
 
+    /// Adds an access to the named table, and returns a new term for each of its columns.
     pub(super) fn access(&mut self, name: &Ident, operation: Operation) -> Result<Columns> {
         let table = self.catalog.table(&name.text).ok_or_else(|| not_in_schema("table", name))?;
         let access = self.classes.shape.accesses.len();
@@ -160,6 +175,7 @@ impl Walker<'_> {
             [] => columns.iter().map(|it| it.1).collect(),
             names => names.iter().map(|it| target_column(&columns, it)).collect::<Result<_>>()?,
         };
+        // A column without a given value gets its default, which counts as a constant.
         for (_, column) in &columns {
             let given = targets.iter().zip(&values).find(|it| it.0 == column);
             let value = given.map_or_else(|| self.classes.add(Binding::Constant), |(_, it)| it.1);

@@ -1,4 +1,8 @@
-//! The share of the workload that was understood, and the limits of the input.
+//! Reports the share of the workload that was understood, and the limits of the input.
+//!
+//! A recommendation is only as good as the files behind it. This module lists the statements that
+//! the ranking left out, and the *blind spots*: questions that the input cannot answer, each with
+//! the file that would answer it.
 
 use super::{list, total_calls, understood_calls};
 use crate::Advisor;

@@ -1,4 +1,9 @@
 //! Explains a ranking: whether to shard, how, at what risk, and what must change.
+//!
+//! The search produces designs and costs, and this module turns them into the sentences of a
+//! `Report`. `verdict` decides whether to shard at all, `summary` describes the best design, and
+//! `reversal` says what would put the runner-up first. `queries` and `warnings` list the statements
+//! and keys that need attention, and `coverage` states the limits of the input.
 
 mod coverage;
 mod queries;
@@ -15,6 +20,7 @@ use shardlab_base::number::Number;
 
 const MAX_LISTED_NAMES: usize = 5;
 
+/// The report on the advisor's current ranking; empty if the ranking has no candidates.
 #[must_use]
 pub fn report(advisor: &Advisor) -> Report {
     let Advisor { input, options, analysis, ranking, .. } = advisor;

@@ -1,4 +1,11 @@
-//! The statements that should change under the recommended design.
+//! Finds the statements that should change under the recommended design.
+//!
+//! The cost model's plan tells whether a statement needs several shards, and its shape tells why.
+//! Four kinds of problem are reported: a write that the design affects, a join across shards, a
+//! missing shard key, and a list of keys. Each comes with the most specific remedy that applies.
+//!
+//! For example, if `orders` is sharded by `customer_id`, a lookup by its primary key `id` goes to
+//! every shard. The advice is to pass `customer_id` along with `id` and to filter by both.
 
 use super::{list, total_calls};
 use crate::Advisor;
@@ -12,6 +19,7 @@ const MAX_FINDINGS_PER_STATEMENT: usize = 3;
 /// A problem and the change that solves it.
 type Finding = (String, String);
 
+/// One template's shape, with its plan under the recommended design.
 struct Statement<'a> {
     advisor: &'a Advisor,
     design: &'a Design,
@@ -19,7 +27,7 @@ struct Statement<'a> {
     plan: &'a Plan,
 }
 
-/// Most frequent first.
+/// Advice for each statement that has a problem, with the most frequent statement first.
 pub(super) fn queries(
     advisor: &Advisor,
     design: &Design,
@@ -80,11 +88,14 @@ impl Statement<'_> {
         (&self.advisor.input.schema.tables[access.table], &self.design.tables[access.table])
     }
 
+    /// The class of each shard key column of an access, or `None` if one of them is equated with
+    /// nothing. Two sharded accesses with the same classes are joined on their keys.
     fn key_classes(&self, access: &Access) -> Option<Vec<usize>> {
         let (table, design) = self.table(access);
         design.key.iter().map(|it| access.class_of(table.position(it)?)).collect()
     }
 
+    /// Whether an access lacks its shard key, and so scatters or needs a global index.
     fn is_unrouted(&self, access: &Access) -> bool {
         let is_given = |class: &usize| self.shape.classes[*class] != Binding::Free;
         (self.plan.unrouted_tables.contains(&access.table) || self.global_index(access).is_some())
@@ -96,6 +107,8 @@ impl Statement<'_> {
         columns.iter().any(|it| design.key.contains(&table.columns[*it].name))
     }
 
+    /// The problem of a write that lacks a backfilled key, assigns the shard key, or changes a
+    /// reference table.
     fn write(&self, access: &Access) -> Option<Finding> {
         let TableDesign { table, key, placement, backfill, .. } = self.table(access).1;
         let key = list(key);
@@ -125,6 +138,7 @@ impl Statement<'_> {
         }
     }
 
+    /// The problem of the first join whose two sides may be on different shards.
     fn distributed_join(&self) -> Option<Finding> {
         let joins = self.shape.joins.iter().filter(|_| self.plan.has_distributed_join);
         let mut pairs = joins.map(|join| join.map(|it| &self.shape.accesses[it.0]));
@@ -159,6 +173,7 @@ impl Statement<'_> {
         Some((format!("Rows of {a} are matched with rows of {b} across shards."), change))
     }
 
+    /// The problem of a statement that gives several values for the shard key, as with IN.
     fn key_list(&self, access: &Access) -> Option<Finding> {
         if self.plan.route != Route::MultiShard || access.operation == Operation::Insert {
             return None;
@@ -177,6 +192,7 @@ impl Statement<'_> {
         self.key_classes(access)?.iter().any(is_list).then(|| (problem, change.into()))
     }
 
+    /// The column of a global index through which the access can find its rows.
     fn global_index(&self, access: &Access) -> Option<&String> {
         let (table, design) = self.table(access);
         let may_use =

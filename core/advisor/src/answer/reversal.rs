@@ -1,4 +1,12 @@
-//! The change that would put the runner-up first, computed from the cost model.
+//! Computes the change that would put the runner-up first, to show how firm the ranking is.
+//!
+//! The runner-up usually serves some statements better than the winner does. If their share of the
+//! calls grew, the gap in cost would shrink linearly, so the break-even share can be solved for.
+//! For example, suppose that the runner-up saves 1 per call on 20 % of the calls and loses 1 on the
+//! rest. The gap is 0.6, and it closes when those calls reach 50 %.
+//!
+//! If no mix of statements closes the gap, the answer is the factor by which the runner-up's best
+//! part of the cost would have to count more.
 
 use super::{decimal, list, percent, understood_calls};
 use crate::Advisor;
@@ -11,6 +19,7 @@ const EPSILON: f64 = 1e-9;
 const TIE_MARGIN: f64 = 0.01;
 const MAX_EXCERPT_CHARS: usize = 120;
 
+/// A paragraph on how the runner-up differs from the best design, and when it would win.
 pub(super) fn reversal(advisor: &Advisor) -> String {
     let ranking = &advisor.ranking;
     let ([best, second, ..], [ours, theirs, ..]) =
@@ -66,8 +75,10 @@ fn weakness(ours: &Evaluation, theirs: &Evaluation) -> String {
         .unwrap_or_default()
 }
 
-/// The gap is linear in the share of the statements that favor the runner-up, if the mix within
-/// either group and all other costs stay the same.
+/// Describes the share of the calls at which the statements that favor the runner-up close `gap`.
+///
+/// The gap is linear in that share, if the mix among those statements, the mix among the others and
+/// all remaining costs stay the same. `ours` evaluates the best design, and `theirs` the runner-up.
 fn by_query_mix(
     advisor: &Advisor,
     ours: &Evaluation,
@@ -90,6 +101,8 @@ fn by_query_mix(
         }
     }
     let (_, example) = gains.iter().max_by(|a, b| a.0.total_cmp(&b.0))?;
+    // Moving a call from the other statements to the favorable ones adds the mean gain of the
+    // latter and removes the mean loss of the former.
     let slope =
         gains.iter().map(|it| it.0).sum::<f64>() / share + loss / (1.0 - share).max(EPSILON);
     let break_even = share + gap / slope;
@@ -115,6 +128,7 @@ fn excerpt(sql: &str) -> String {
     characters.into_iter().collect()
 }
 
+/// Describes the weight at which the runner-up's largest advantage would close `gap`.
 fn by_weight(ours: &Evaluation, theirs: &Evaluation, gap: f64) -> Option<String> {
     let (part, advantage) = largest_excess(theirs, ours)?;
     Some(format!(
@@ -123,6 +137,7 @@ fn by_weight(ours: &Evaluation, theirs: &Evaluation, gap: f64) -> Option<String>
     ))
 }
 
+/// The explanation for a runner-up that is better in no part of the cost.
 fn by_new_queries(best: &Candidate, second: &Candidate) -> String {
     let rekeyed = differences(best, second)
         .find(|(a, b)| a.key != b.key && a.placement.has_key() && b.placement.has_key());

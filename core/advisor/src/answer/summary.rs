@@ -1,4 +1,8 @@
-//! The recommended design in one paragraph.
+//! Describes the recommended design in one paragraph.
+//!
+//! The paragraph names the largest co-location groups and their keys, then the backfills, the other
+//! placements and the global indexes. It ends with the share of single-shard calls, compared with
+//! that of the baseline, which shards each table by the first column of its primary key.
 
 use super::reversal::largest_excess;
 use super::{list, percent};
@@ -48,6 +52,8 @@ fn groups(design: &Design) -> Vec<String> {
     groups.iter().map(|it| group(it)).chain(others).collect()
 }
 
+/// The sentence for one co-location group. If its tables name the key differently, the most common
+/// name is shown.
 fn group(tables: &[&TableDesign]) -> String {
     let mut spellings: BTreeMap<&[String], usize> = BTreeMap::new();
     tables.iter().for_each(|it| *spellings.entry(&it.key).or_default() += 1);

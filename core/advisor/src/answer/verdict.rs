@@ -1,4 +1,12 @@
-//! Whether to shard at all, according to the capacity planner.
+//! Decides whether to shard at all, according to the capacity planner.
+//!
+//! Sharding is needed only when larger servers and read replicas are not enough. This module
+//! derives the data size and the rates of reads and writes from the input, scales them by the
+//! expected growth, and asks the planner for the remedy. Logged execution times lower the assumed
+//! throughput: for example, 16 cores complete at most 1,600 calls a second if each takes 10 ms.
+//!
+//! Either the size or the traffic alone can show that sharding is needed, but the verdict not to
+//! shard requires both to be known.
 
 use super::{decimal, list, percent};
 use crate::Advisor;
@@ -14,6 +22,7 @@ const PEAK_TO_AVERAGE: f64 = 3.0;
 const CORES: f64 = 16.0;
 /// Stands in for columns without statistics, including their share of headers and indexes.
 const COLUMN_BYTES: u32 = 24;
+/// Rows that amount to more than this are taken for real data, not for a schema's seed rows.
 const MAX_SEED_BYTES: f64 = 1e9;
 const MAX_GROWTH: f64 = 1e6;
 
@@ -24,14 +33,17 @@ struct Calls {
     milliseconds: f64,
 }
 
+/// The size of the data and the traffic that the input shows.
 #[derive(Default)]
 struct Load {
     bytes: Option<f64>,
+    /// The time that the calls span, without which their rate is unknown.
     seconds: Option<f64>,
     reads: Calls,
     writes: Calls,
 }
 
+/// The capacity planner's default value for the input named `key`.
 fn default_input(key: &str) -> f64 {
     let field = FIELDS.iter().find(|it| it.key == key);
     field.and_then(|it| it.parse(it.default).ok()).unwrap_or_default()
@@ -48,7 +60,8 @@ fn table_bytes(table: &Table) -> Option<f64> {
         .or_else(|| Some(table.rows? as f64 * widths.map(f64::from).sum::<f64>()))
 }
 
-/// The seed rows of a few tables say nothing about the size of the database.
+/// The size of the database, if most tables have a size or the known ones are large. The seed rows
+/// of a few tables say nothing about the whole.
 fn total_bytes(tables: &[Table]) -> Option<f64> {
     let sizes: Vec<f64> = tables.iter().filter_map(table_bytes).collect();
     Some(sizes.iter().sum()).filter(|it| sizes.len() * 2 > tables.len() || *it > MAX_SEED_BYTES)
@@ -209,6 +222,7 @@ pub(super) fn verdict(advisor: &Advisor) -> Verdict {
     Verdict { should_shard, headline, explanation: sentences.join(" ") }
 }
 
+/// Sentences on how full a single server would be, and on what follows from that.
 fn outlook(load: &Load, plan: &Plan, compared_shards: usize) -> String {
     let (_, single) = plan.alternatives[0];
     let consequence = match (plan.remedy, load.growth_limit()) {

@@ -1,4 +1,12 @@
-//! Warnings about the chosen keys, and about attractive keys that were passed over.
+//! Warns about the chosen keys, and about attractive keys that were passed over.
+//!
+//! `risks` assesses each column, and this module turns the assessment into messages for the given
+//! number of shards. For example, a tenant with 30 % of the rows is a hot value on four shards,
+//! because it exceeds a shard's fair share of 25 %.
+//!
+//! A column by which most lookups filter, such as an e-mail address, looks like the obvious key. If
+//! the design uses another key, the column's flaws are reported too, since the user may be tempted
+//! to choose it.
 
 use super::{decimal, list, percent};
 use crate::Advisor;
@@ -33,10 +41,13 @@ const RISING_IN_RUNS: &str = "Values rise over time and repeat, so current inser
 /// The kind and the message.
 type Flaw = (&'static str, String);
 
+/// Judges possible shard keys against a design, from the risks of their columns.
 pub(super) struct Keys<'a> {
     advisor: &'a Advisor,
     design: &'a Design,
+    /// The risks of each column, by table position and then by column position.
     risks: Vec<Vec<KeyRisk>>,
+    /// The position of each table, by name.
     positions: BTreeMap<&'a str, usize>,
 }
 
@@ -97,7 +108,8 @@ impl<'a> Keys<'a> {
         Self { advisor, design, risks: assess(&advisor.input, &advisor.analysis), positions }
     }
 
-    /// `None` for a backfilled key, whose risks are reported for the table that it comes from.
+    /// The combined risk of a key's columns. It is `None` for a backfilled key, whose risks are
+    /// reported for the table that it comes from.
     fn risk(&self, table: &str, key: &[String]) -> Option<KeyRisk> {
         let position = *self.positions.get(table)?;
         let table = &self.advisor.input.schema.tables[position];
@@ -133,6 +145,7 @@ impl<'a> Keys<'a> {
         flaws.into_iter().filter_map(|(kind, message)| Some((kind, message?)))
     }
 
+    /// The ranking's possible keys, each labeled with the kinds of its flaws.
     pub(super) fn candidates(&self) -> Vec<KeyCandidate> {
         let mut candidates = self.advisor.ranking.keys.clone();
         for candidate in &mut candidates {
@@ -191,6 +204,8 @@ impl<'a> Keys<'a> {
         lookups
     }
 
+    /// Warnings about columns that many of a table's lookups give, and more than give its shard
+    /// key.
     fn passed_over(&self) -> Vec<KeyWarning> {
         let mut warnings = Warnings::default();
         let tables = self.advisor.input.schema.tables.iter().zip(&self.design.tables);

@@ -1,4 +1,10 @@
-//! Combines the files, and refuses those that describe another database.
+//! Combines the contents of all files into one `Input`.
+//!
+//! Files may be given in any order, but their contents depend on each other. The schema is built
+//! first, because everything else refers to its tables. Sizes and rows follow, and then the
+//! statistics, whose relative counts of distinct values need the row counts. The workloads are
+//! merged last. A file that names no table of the schema is refused, since it probably describes
+//! another database.
 
 use super::formats::Contents;
 use super::rows::{TableRows, infer_table, match_header};
@@ -21,6 +27,7 @@ const IDLE_LOG: &str =
 const OTHER_DATABASE: &str =
     "it names no table of the schema; are the files from the same database?";
 
+/// The schema, while sizes, rows and statistics are being attached to its tables.
 struct Assembler {
     catalog: Catalog,
     schema: Schema,
@@ -60,6 +67,7 @@ pub(super) fn assemble(mut files: Vec<Contents>) -> Result<Input> {
     })
 }
 
+/// Applies `step` to every file, and names the file in any error.
 fn for_each(
     files: &mut [Contents],
     mut step: impl FnMut(&mut Contents) -> Result<()>,
@@ -70,6 +78,7 @@ fn for_each(
     })
 }
 
+/// Reads the DDL of all files. DDL found in logs is used only if there is no other.
 fn read_definitions(files: &mut [Contents]) -> Catalog {
     let mut catalog = Catalog::default();
     let mut scripts: Vec<_> = files.iter_mut().filter(|it| !it.ddl.is_empty()).collect();
@@ -92,6 +101,7 @@ fn read_definitions(files: &mut [Contents]) -> Catalog {
     catalog
 }
 
+/// Infers tables from CSV rows, for an input that has no schema.
 fn tables_from_rows(files: &[Contents]) -> Result<Vec<Table>> {
     let mut tables = BTreeMap::new();
     for file in files {
@@ -117,6 +127,7 @@ fn tables_from_rows(files: &[Contents]) -> Result<Vec<Table>> {
     Ok(tables.into_values().collect())
 }
 
+/// Fails if a file has statements, but none of them mentions a table or a view of the schema.
 fn check_workload(schema: &Schema, file: &Contents) -> Result<()> {
     let templates = &file.recorder.recording.templates;
     if templates.is_empty() {
@@ -230,6 +241,7 @@ impl Assembler {
                     continue;
                 }
                 let stats = table.columns[column].stats.insert(stats.clone());
+                // In `pg_stats`, a negative count is a share of the rows: -1 means all distinct.
                 if stats.distinct < 0.0 {
                     let rows = table.rows.filter(|it| *it > 0).unwrap_or_else(|| {
                         file.warn(&format!("Distinct counts assume {ASSUMED_ROWS} rows in tables of unknown size. Add the table sizes."));

@@ -1,4 +1,8 @@
-//! Converts the columns of an imported schema.
+//! Converts the columns of an imported schema into the advisor's `Column`.
+//!
+//! The result is in PostgreSQL's syntax even if the schema came from MySQL. Each type is classified
+//! by its `Kind`, and the many ways to generate an ID, such as `serial`, identity columns and
+//! AUTO_INCREMENT, all become `is_serial`.
 
 use super::scanner::{Class, Syntax, scan};
 use crate::export::quote;
@@ -62,6 +66,7 @@ impl UserTypes {
         Some(())
     }
 
+    /// The kind of a built-in or user-defined type, with its labels if it is an enum.
     fn resolve(&self, sql_type: &str) -> (Kind, Vec<String>) {
         let name = scan(sql_type).next().and_then(|it| it.name()).unwrap_or_default();
         let kind = match name.as_str() {
@@ -82,10 +87,13 @@ impl UserTypes {
     }
 }
 
+/// Whether a column keeps its original type, such as `inet`, instead of the importer's
+/// approximation.
 pub(super) fn keeps_source_type(draft: &ColumnDraft) -> bool {
     APPROXIMATED_TYPES.contains(&draft.data_type.source.as_str())
 }
 
+/// The integer type behind a serial type.
 fn serial_base(sql_type: &str) -> Option<&'static str> {
     match sql_type {
         "smallserial" | "serial2" => Some("smallint"),

@@ -1,4 +1,8 @@
 //! Turns chunks of bytes into batches of whole lines.
+//!
+//! A log may be too large to hold in memory, so it is read as a stream. `OpenFile` decompresses the
+//! chunks if they start with gzip's magic number. `TextFile` cuts the text into batches at line
+//! breaks, detects the format from the first batch, and passes each batch to that format's parser.
 
 use super::Result;
 use super::formats::{self, Contents, Format, MAX_RECORD_BYTES};
@@ -8,12 +12,15 @@ use alloc::vec::Vec;
 use core::mem::take;
 use shardlab_base::hash::xxh3;
 
-/// Batches do not depend on the caller's chunks. The first one decides the format.
+/// A batch ends at the first line break after this many bytes, so batches do not depend on how the
+/// caller divides the file into chunks.
 const BATCH_BYTES: usize = 1 << 18;
 
+/// A file that is being read, and that may be compressed.
 #[derive(Default)]
 pub(super) struct OpenFile {
     pending: Vec<u8>,
+    /// Whether enough bytes have arrived to tell if the file is gzipped.
     is_started: bool,
     gzip: Option<Gzip>,
     text: TextFile,
@@ -48,6 +55,7 @@ impl OpenFile {
     }
 }
 
+/// The decompressed text of a file, on its way to the parser of its format.
 #[derive(Default)]
 struct TextFile {
     pending: Vec<u8>,

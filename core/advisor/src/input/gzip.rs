@@ -1,4 +1,8 @@
 //! Streaming gzip decompression (RFC 1952), including concatenated members.
+//!
+//! A gzip file is a series of members, each with a header, a DEFLATE stream and a trailer that
+//! holds the CRC-32 and length of the data. `miniz_oxide` inflates the stream. This module parses
+//! the framing from chunks of any size, and checks the trailer to detect damage and truncation.
 
 use super::{Result, truncated};
 use alloc::boxed::Box;
@@ -14,8 +18,10 @@ const MAX_HEADER_BYTES: usize = 1 << 17;
 const DAMAGED: &str = "the gzip data is damaged";
 static CRC: Crc<u32, Table<16>> = Crc::<u32, Table<16>>::new(&CRC_32_ISO_HDLC);
 
+/// Receives the decompressed bytes.
 type Sink<'a> = &'a mut dyn FnMut(&[u8]) -> Result<()>;
 
+/// A decompressor, whose state is the part of a member that it expects next.
 #[derive(Default)]
 pub(super) enum Gzip {
     #[default]
@@ -25,6 +31,7 @@ pub(super) enum Gzip {
     Trailer([[u8; 4]; 2]),
 }
 
+/// A member that is being inflated, with the checksum and length of its output so far.
 pub(super) struct Member {
     state: Box<InflateState>,
     checksum: Digest<'static, u32, Table<16>>,
@@ -100,6 +107,7 @@ impl Gzip {
         }
     }
 
+    /// Fails unless the file ended between members. `rest` is the input that `push` left over.
     pub(super) fn finish(&self, rest: &[u8]) -> Result<()> {
         match self {
             Self::Header if rest.is_empty() => Ok(()),

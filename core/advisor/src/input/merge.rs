@@ -1,5 +1,12 @@
-//! Combines the workloads of several files. Logs of different periods add up. Otherwise the files
-//! are views of the same traffic, and each statement gets the highest of its counts.
+//! Combines the workloads of several files.
+//!
+//! Adding up all counts would be wrong, because two files may describe the same traffic. A log is
+//! added if it covers a new period or has mostly new statements. Any other file is *overlaid* as a
+//! second view of the same traffic: each statement gets the higher of its two counts. Statements
+//! are matched by `fingerprint`, since tools spell them differently.
+//!
+//! For example, if Monday's log has 100 calls of a query and Tuesday's has 150, the query has 250
+//! calls. If `pg_stat_statements` also reports 9,000, it has 9,000, with the values from the logs.
 
 use super::formats::Contents;
 use super::recorder::{Recording, add_counters};
@@ -21,6 +28,7 @@ type Period = (f64, f64);
 struct Merger {
     merged: Recording,
     periods: Vec<Period>,
+    /// The calls of the added recordings that have timestamps.
     calls_in_periods: u64,
 }
 
@@ -79,7 +87,8 @@ fn totals_by_fingerprint(templates: &[Template]) -> BTreeMap<String, Template> {
     totals
 }
 
-/// Gives `template` its part of the larger of two totals.
+/// Gives `template` its part of the larger of two totals. `own` sums the merged templates that have
+/// its fingerprint, and `other` sums those of the overlaid file.
 fn rescale(template: &mut Template, own: &Template, other: &Template) {
     let share = template.calls as f64 / own.calls as f64;
     let calls = libm::round(share * own.calls.max(other.calls) as f64);
@@ -100,7 +109,8 @@ impl Merger {
         other.is_traced && (is_other_period || self.shared_calls(other) < other.calls() / 2)
     }
 
-    /// Rotated logs may overlap slightly.
+    /// Whether a period shares at least half of the shorter duration with a known one. A smaller
+    /// overlap does not count, because rotated logs may overlap slightly.
     fn overlaps(&self, (start, end): Period) -> bool {
         self.periods
             .iter()
@@ -128,7 +138,7 @@ impl Merger {
         self.append(other, |_| true);
     }
 
-    /// Returns whether any statement was already known.
+    /// Merges another view of the same traffic. Returns whether any statement was already known.
     fn overlay(&mut self, mut other: Recording) -> bool {
         let (own, others) = (
             totals_by_fingerprint(&self.merged.templates),
@@ -148,6 +158,7 @@ impl Merger {
         others.keys().any(|it| own.contains_key(it))
     }
 
+    /// Adds the wanted templates of `other`, and renumbers its sampled calls to match.
     fn append(&mut self, other: Recording, is_wanted: impl Fn(&Template) -> bool) {
         let offset = self.merged.calls();
         let templates = &mut self.merged.templates;

@@ -1,5 +1,16 @@
-//! Reads the user's files. Each is streamed through `file` and one of the `formats` into bounded
-//! `Contents`, which `assemble` combines.
+//! Reads the user's files into an `Input`: a schema and a workload.
+//!
+//! A log or a dump may be larger than memory, so each file is streamed and only a bounded summary,
+//! its `Contents`, is kept. The modules work in this order:
+//!
+//! - `file` decompresses a file with `gzip` and passes it to one of the `formats`.
+//! - `recorder` counts the statements, which `statement` classifies and `template` separates from
+//!   their values. `rows` collects table rows. Both keep a uniform sample with `sampler`.
+//! - `assemble` combines the files. `schema` and `column` build the tables, `statistics` describes
+//!   their rows, `merge` joins the workloads, and `residue` removes leftover data from templates.
+//!
+//! Two further steps work on a finished input. `validate` refuses an inconsistent one, and `redact`
+//! prepares one for a share link, replacing its values with the help of `pseudonym`.
 
 mod assemble;
 mod column;
@@ -42,6 +53,7 @@ pub struct Reader {
 }
 
 impl Reader {
+    /// Starts a file. Pass its bytes to `push`, and then call `end_file`.
     pub fn begin_file(&mut self, name: &str) {
         (self.name, self.open) = (name.into(), OpenFile::default());
     }
@@ -50,6 +62,7 @@ impl Reader {
         in_file(&self.name, self.open.push(chunk))
     }
 
+    /// Completes the open file. A copy of an earlier file is ignored, unless it holds rows.
     pub fn end_file(&mut self) -> Result<()> {
         let mut contents = in_file(&self.name, take(&mut self.open).finish())?;
         if let Some(original) =
@@ -64,6 +77,7 @@ impl Reader {
         Ok(())
     }
 
+    /// Combines all files into one input.
     pub fn finish(self) -> Result<Input> {
         assemble::assemble(self.files)
     }
@@ -88,6 +102,7 @@ fn truncated<T>(evidence: &str) -> Result<T> {
     Err(format!("the file is truncated: {evidence}"))
 }
 
+/// Formats a number with its noun, as in `1 table` and `2 tables`.
 fn count(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -1,5 +1,10 @@
 //! Replaces each value with one made from its rank among the values of the same form. Equality,
 //! order and type survive. Unlike a hash, a rank cannot be reversed by trying candidates.
+//!
+//! For example, the integers 17, 4711 and 90210 become 1, 2 and 3 wherever they occur, so two
+//! statements that named the same customer still do. A rank depends on all other values, so the
+//! caller makes two passes: `observe` each value, `assign` the ranks, and then look them up with
+//! `of`.
 
 use super::formats::starts_with_date;
 use super::statistics::{array_elements, numeric_order};
@@ -14,6 +19,7 @@ const KEYWORDS: [&str; 10] = ["", "0", "t", "f", "true", "false", "null", "utc",
 const MAX_ARRAY_ELEMENTS: usize = 16;
 const MAX_TEXT_WIDTH: usize = 4;
 
+/// The apparent type of a value. A pseudonym has the same form, so that it fits the same column.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Form {
     Positive,
@@ -75,6 +81,7 @@ impl Form {
     }
 }
 
+/// Writes a number with letters as its digits, padded to at least `width`.
 fn letters(mut number: usize, width: usize) -> String {
     // Without `f` and `t`, no keyword can result.
     const ALPHABET: &[u8] = b"abcdeghijklmopqrsuvwxyz";
@@ -102,6 +109,7 @@ fn map_scalars(value: &str, mut map: impl FnMut(&str) -> String) -> String {
     format!("{{{}}}", elements.collect::<Vec<_>>().join(","))
 }
 
+/// The pseudonym of each observed value. The pseudonyms are empty until `assign` has run.
 #[derive(Default)]
 pub(super) struct Pseudonyms(BTreeMap<String, String>);
 

@@ -1,4 +1,12 @@
 //! Counts the statements of one file by template, and samples its transactions.
+//!
+//! The readers of the formats report each entry as an `Event`. The recorder reduces its statements
+//! to templates and counts them. Counts do not show which values occur together, so it also keeps a
+//! uniform sample of whole transactions with their arguments.
+//!
+//! A log interleaves its sessions, so each session has its own open transaction. For example, if
+//! session A logs BEGIN and an UPDATE, B logs a SELECT, and A logs an INSERT and COMMIT, there are
+//! two transactions: B's SELECT alone, and A's UPDATE with its INSERT.
 
 use super::sampler::Sampler;
 use super::scanner::Syntax;
@@ -22,7 +30,8 @@ const MAX_TEMPLATE_BYTES: usize = 32 << 20;
 const MAX_CACHE_ENTRIES: usize = 2_048;
 const MAX_CACHED_SQL_BYTES: usize = 8 << 10;
 const MAX_DDL_BYTES: usize = 4 << 20;
-/// Counts the calls beyond the limits, so that they show as not understood.
+/// The template that counts the calls of all templates beyond the limits. It is not valid SQL, so
+/// those calls are reported as not understood.
 pub(super) const OVERFLOW_TEMPLATE: &str = "(further statements, too many to keep)";
 
 /// A log entry, or a row of statement counters.
@@ -31,19 +40,19 @@ pub(super) struct Event<'t> {
     pub(super) sql: &'t str,
     pub(super) syntax: Syntax,
     pub(super) session: &'t str,
-    /// Empty if only BEGIN and COMMIT delimit transactions.
+    /// The log's transaction ID. Empty if only BEGIN and COMMIT delimit transactions.
     pub(super) transaction: &'t str,
     /// Starts with an ISO 8601 timestamp, if known.
     pub(super) time: &'t str,
-    /// Called only for sampled statements.
+    /// Produces the values of the placeholders. It is called only for sampled statements.
     pub(super) bindings: Option<&'t dyn Fn() -> Bindings>,
-    /// Set for counters.
+    /// The number of calls in a row of counters; `None` for a log entry.
     pub(super) calls: Option<u64>,
     pub(super) total_ms: Option<f64>,
     pub(super) total_rows: Option<u64>,
 }
 
-/// The calls of a transaction, after the position of the first one in the log.
+/// The position in the log of a transaction's first call, and the transaction's calls.
 pub(super) type Transaction = (u64, Vec<Call>);
 
 /// The workload of one file, or of several merged ones.
@@ -82,8 +91,10 @@ impl Recording {
     }
 }
 
+/// The transaction state of one database connection in the log.
 #[derive(Default)]
 struct Session {
+    /// Whether the session is between BEGIN and COMMIT or ROLLBACK.
     is_in_block: bool,
     is_autocommit_off: bool,
     transaction_id: String,
@@ -93,8 +104,9 @@ struct Session {
 }
 
 struct OpenTransaction {
-    /// `None` unless sampled.
+    /// The priority that the sampler drew; `None` if the transaction is not sampled.
     priority: Option<u64>,
+    /// The position in the log of the first call.
     position: u64,
     calls: Vec<Call>,
     bytes: usize,
@@ -144,10 +156,11 @@ pub(super) fn add_counters(
     }
 }
 
+/// Builds a `Recording` from the events of one file.
 #[derive(Default)]
 pub(super) struct Recorder {
     pub(super) recording: Recording,
-    /// Serves as the schema if no file has one.
+    /// The definitions found in the log. They serve as the schema if no file has one.
     pub(super) logged_ddl: String,
     position: u64,
     /// Template numbers by SQL; `None` for queries on the catalog.
@@ -198,6 +211,7 @@ impl Recorder {
         }
     }
 
+    /// Ends all open transactions and forgets their sessions.
     pub(super) fn close_sessions(&mut self) {
         take(&mut self.sessions).values_mut().for_each(|it| it.close(&mut self.recording.sample));
     }
@@ -254,6 +268,8 @@ impl Recorder {
         session.open.get_or_insert_with(begin).push(template, &slots, event);
     }
 
+    /// The number of a statement's template and the origin of each argument; `None` if the
+    /// statement is not a query of the application.
     fn resolve(&mut self, sql: &str, syntax: Syntax) -> Option<(usize, Rc<[Slot]>)> {
         if let Some(cached) = self.cache.get(sql) {
             return Some(cached.clone());

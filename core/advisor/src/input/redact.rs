@@ -1,4 +1,9 @@
 //! Removes the user's data from an input, and shrinks it to fit a link.
+//!
+//! A share link carries the input itself, so it must be small and must not reveal values. `redact`
+//! drops the rows, thins the statistics and the sampled transactions, and replaces the remaining
+//! values with pseudonyms. One value gets the same pseudonym everywhere, so a hot tenant in the
+//! statistics is still the same tenant in the log.
 
 use super::pseudonym::Pseudonyms;
 use super::sampler::Sampler;
@@ -55,7 +60,7 @@ pub fn redact(input: &Input) -> Input {
 
 fn strip_table(table: &mut Table) {
     table.sample.clear();
-    // Pseudonyms would violate them.
+    // Pseudonyms would violate the CHECK constraints.
     table.checks.clear();
     table.columns.iter_mut().flat_map(|it| &mut it.stats).for_each(thin_stats);
 }
@@ -142,6 +147,7 @@ fn hide_quoted_strings(Input { schema, workload, .. }: &mut Input) {
     }
 }
 
+/// Applies `replace` to each value in the sampled calls, the definitions and the statistics.
 fn replace_values(input: &mut Input, replace: Replace<'_>) {
     let Input { schema, workload, .. } = input;
     let arguments = workload.sample.iter_mut().flatten().flat_map(|it| &mut it.arguments);

@@ -36,6 +36,8 @@ const OTHER_KEYWORDS: &str = "against boolean call collate conflict current dela
     merge mod mode next nothing nowait nulls of only partition public quick recursive regexp rows \
     separator share similar skip straight_join system tablesample ties true upsert use window xor";
 
+/// Cleans every template. A value that becomes a parameter is appended to the arguments of the
+/// template's sampled calls.
 pub(super) fn remove(schema: &Schema, workload: &mut Workload) {
     let names = schema_names(schema);
     let parses = access::syntax_check(schema);
@@ -156,6 +158,7 @@ fn is_known_word(word: &str, schema_names: &BTreeSet<String>) -> bool {
         || is_harmless_function(&word)
 }
 
+/// Whether an unknown word follows a `#`, and so may be the text of a MySQL comment.
 fn has_comment_text(sql: &str, schema_names: &BTreeSet<String>) -> bool {
     let tokens: Vec<_> = scan(sql).collect();
     tokens.iter().enumerate().any(|(position, token)| {

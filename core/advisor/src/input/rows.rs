@@ -1,4 +1,8 @@
 //! Counts and samples the user's rows, and assigns them to tables.
+//!
+//! Rows arrive from dumps and CSV files, possibly before the schema, so they are first collected by
+//! `RowSource`. Once the tables are known, `TableRows` puts the cells in column order, combines the
+//! files and computes the column statistics.
 
 use super::Result;
 use super::sampler::Sampler;
@@ -16,6 +20,7 @@ const MAX_SAMPLED_ROWS: usize = 10_000;
 const MAX_TABLE_BYTES: usize = 4 << 20;
 const MAX_FILE_BYTES: usize = 128 << 20;
 
+/// The table and columns that a file names for its rows, not yet resolved against the schema.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RowSource {
     pub(super) schema: Option<String>,
@@ -25,6 +30,7 @@ pub(super) struct RowSource {
     pub(super) columns: Vec<String>,
 }
 
+/// The exact number of rows from one source, and a uniform sample of them.
 pub(super) struct RowSet {
     pub(super) count: u64,
     sample: Sampler<Vec<Cell>>,
@@ -36,6 +42,7 @@ impl Default for RowSet {
     }
 }
 
+/// All rows of one file, by source. The samples share one memory budget.
 #[derive(Default)]
 pub(super) struct RowSets(pub(super) BTreeMap<RowSource, RowSet>);
 
@@ -44,6 +51,7 @@ impl RowSets {
         self.0.is_empty()
     }
 
+    /// Counts a row. `row` is called only if the row is sampled.
     pub(super) fn add(&mut self, source: &RowSource, row: impl FnOnce() -> Vec<Cell>) {
         let Some(set) = self.0.get_mut(source) else {
             self.open(source);
@@ -57,7 +65,8 @@ impl RowSets {
         }
     }
 
-    /// Halves the memory of each table whenever their number doubles.
+    /// Adds a source. Once the file's memory budget is used up, each source's part of it halves
+    /// whenever the number of sources doubles.
     fn open(&mut self, source: &RowSource) {
         let budget = MAX_TABLE_BYTES.min(MAX_FILE_BYTES / (self.0.len() + 1).next_power_of_two());
         if self.0.len().is_power_of_two() {
@@ -92,7 +101,7 @@ pub(super) fn match_header(tables: &[Table], file: &str, header: &[String]) -> R
     matches.sort_by_cached_key(|it| Reverse(score(&tables[*it])));
     match matches[..] {
         [] => {
-            // The fields are not quoted, because the first line of a file without a header is data.
+            // The error does not quote the fields: in a file without a header, they are data.
             let is_unknown = |name| tables.iter().all(|table| position(table, name).is_none());
             let subject = match header.iter().position(|name| is_unknown(name.as_str())) {
                 Some(field) => format!("a column named as field {}", field + 1),
@@ -159,6 +168,7 @@ impl TableRows {
         });
     }
 
+    /// Writes the row count, the column statistics and the sample into `table`.
     pub(super) fn store(self, table: &mut Table) {
         let rows = table.rows.unwrap_or(0).max(self.rows.count);
         let sample = self.rows.sample.into_items();

@@ -1,9 +1,18 @@
-//! A uniform sample of a stream, bounded in items and in bytes. Each item draws a random priority
-//! and stays while that is below a threshold, which falls whenever the sample is full.
+//! A uniform sample of a stream, bounded in items and in bytes.
+//!
+//! The length of the stream is not known in advance, so no sampling rate can be fixed. Instead,
+//! each item draws a pseudorandom priority and stays while that is below a threshold. Whenever the
+//! sample is too large, the threshold falls by an eighth and the items above it are evicted.
+//!
+//! For example, once the threshold has fallen to a tenth of its range, the sample holds about a
+//! tenth of the items, early and late ones alike. Two samples merge by taking the lower threshold.
+//!
+//! Priorities are hashes of a counter, so the same stream always gives the same sample.
 
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
+/// The sampled items of a stream, in the order of their insertion.
 pub(super) struct Sampler<T> {
     entries: Vec<Entry<T>>,
     threshold: u64,
@@ -24,7 +33,8 @@ impl<T> Sampler<T> {
         Self { entries: Vec::new(), threshold: u64::MAX, draws: 0, bytes: 0, max_items, max_bytes }
     }
 
-    /// The priority of the next item, or `None` if it need not be built.
+    /// Draws the priority of the next item, to be passed to `insert`. Returns `None` if the item is
+    /// not sampled, which saves the caller from building it.
     pub(super) fn draw(&mut self) -> Option<u64> {
         self.draws += 1;
         Some(mix(mix(self.draws))).filter(|it| *it < self.threshold)
@@ -38,6 +48,7 @@ impl<T> Sampler<T> {
         }
     }
 
+    /// Sets the byte limit, and evicts items until both limits hold.
     pub(super) fn shrink_to(&mut self, max_bytes: usize) {
         self.max_bytes = max_bytes;
         while self.entries.len() > self.max_items || self.bytes > max_bytes {
@@ -51,7 +62,8 @@ impl<T> Sampler<T> {
         self.bytes = self.entries.iter().map(|it| it.bytes).sum();
     }
 
-    /// Leaves a uniform sample of both streams.
+    /// Merges `other` into this sample, converting its items. The result samples both streams at
+    /// the same rate.
     pub(super) fn append(&mut self, other: Self, mut convert: impl FnMut(T) -> T) {
         self.lower_threshold(other.threshold);
         for Entry { priority, bytes, item } in other.entries {

@@ -1,4 +1,7 @@
 //! Converts the definitions that `schema_import` reads to the advisor's schema.
+//!
+//! The importer parses DDL into drafts without running it. This module resolves the names in those
+//! drafts, leaves out partitions in favor of their parents, and warns about what is lost.
 
 use super::column::{self, UserTypes};
 use super::count;
@@ -25,6 +28,7 @@ const MAX_PARTITION_DEPTH: usize = 8;
 const IRRELEVANT_WARNINGS: [&str; 6] =
     ["partition bounds", "ownership", "AUTO_INCREMENT", "COLLATE", "schemas", "index on a single"];
 
+/// The definitions read so far, from all files.
 #[derive(Default)]
 pub(super) struct Catalog {
     definitions: Definitions,
@@ -33,6 +37,7 @@ pub(super) struct Catalog {
 }
 
 impl Catalog {
+    /// Adds the definitions in `ddl`, and records the summary and warnings in `file`.
     pub(super) fn read(&mut self, ddl: &str, file: &mut Contents) {
         let known = self.definitions.tables().len();
         let warnings = self.definitions.read(ddl);
@@ -60,6 +65,7 @@ impl Catalog {
         (self.definitions.table(root).map_or(&root.name, |it| &it.name), root != path)
     }
 
+    /// Builds the schema. The `templates` are needed to find the sequences that queries use.
     pub(super) fn schema(&self, templates: &[Template]) -> Schema {
         let prerequisites: Vec<String> = split(self.definitions.types(), Syntax::Postgres)
             .into_iter()
@@ -205,7 +211,8 @@ fn partition_and_parent(sql: &str) -> Option<(String, QualifiedName)> {
     (tokens.eat("partition") && tokens.eat("of")).then_some((table.name, table_name(&mut tokens)?))
 }
 
-/// MySQL ignores the case of column names.
+/// Spells `names` as the table does, since MySQL ignores the case of column names. Returns `None`
+/// if there are no names or one is unknown.
 fn resolve_columns(table: &TableDraft, names: &[String]) -> Option<Vec<String>> {
     let resolve = |name: &String| {
         let namesakes =

@@ -1,4 +1,8 @@
 //! Classifies statements by their keywords.
+//!
+//! A log holds much besides the application's queries: transaction control, DDL, and the catalog
+//! queries of drivers. These functions tell them apart from tokens, so that they also work on SQL
+//! that the engine cannot parse.
 
 use super::scanner::{Class, Scanner, Syntax, Token, scan};
 use super::template::{instantiate, parameterize};
@@ -42,7 +46,7 @@ const UTILITIES: [&str; 31] = [
 ];
 const SYSTEM_SCHEMAS: [&str; 6] =
     ["pg_catalog", "information_schema", "performance_schema", "mysql", "sys", "_vt"];
-/// Parts of the names of the built-in functions that drivers and dumps call without a table.
+/// The prefixes of built-in functions that drivers and dumps call without a table.
 const SYSTEM_FUNCTION_PREFIXES: [&str; 8] = [
     "pg_",
     "current_",
@@ -69,6 +73,7 @@ const SYSTEM_FUNCTIONS: [&str; 13] = [
     "version",
 ];
 
+/// The kind of a statement, with the parts of its text that the readers need.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Statement<'t> {
     /// A query, DML or a procedure call.
@@ -82,9 +87,13 @@ pub(super) enum Statement<'t> {
         arguments: &'t str,
     },
     Begin,
+    /// The end of a transaction, whether by commit, rollback or PREPARE TRANSACTION.
     End,
+    /// `SET autocommit`, with whether it is turned on.
     Autocommit(bool),
+    /// CREATE, ALTER or DROP.
     Definition,
+    /// Any other known command, such as SET, COPY or VACUUM.
     Utility,
     Unknown,
 }
@@ -177,6 +186,7 @@ pub(super) fn is_incomplete(sql: &str, syntax: Syntax) -> bool {
             .is_err_and(|it| it.span.is_some_and(|span| span.end as usize >= example.len()))
 }
 
+/// Reads a possibly qualified name, after any `IF NOT EXISTS` or `ONLY`.
 pub(super) fn table_name(tokens: &mut Scanner<'_>) -> Option<QualifiedName> {
     let first = tokens.find(|it| !it.is_any(&["if", "not", "exists", "only"]))?;
     let mut path = QualifiedName { schema: None, name: first.name()? };

@@ -1,4 +1,11 @@
 //! Computes the equivalent of `pg_stats` from a sample of rows.
+//!
+//! The search judges a key by its number of distinct values and its most common ones, and the user
+//! may supply rows instead of statistics. Sorting a column's sample puts equal values into runs.
+//! The longest runs are the most common values, and evenly spaced values form the histogram.
+//!
+//! The number of distinct values must be extrapolated. If every sampled value occurs only once, the
+//! column is taken to be unique. If every value repeats, the sample is taken to show them all.
 
 use super::formats::starts_with_date;
 use crate::model::{ColumnStats, Kind};
@@ -75,6 +82,8 @@ fn sort_key(text: &str, kind: Kind) -> (i64, Option<String>, &str) {
     }
 }
 
+/// The statistics of a column from its sampled `cells`, in a table of `rows` rows. Returns `None`
+/// for an empty sample.
 pub(super) fn column_stats(cells: &[Option<&str>], kind: Kind, rows: u64) -> Option<ColumnStats> {
     let sampled = (!cells.is_empty()).then_some(cells.len() as f64)?;
     let mut values: Vec<(usize, &str)> = cells.iter().flatten().copied().enumerate().collect();
@@ -97,7 +106,8 @@ pub(super) fn column_stats(cells: &[Option<&str>], kind: Kind, rows: u64) -> Opt
     })
 }
 
-/// The estimator of Haas and Stokes, as in PostgreSQL's ANALYZE.
+/// Estimates the distinct values of the whole column from the share of values that were seen only
+/// once. This is the estimator of Haas and Stokes, as in PostgreSQL's ANALYZE.
 fn estimate_distinct(runs: &[Run<'_>], count: usize, sampled_share: f64) -> f64 {
     let singletons = runs.iter().filter(|it| it.len() == 1).count() as f64 / count.max(1) as f64;
     libm::round(runs.len() as f64 / (1.0 - singletons + singletons * sampled_share))

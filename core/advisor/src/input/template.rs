@@ -1,4 +1,11 @@
 //! Separates a statement into a template and its values, and joins them again.
+//!
+//! Calls that differ only in their values should be counted and analyzed together. `parameterize`
+//! replaces each literal and each driver's placeholder with a numbered parameter. For example,
+//! `WHERE id = 7 AND name = :name` becomes `WHERE id = $1 AND name = $2`, with one `Slot` for the
+//! literal `7` and one for the placeholder `:name`. `instantiate` puts arguments back in.
+//!
+//! Both work on tokens, so they also handle statements that the engine cannot parse.
 
 use super::scanner::{Class, Scanner, Syntax, Token, scan};
 use alloc::collections::BTreeMap;
@@ -20,7 +27,9 @@ pub(super) type Bindings = BTreeMap<String, String>;
 
 /// The origin of an argument.
 pub(super) enum Slot {
+    /// A value that was written in the statement, as an SQL literal.
     Literal(String),
+    /// The name of a placeholder, whose value must be looked up in the call's `Bindings`.
     Placeholder(String),
 }
 
@@ -77,11 +86,13 @@ pub(super) fn parameterize(sql: &str, syntax: Syntax) -> (String, Vec<Slot>) {
     (builder.sql, builder.slots)
 }
 
+/// A template under construction.
 #[derive(Default)]
 struct Builder {
     syntax: Syntax,
     sql: String,
     slots: Vec<Slot>,
+    /// The parameter number of each placeholder, so that a repeated placeholder keeps its number.
     numbers: BTreeMap<String, usize>,
     context: LiteralContext,
 }
@@ -123,6 +134,7 @@ impl Builder {
             || matches!(self.context.previous(), "like" | "ilike" | "interval")
     }
 
+    /// The argument that starts at `token`, if any. Consumes its further tokens from `rest`.
     fn slot(&self, token: Token<'_>, rest: &mut Scanner<'_>) -> Option<Slot> {
         let anonymous = || Slot::Placeholder(format!("?{}", self.slots.len()));
         Some(match (token.class, token.text.as_bytes()) {
@@ -186,7 +198,8 @@ pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings
     Some(bindings)
 }
 
-/// Equal for templates that differ only in spelling, values and the lengths of lists.
+/// A key for matching templates across files. It is equal for templates that differ only in
+/// spelling, values and the lengths of lists.
 pub(super) fn fingerprint(sql: &str) -> String {
     let is_significant = |it: &Token<'_>| match it.class {
         Class::Word => !it.is_any(&["null", "true", "false", "as"]),

@@ -1,6 +1,9 @@
-//! The values that the log gives each column.
+//! Collects the values that the log gives each column, to find hot values, rising values and
+//! updates.
 //!
-//! The unit of observation is the transaction, because its statements tend to repeat one value.
+//! The unit of observation is the transaction, because its statements tend to repeat one value. A
+//! transaction that names tenant 7 in twenty statements counts once, and so does not make that
+//! tenant look hot.
 
 use crate::access::{Access, Analysis, Binding, Operation, Shape};
 use crate::model::{Call, Input};
@@ -14,22 +17,28 @@ const TREND_LAG: usize = 8;
 const MIN_RISING_SHARE: f64 = 0.95;
 const MIN_RUN_LENGTH: usize = 8;
 
+/// How a column's values develop from one insert to the next.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trend {
     Unordered,
     Rising,
+    /// The values rise, but many consecutive inserts share one, as with a date.
     RisingInRuns,
 }
 
+/// The uses of one column in the workload.
 #[derive(Clone, Default)]
 pub(super) struct ColumnTrace<'a> {
     pub is_updated: bool,
+    /// The number of sampled transactions that use the column's table.
     table_transactions: usize,
     /// The first value that each transaction names, with the transaction's position.
     named: Vec<(usize, &'a str)>,
+    /// Like `named`, but only for the values of INSERTs.
     inserted: Vec<(usize, &'a str)>,
 }
 
+/// Returns the trace of every column, indexed by table and column.
 pub(super) fn collect<'a>(input: &'a Input, analysis: &Analysis) -> Vec<Vec<ColumnTrace<'a>>> {
     let tables = &input.schema.tables;
     let mut traces: Vec<_> =
@@ -89,7 +98,8 @@ fn record<'a>(
     }
 }
 
-/// ORMs write back whole rows: `SET a = $1 WHERE a = $2` with equal arguments changes nothing.
+/// Whether an UPDATE assigns the column its old value in all sampled calls. ORMs write back whole
+/// rows, and `SET a = $1 WHERE a = $2` with equal arguments changes nothing.
 fn keeps_value(shape: &Shape, access: &Access, column: usize, calls: &[&Call]) -> bool {
     let (Operation::Update, Binding::Parameter(old)) =
         (access.operation, shape.binding(access, column))
@@ -109,8 +119,9 @@ fn is_less(left: &str, right: &str) -> bool {
 }
 
 impl ColumnTrace<'_> {
-    /// A lead that uniform draws would also produce is reduced to the mean. `None` if the sample is
-    /// too small to resolve the share.
+    /// The share of the table's transactions that name the busiest value. Some value always leads
+    /// by chance, so a lead that uniform draws would also produce is reduced to the mean. Returns
+    /// `None` if the sample is too small to resolve the share.
     pub(super) fn largest_share(&self) -> Option<f64> {
         let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
         self.named.iter().for_each(|it| *counts.entry(it.1).or_default() += 1);
@@ -124,7 +135,7 @@ impl ColumnTrace<'_> {
         (count > noise).then(|| count / self.table_transactions as f64)
     }
 
-    /// `None` if the log has too few inserts to tell.
+    /// The trend of the inserted values; `None` if the log has too few inserts to tell.
     pub(super) fn trend(&self) -> Option<Trend> {
         let values = &self.inserted;
         let distinct = values.iter().map(|it| it.1).collect::<BTreeSet<_>>().len();

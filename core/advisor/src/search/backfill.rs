@@ -1,4 +1,12 @@
 //! Offers tables the keys of their ancestors.
+//!
+//! A table can be co-located with its tenant only if it has the tenant's key, and normalized
+//! schemas often lack it. If `orders` has `customer_id` and `order_items` has only `order_id`, a
+//! backfill can copy `customer_id` from each order into its items.
+//!
+//! Keys spread from parents to children, one relation per round, so a backfilled key can be passed
+//! on to grandchildren. A table accepts only a few keys, and only those that plausibly identify the
+//! owner of its rows. The keys that pins ask for are added afterwards.
 
 use super::space::{Backfill, Key, Space};
 use super::{names, pins, roles};
@@ -8,7 +16,8 @@ const MAX_DEPTH: usize = 8;
 const MAX_BACKFILLS: usize = 4;
 
 impl Space<'_> {
-    /// Proceeds breadth first, so that each key comes through the shortest chain of relations.
+    /// Adds backfilled candidate keys to all tables. The search is breadth first, so that each key
+    /// comes through the shortest chain of relations.
     pub(super) fn add_backfills(&mut self) {
         self.propagate(Self::is_useful);
         // Pins may need other keys or paths. They come second so that they do not change any price.
@@ -53,6 +62,7 @@ impl Space<'_> {
             && key.backfill.is_none_or(|it| self.obeys_pins(it))
     }
 
+    /// The parent's key that a backfill copies.
     fn source(&self, backfill: Backfill) -> &Key {
         &self.keys[backfill.parent][backfill.parent_key]
     }
@@ -81,6 +91,9 @@ impl Space<'_> {
         offers
     }
 
+    /// Whether an offered key is worth pricing. It must add a new group to the table, identify an
+    /// entity or tenant, and come through a required relation. A table that is a part of a parent
+    /// takes keys only from such a parent.
     fn is_useful(&self, table: usize, offer: Backfill) -> bool {
         let key = self.source(offer);
         let group = &self.groups[key.group];
@@ -96,7 +109,8 @@ impl Space<'_> {
             && self.has_room(table, key)
     }
 
-    /// Judges a column that refers to no table.
+    /// Whether a key that refers to no table still looks like a tenant ID: it is widespread, or it
+    /// is an identifier that is often filtered on, or both indexed and shared.
     fn resembles_tenant(&self, key: &Key) -> bool {
         let (profile, (table, column)) = (&self.profile, key.origin);
         let (usage, members) = (&profile.usage[table], self.domains.of(key.origin).members.len());
@@ -108,6 +122,7 @@ impl Space<'_> {
             || names::is_identifier(&key.names[0]) && (is_filtered || is_indexed && members > 1)
     }
 
+    /// Whether the table has no key of this name, and few backfills of at least the same reach.
     fn has_room(&self, table: usize, source: &Key) -> bool {
         let keys = &self.keys[table];
         let reach = |key: &Key| self.groups[key.group].reach;

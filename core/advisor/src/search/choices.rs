@@ -1,4 +1,9 @@
 //! Lists the ways to place each table.
+//!
+//! Every table can be unsharded, a reference table, or sharded by one of its candidate keys. A key
+//! is also offered with the global indexes that would pay for themselves. For example, if `users`
+//! is sharded by `id` and often read by its unique `email`, an index on `email` replaces a scatter
+//! with a lookup, at the price of an extra write on each insert.
 
 use super::profile::{is_unique, positions};
 use super::space::Space;
@@ -14,16 +19,20 @@ const MAX_GLOBAL_INDEXES: usize = 2;
 /// A lookup that finds more rows visits most shards anyway.
 const MAX_ROWS_PER_INDEX_VALUE: f64 = 2.0;
 
+/// One way to place a table.
 pub(super) struct Choice {
     pub placement: Placement,
+    /// The position among the table's candidate keys; `None` unless the table is sharded.
     pub key: Option<usize>,
     /// The columns with a global index.
     pub indexes: Vec<usize>,
+    /// The part of the cost that does not depend on the choices of other tables.
     pub cost: TableCost,
     pub obeys_pins: bool,
 }
 
-/// `statements` are those that use the table.
+/// Lists the choices of a table, including those that violate its pin. `statements` are those that
+/// use the table.
 pub(super) fn list(
     pricer: &Pricer<'_>,
     table: usize,
@@ -84,6 +93,7 @@ fn useful_indexes(
     savings.into_iter().map(|it| it.0).take(MAX_GLOBAL_INDEXES).collect()
 }
 
+/// Whether one value of the column finds so few rows that a global index can avoid a scatter.
 fn is_selective(table: &Table, at: usize) -> bool {
     let column = &table.columns[at];
     match column.stats.as_ref().zip(table.rows) {
@@ -99,7 +109,8 @@ fn is_selective(table: &Table, at: usize) -> bool {
     }
 }
 
-/// Fails if a pin cannot be met. A pinned backfill also fixes the keys of the tables it copies from.
+/// Fails if a pin cannot be met. A pinned backfill also fixes the keys of the tables that it copies
+/// from.
 pub(super) fn enforce_pins(space: &Space<'_>, choices: &mut [Vec<Choice>]) -> Result<(), String> {
     for (table, pin) in space.pins.iter().enumerate() {
         let allowed = choices[table].iter().filter(|it| it.obeys_pins);

@@ -1,4 +1,11 @@
 //! The objective: a sum of terms that each depend on a few tables.
+//!
+//! The cost of a design is the mean cost of a call, where a call to one shard costs 1. Each table
+//! contributes the `TableCost` of its choice. There is also one term for each statement, for each
+//! pattern of transactions, and for an assumed join along each relation.
+//!
+//! This form makes local search cheap. If `orders` gets another key, only the terms that use
+//! `orders` can change, so `local_cost` compares its choices without pricing the whole design.
 
 use super::choices::{self, Choice};
 use super::roles;
@@ -14,18 +21,21 @@ use alloc::{vec, vec::Vec};
 /// A design: for each table, an index into its choices.
 pub(super) type State = Vec<usize>;
 
+/// The choices of each table and the terms that price any combination of them.
 pub(super) struct CostModel<'a> {
     pub space: &'a Space<'a>,
     pub statements: Vec<Statement<'a>>,
     pub patterns: Vec<Pattern>,
-    /// By group.
+    /// By group, the part of a scatter's extra cost that is waived if the key could be added.
     pub repair_discounts: Vec<f64>,
-    /// By table.
+    /// By table, the ways to place it.
     pub choices: Vec<Vec<Choice>>,
     terms: Vec<Term>,
     terms_by_table: Vec<Vec<usize>>,
 }
 
+/// One summand of the objective. Its value is `weight` times a rate that depends on the choices of
+/// `tables`.
 struct Term {
     kind: TermKind,
     weight: f64,
@@ -85,6 +95,9 @@ impl<'a> CostModel<'a> {
         self.patterns = patterns;
     }
 
+    /// Assumes some joins along every relation, so that related tables stay together even if the
+    /// workload shows no such join. Parts and required references are assumed to be joined more
+    /// often.
     fn add_assumed_joins(&mut self) {
         let Space { profile, domains, .. } = self.space;
         for (child, links) in profile.links.iter().enumerate() {
@@ -147,6 +160,7 @@ impl<'a> CostModel<'a> {
             .then_some(backfill.link)
     }
 
+    /// Whether a row of `child` is on a shard that also has its parent through link `at`.
     fn is_local_join(&self, state: &[usize], child: usize, at: usize) -> bool {
         let link = &self.space.profile.links[child][at];
         let (Some(own), Some(other)) = (self.key(state, child), self.key(state, link.parent))
@@ -178,6 +192,7 @@ impl<'a> CostModel<'a> {
         cost
     }
 
+    /// The cost of a design in the named parts that the report shows.
     pub(super) fn breakdown(&self, state: &[usize]) -> [(&'static str, f64); 7] {
         let (mut statements, mut transactions, mut joins) = (0.0, 0.0, 0.0);
         for term in &self.terms {

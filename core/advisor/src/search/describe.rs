@@ -1,4 +1,8 @@
 //! Converts the search's states to the report's types.
+//!
+//! The search represents a design as one number per table. This module spells out the placements,
+//! attaches the estimated metrics and each statement's plan, and names the design after its largest
+//! co-location groups, as in "By customers and by products".
 
 use super::cost::CostModel;
 use super::metrics::mean;
@@ -13,6 +17,7 @@ const MIN_NAMED_SIZE: f64 = 0.15;
 const MAX_NAMED_GROUPS: usize = 3;
 
 impl CostModel<'_> {
+    /// The report's entry for a design, and the cost model's details behind it.
     pub(super) fn describe(&self, state: &[usize]) -> (Candidate, Evaluation) {
         let planned: Vec<_> = self.statements.iter().map(|it| self.plan(it, state)).collect();
         let design = self.design(state);
@@ -91,6 +96,7 @@ impl CostModel<'_> {
         }
     }
 
+    /// Describes each candidate key of a table: the share of uses that it routes, and its risks.
     pub(super) fn key_candidates(&self, table: usize) -> Vec<KeyCandidate> {
         let mut uses = Vec::new();
         for statement in self.statements_on(table) {
@@ -112,7 +118,8 @@ impl CostModel<'_> {
     }
 }
 
-/// Counts the tables without a primary key, whose calls inflate the single-shard share.
+/// Names the baseline. The name counts the tables that stay unsharded for lack of a primary key,
+/// because their calls inflate the single-shard share.
 pub(super) fn baseline_name(design: &Design) -> String {
     match design.tables.iter().filter(|it| !it.placement.has_key()).count() {
         0 => "By primary key".into(),

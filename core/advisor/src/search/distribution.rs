@@ -1,4 +1,9 @@
 //! Estimates how evenly a key spreads rows and calls.
+//!
+//! Hashing balances shards only if there are many values and none is dominant, because all rows of
+//! one value go to one shard. A `Distribution` records both dangers. For example, if the largest of
+//! 100 tenants has 30 % of the rows, it exceeds an even split by 29 % of the rows, and no hash
+//! function can spread that excess.
 
 use super::profile::{ColumnId, Profile};
 
@@ -6,13 +11,16 @@ use super::profile::{ColumnId, Profile};
 const MIN_ROWS: u64 = 50;
 const MIN_VALUES_PER_SHARD: f64 = 8.0;
 
+/// A summary of how rows and calls are divided among the values of a key.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Distribution {
     pub distinct: Option<f64>,
     /// The largest share of the rows that have one value.
     pub top_rows: Option<f64>,
-    /// The share by which the top value exceeds an even split.
+    /// The share of the rows by which the top value exceeds an even split, or the share of NULLs if
+    /// that is larger.
     pub excess_rows: f64,
+    /// The share of the logged transactions by which the busiest value exceeds an even split.
     pub excess_calls: f64,
 }
 
@@ -32,11 +40,12 @@ impl Distribution {
         }
     }
 
+    /// Whether the key is known to have too few values to balance the shards.
     pub(super) fn is_coarse(self, shards: f64) -> bool {
         self.distinct.is_some_and(|it| it < MIN_VALUES_PER_SHARD * shards)
     }
 
-    /// Assumes that the two columns are independent.
+    /// The distribution of a key of two columns, assuming that they are independent.
     pub(super) fn combine(self, other: Self, rows: Option<u64>) -> Self {
         let rows = rows.map_or(f64::MAX, |it| it.max(1) as f64);
         Self {

@@ -1,4 +1,14 @@
 //! Partitions columns into *domains*: sets of columns that hold the same kind of identifier.
+//!
+//! Tables are co-located by sharding them on columns of one domain, such as `customers.id`,
+//! `orders.customer_id` and `invoices.customer_id`. Many schemas declare no foreign keys, so the
+//! domains must be inferred.
+//!
+//! Each column starts in a domain of its own. Domains are then merged on evidence, strongest first:
+//! declared relations, inferred relations, shared names, joins, and values that occur together in
+//! transactions. A merge is refused if it would unite the identifiers of two entities. Thus a
+//! polymorphic `owner_id` that is joined to both `users.id` and `teams.id` does not unite those
+//! two.
 
 use super::names;
 use super::profile::{ColumnId, Profile};
@@ -13,11 +23,14 @@ const MIN_AGREEMENT: f64 = 0.7;
 /// Bounds the pairs that one value of one transaction yields.
 const MAX_COLUMNS_PER_VALUE: usize = 12;
 
+/// A partition of all columns of the schema.
 pub(super) struct Domains {
+    /// By table and column, the position of the column's domain in `all`.
     by_column: Vec<Vec<usize>>,
     all: Vec<Domain>,
 }
 
+/// A set of columns that hold the same identifier. It is left empty when merged into another.
 #[derive(Default)]
 pub(super) struct Domain {
     pub members: Vec<ColumnId>,
@@ -77,7 +90,8 @@ impl Domains {
         self.get(self.id(column))
     }
 
-    /// Keeps the identifiers of two entities apart, which a polymorphic column would unite.
+    /// Unites the domains of two columns of the same kind. Two domains that both have an owner stay
+    /// apart, unless the owners have the same specific name, such as `tenant_id`.
     fn merge(&mut self, profile: &Profile<'_>, left: ColumnId, right: ColumnId) {
         let (mut kept, mut emptied) = (self.id(left), self.id(right));
         if kept == emptied || profile.column(left).kind != profile.column(right).kind {
@@ -136,7 +150,9 @@ impl Domains {
 
     /// Merges columns that mostly have the same values when one transaction uses both.
     fn merge_cooccurring(&mut self, profile: &Profile<'_>) {
+        // By column and transaction, the number of distinct values that the column was given.
         let mut counts: BTreeMap<ColumnId, BTreeMap<usize, usize>> = BTreeMap::new();
+        // By pair of columns, a value for each time that a transaction gave it to both.
         let mut matches: BTreeMap<(ColumnId, ColumnId), Vec<u64>> = BTreeMap::new();
         for (transaction, calls) in profile.sample.iter().enumerate() {
             let bound = calls.iter().flat_map(|it| profile.bound_values(it));
@@ -154,6 +170,8 @@ impl Domains {
         }
         for ((left, right), values) in matches {
             let others = &counts[&right];
+            // Each transaction that uses both columns counts with the larger of their numbers of
+            // values, so that a long list does not agree with a single value by containing it.
             let chances = counts[&left].iter().filter_map(|(at, it)| Some(it.max(others.get(at)?)));
             if BTreeSet::from_iter(&values).len() >= MIN_SHARED_VALUES
                 && values.len() as f64 >= MIN_AGREEMENT * chances.sum::<usize>() as f64

@@ -1,4 +1,8 @@
 //! Prices the risks of a key.
+//!
+//! `risks` finds that a column is mutable, monotonic, personal or has few values. This module
+//! combines those findings over the columns of a key and applies the weights. One mutable or
+//! personal column taints the whole key, whereas a key is monotonic only if all its columns are.
 
 use super::space::{Key, Space};
 use super::{names, weights};

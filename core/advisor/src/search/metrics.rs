@@ -1,5 +1,11 @@
-//! Estimates the figures that the simulation measures, as expectations over all hash functions.
-//! The assumed workload has no part in them.
+//! Estimates the metrics that the simulation measures, as expectations over all hash functions.
+//!
+//! The model does not know on which shard a value lands, so it treats hashing as random. For
+//! example, a call that names two keys on four shards stays on one shard with probability 1/4. Skew
+//! is estimated by summing the rows or calls of each key value, and then taking the larger of two
+//! effects: the random imbalance of hashing, and the heaviest load that cannot be split.
+//!
+//! The calls that the cost model merely assumes have no part in these metrics.
 
 use super::cost::CostModel;
 use super::distribution::hash_imbalance;
@@ -19,12 +25,13 @@ const MIN_KNOWN_SHARE: f64 = 0.9;
 struct Load {
     /// Includes the load that spreads evenly.
     total: f64,
+    /// The load of the unsharded tables.
     first_shard: f64,
-    /// By group and key value.
+    /// The load of each known value, by group and hash of the value.
     values: BTreeMap<(usize, u64), f64>,
     /// By group, the root of the sum of the squared loads of the values that are not listed.
     tails: BTreeMap<usize, f64>,
-    /// The mean load of such a value, at its largest.
+    /// The mean load of an unlisted value, in the table where that mean is largest.
     largest_unlisted: f64,
     /// The denominator of a tenant's share.
     population: f64,
@@ -35,6 +42,7 @@ impl Load {
         self.values.values().copied().fold(self.largest_unlisted, f64::max)
     }
 
+    /// The expected ratio of the fullest shard's load to the mean.
     fn skew(&self, shards: f64) -> f64 {
         let shares = self.values.values().chain(self.tails.values()).map(|it| it / self.total);
         let random = hash_imbalance(shares.map(|it| it * it).sum(), shards);
@@ -67,6 +75,7 @@ impl CostModel<'_> {
         }
     }
 
+    /// The distribution of rows; `None` if too few of the sharded rows have key statistics.
     fn row_load(&self, state: &[usize]) -> Option<Load> {
         let mut load = Load::default();
         let mut known = 0.0;
@@ -103,6 +112,7 @@ impl CostModel<'_> {
         load.largest_unlisted = load.largest_unlisted.max(rest / unlisted);
     }
 
+    /// The distribution of the sampled calls; `None` without a log.
     fn call_load(&self, state: &[usize], shards_per_call: f64) -> Option<Load> {
         let profile = &self.space.profile;
         let mut load = Load::default();
@@ -129,7 +139,7 @@ impl CostModel<'_> {
     }
 }
 
-/// The mean of pairs of weight and value.
+/// The weighted mean of pairs of weight and value; `None` if the total weight is zero.
 pub(super) fn mean(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
     let (weight, sum) = pairs.fold((0.0, 0.0), |all, it| (all.0 + it.0, all.1 + it.0 * it.1));
     (weight > 0.0).then(|| sum / weight)

@@ -1,5 +1,26 @@
 //! Ranks designs on a cost model.
 //!
+//! The best key of a table depends on the keys of the tables that it is used with, and there are
+//! too many combinations to try. The search narrows the options and then improves designs locally:
+//!
+//! - `profile` summarizes the workload, and `pins` validates the user's constraints.
+//! - `domains` finds the columns that hold the same identifier, and `roles` classifies the tables.
+//!   Both use the naming hints of `names`.
+//! - `space` and `backfill` list each table's candidate keys, and `choices` its ways to be placed.
+//! - `cost` defines the objective. `statements` and `routing` price the statements, `transactions`
+//!   the transactions, and `table_cost` each table, with `distribution`, `hazards` and `weights`.
+//! - `optimize` searches, and `describe` and `metrics` turn its results into a `ranking`.
+//!
+//! Tables, columns, keys and groups are identified by their positions. Further terms are:
+//!
+//! - A *domain* is a set of columns that hold the same identifier. Its *owner* is the column that
+//!   the others refer to, such as `customers.id`.
+//! - The *reach* of a co-location group is the number of tables that it could hold.
+//! - A *choice* is one way to place a table, and a *state* selects one choice for every table.
+//! - *Assumed calls* are lookups and joins that the model adds to the workload, so that a table
+//!   which the workload hardly uses is still placed sensibly.
+//! - A *repair* adds an implied shard key to a statement that would otherwise scatter.
+//!
 //! Metrics count the shards that a call touches, including those of global indexes. A read of
 //! reference tables alone is a single-shard call and adds no shard to its transaction. A write to
 //! one touches every shard but is not a scatter. The largest tenant is the key value with the

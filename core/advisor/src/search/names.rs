@@ -1,4 +1,8 @@
 //! Hints from English naming conventions, for use where the input has no better evidence.
+//!
+//! A schema without statistics or a log still has names. They suggest that `country` classifies
+//! rows, that `author` is a person, and that `invoice_line` is a part of `invoice`. Names are
+//! compared word by word, regardless of plurals and camel case.
 
 use crate::access::names::{entity, words};
 use alloc::string::String;
@@ -24,7 +28,8 @@ fn noun(name: &str) -> Option<String> {
     words(name).into_iter().rfind(|it| !is_among(it, IDENTIFIERS))
 }
 
-/// Equal for `tenant_id` and `tenantId`; `None` for a name such as `id`.
+/// A spelling that is equal for `tenant_id` and `tenantId`. Returns `None` for a generic name such
+/// as `id`, which means something different in each table.
 pub(super) fn normalize(name: &str) -> Option<String> {
     let joined = words(name).concat();
     let is_generic =
@@ -40,6 +45,7 @@ pub(super) fn is_lookup(name: &str) -> bool {
     noun(name).is_some_and(|it| is_among(&it, LOOKUPS))
 }
 
+/// Whether the name denotes a person who acts on rows, such as a user or an author.
 pub(super) fn is_actor(name: &str) -> bool {
     noun(name).is_some_and(|it| is_among(&it, ACTORS))
 }
@@ -49,6 +55,8 @@ pub(super) fn is_named_after(column: &str, table: &str) -> bool {
     noun(column).zip(noun(table)).is_some_and(|(column, table)| stem(&table) == stem(&column))
 }
 
+/// Whether the child's name starts with the parent's, as `invoice_line` does with `invoice`. People
+/// and lookup tables have no parts.
 pub(super) fn is_part_of(child: &str, parent: &str) -> bool {
     let whole = words(parent);
     words(child).get(..whole.len()).is_some_and(|it| entity(it) == entity(&whole))

@@ -1,4 +1,13 @@
 //! Local search that moves single tables and whole groups.
+//!
+//! The basic step, a *descent*, gives one table its cheapest choice while the others stay fixed,
+//! and then revisits the tables that share a cost term with it. Descent alone gets stuck. If
+//! `orders` and `order_items` are both sharded by order, moving either one to the customer's key
+//! breaks their join, even though moving both might be best.
+//!
+//! The search therefore also forces each large co-location group on all tables that can join it,
+//! and descends from there. It remembers every result. The finalists are the cheapest results that
+//! differ enough from each other to be real alternatives.
 
 use super::choices::Choice;
 use super::cost::{CostModel, State};
@@ -45,6 +54,7 @@ impl CostModel<'_> {
         finalists
     }
 
+    /// Returns the result of every descent, with its cost.
     fn explore(&self) -> Vec<(f64, State)> {
         let mut visited = Vec::from(self.starts().map(|mut state| {
             self.descend(&mut state, (0..self.choices.len()).collect(), None);
@@ -93,10 +103,12 @@ impl CostModel<'_> {
         choice.key.map(|it| self.space.keys[table][it].group)
     }
 
+    /// The sum of a table's shares of the calls and of the data.
     pub(super) fn importance(&self, table: usize) -> f64 {
         self.space.profile.weight(table) + self.space.data_shares[table]
     }
 
+    /// The groups that are worth forcing, most important first.
     fn seed_groups(&self) -> Vec<usize> {
         let groups = self.space.groups.iter().enumerate().filter(|it| !it.1.is_lookup);
         let importance =
@@ -151,6 +163,7 @@ impl CostModel<'_> {
         }
     }
 
+    /// Gives one table its cheapest allowed choice, given the others. Returns whether it changed.
     fn improve(&self, state: &mut State, table: usize, held: Option<usize>) -> bool {
         let current = state[table];
         let is_held = held.is_some() && held == self.group_of(table, self.choice(state, table));
@@ -174,6 +187,7 @@ impl CostModel<'_> {
         best != current
     }
 
+    /// The share of the total importance that lies in tables whose keys differ between two designs.
     fn distance(&self, left: &[usize], right: &[usize]) -> f64 {
         let differs =
             |&table: &usize| self.choice(left, table).key != self.choice(right, table).key;

@@ -1,4 +1,8 @@
-//! Validates the options.
+//! Validates the options, and decides which choices the user's pins allow.
+//!
+//! A pin fixes any of a table's placement, key and global indexes, and leaves the rest to the
+//! search. Mistakes such as an unknown table are reported here. Whether a pinned backfill is
+//! possible shows only once the choices are listed, in `choices::enforce_pins`.
 
 use crate::model::{Options, Pin, Placement, Table};
 use alloc::collections::BTreeMap;
@@ -57,7 +61,7 @@ fn check(pin: &Pin, table: &Table) -> Result<(), String> {
     Ok(())
 }
 
-/// A pin to `Sharded` also admits a backfill.
+/// Whether a pin allows a placement with this key. A pin to `Sharded` also admits a backfill.
 pub(super) fn admits(pin: &Pin, placement: Placement, key: &[String]) -> bool {
     let is_backfill = placement == Placement::Backfill;
     pin.placement.is_none_or(|it| it == placement || (it == Placement::Sharded && is_backfill))

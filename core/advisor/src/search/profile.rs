@@ -1,4 +1,8 @@
 //! Summarizes how the workload uses each table and column.
+//!
+//! The `Profile` is the first stage of the search, and does not depend on any design. It counts
+//! calls, filters and updates, resolves relations to positions, and thins the sampled transactions
+//! so that the later stages stay fast.
 
 use super::names;
 use super::weights::{ASSUMED_CALLS, ASSUMED_PER_TRACED_CALL, ASSUMED_PER_UNTRACED_CALL};
@@ -17,20 +21,24 @@ const MAX_LIST_VALUES: usize = 64;
 /// The positions of a table and of one of its columns.
 pub(super) type ColumnId = (usize, usize);
 
+/// The input of the search, with the facts about it that hold for every design.
 pub(super) struct Profile<'a> {
     pub input: &'a Input,
     pub analysis: &'a Analysis,
     pub options: &'a Options,
     pub tables: &'a [Table],
     pub usage: Vec<Usage>,
+    /// By table and column, the risks of using the column as a key.
     pub risks: Vec<Vec<KeyRisk>>,
-    /// By child table, without self-references.
+    /// By child table, the relations to its parents, without self-references.
     pub links: Vec<Vec<Link<'a>>>,
+    /// A subset of the sampled transactions.
     pub sample: Vec<&'a [Call]>,
     /// The understood calls.
     pub calls: f64,
 }
 
+/// The calls that one table receives.
 #[derive(Clone, Default)]
 pub(super) struct Usage {
     /// A statement's calls are divided among its table references.
@@ -39,6 +47,7 @@ pub(super) struct Usage {
     pub columns: Vec<ColumnUsage>,
 }
 
+/// The calls that filter on or update one column.
 #[derive(Clone, Default)]
 pub(super) struct ColumnUsage {
     /// Calls that compare the column with values or join on it.
@@ -137,10 +146,13 @@ impl<'a> Profile<'a> {
         calls / if self.calls > 0.0 { self.calls } else { ASSUMED_CALLS * self.tables.len() as f64 }
     }
 
+    /// A table's share of the workload, including a few assumed calls so that it is never zero.
     pub(super) fn weight(&self, table: usize) -> f64 {
         self.share(self.usage[table].calls + ASSUMED_CALLS)
     }
 
+    /// The assumed calls on a table, as a share of the workload. More are assumed if the input does
+    /// not show transactions.
     pub(super) fn assumed_weight(&self, table: usize) -> f64 {
         let is_traced = self.input.workload.is_traced;
         let rate = if is_traced { ASSUMED_PER_TRACED_CALL } else { ASSUMED_PER_UNTRACED_CALL };
@@ -201,6 +213,7 @@ pub(super) fn values(binding: &Binding, call: &Call) -> Vec<u64> {
     hashes
 }
 
+/// Hashes a value without its quotes or array brackets, so that `'7'` and `7` agree.
 pub(super) fn hash_literal(literal: &str) -> u64 {
     let text = literal.trim_start_matches("ARRAY[").trim_matches(['\'', '"', '{', '}', ']', ' ']);
     fnv1a_64(&text.as_bytes()[..text.len().min(256)])

@@ -1,8 +1,12 @@
 //! The result of the search.
+//!
+//! These types carry the finalists to the later stages, together with the reasons for their order:
+//! the parts of each design's cost, and how each statement is routed under it.
 
 use crate::model::{Candidate, KeyCandidate};
 use alloc::vec::Vec;
 
+/// The designs that the search recommends, and the keys that it considered.
 #[derive(Clone, Debug, Default)]
 pub struct Ranking {
     /// The finalists, best first. The first obeys the pins.
@@ -20,7 +24,7 @@ pub struct Evaluation {
     pub plans: Vec<Option<Plan>>,
     /// The named parts of `Candidate::cost`, in the same order for every design.
     pub costs: Vec<(&'static str, f64)>,
-    /// False only for the baseline.
+    /// Whether the design satisfies all pins. Only the baseline may violate them.
     pub obeys_pins: bool,
 }
 
@@ -37,7 +41,7 @@ pub struct Plan {
     pub has_distributed_join: bool,
 }
 
-/// A statement takes the last of the routes that its tables need.
+/// How a statement reaches its shards. If several variants apply, the last one is reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Route {
     #[default]

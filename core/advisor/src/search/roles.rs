@@ -1,4 +1,11 @@
 //! Classifies tables by their place in the schema.
+//!
+//! A table's role suggests how it will grow, which decides whether it can be copied to every shard,
+//! and how large it is assumed to be without statistics. Typically `countries` is a lookup table,
+//! `customers` is a root although it refers to a country, and `orders` depends on `customers`.
+//!
+//! A reference to a lookup table does not make a table dependent. Finding one lookup table can thus
+//! change the role of its children, so the classification runs for several rounds.
 
 use super::domains::Domains;
 use super::names;
@@ -13,6 +20,7 @@ const FEW_WRITES: f64 = 4.0;
 /// The longest chain of lookup tables, such as address, city and country.
 const MAX_LOOKUP_DEPTH: usize = 4;
 
+/// The place of a table in the schema's hierarchy of ownership.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     /// A small, static list, such as countries.
@@ -36,6 +44,7 @@ pub(super) fn classify(profile: &Profile<'_>, domains: &Domains) -> Vec<Role> {
     roles
 }
 
+/// Whether the table has a required column that identifies another entity, other than a lookup.
 fn has_owner(profile: &Profile<'_>, domains: &Domains, roles: &[Role], table: usize) -> bool {
     (0..profile.tables[table].columns.len()).any(|column| {
         let domain = domains.of((table, column));
@@ -92,6 +101,7 @@ pub(super) fn is_optional(profile: &Profile<'_>, domains: &Domains, id: ColumnId
     }
 }
 
+/// Whether every row of `table` is expected to have a parent through `link`.
 pub(super) fn is_required(
     profile: &Profile<'_>,
     domains: &Domains,

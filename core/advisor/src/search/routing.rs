@@ -1,4 +1,12 @@
 //! Prices a statement under a design.
+//!
+//! Each table reference is given a `Site`, which says where its rows are found. References with
+//! equal sites are joined locally. A call costs 1, plus the extra shards of its most expensive
+//! site, plus a charge for each further site and for each copy or global index that it writes.
+//!
+//! For example, on four shards, a read that gives the shard key costs 1 and a scatter costs 4. If a
+//! scattering statement implies the key, the application could add it, so part of the extra cost is
+//! waived. The reported route still describes the statement as it is written.
 
 use super::cost::CostModel;
 use super::ranking::{Plan, Route};
@@ -13,19 +21,25 @@ use alloc::vec::Vec;
 /// The location of the rows of one table reference.
 #[derive(Clone, Copy, PartialEq)]
 enum Site {
+    /// The table is unsharded.
     FirstShard,
-    /// Separate parameters for the keys of one group are assumed to be equal.
+    /// The statement gives the key. Separate parameters for the keys of one group are assumed to be
+    /// equal.
     Keyed {
         group: usize,
         fanout: Fanout,
     },
+    /// A global index finds the shard.
     Indexed {
         access: usize,
     },
+    /// The key has no value but is in an equality class. Every shard is asked, but tables of one
+    /// group and class are joined locally.
     Joined {
         group: usize,
         class: usize,
     },
+    /// Every shard is asked, and no other reference shares the site.
     Scattered {
         access: usize,
     },
@@ -38,6 +52,7 @@ impl Site {
 }
 
 impl CostModel<'_> {
+    /// The site of table reference `at`; `None` for a reference table, which every shard has.
     fn site(&self, statement: &Statement<'_>, at: usize, state: &[usize]) -> Option<Site> {
         let access = &statement.shape.accesses[at];
         let choice = self.choice(state, access.table);
@@ -115,6 +130,7 @@ impl CostModel<'_> {
         each.fold(Fanout::EMPTY, Fanout::and)
     }
 
+    /// The cost of reaching the sites and of joining across them.
     fn access_cost(&self, sites: &[Site]) -> f64 {
         let profile = &self.space.profile;
         let extra = sites.iter().map(|site| match site {
@@ -149,6 +165,7 @@ impl CostModel<'_> {
         cost + REPLICATED_WRITE * copies + INDEX_WRITE * indexes as f64
     }
 
+    /// The route and cost of a statement for the report, and the fan-out of one call.
     pub(super) fn plan(&self, statement: &Statement<'_>, state: &[usize]) -> (Plan, Fanout) {
         let shards = self.space.profile.shards();
         let sites = self.sites(statement, state);

@@ -1,4 +1,12 @@
 //! The candidate keys of each table, and the co-location groups that they form.
+//!
+//! Pricing every combination of columns would be wasteful, so each table gets a short list: the
+//! first column of its primary key, the columns that are most filtered on, shared or indexed, and
+//! any pinned key. A coarse or hot column is also paired with a second one, if the target allows
+//! it. `backfill` then adds the keys of ancestors.
+//!
+//! Keys over the same domains form a group. For example, `customers.id` and `orders.customer_id`
+//! are in one group, so choosing both keeps each customer's orders on the customer's shard.
 
 use super::distribution::Distribution;
 use super::domains::Domains;
@@ -13,6 +21,7 @@ use alloc::{format, vec, vec::Vec};
 const MAX_COLUMN_KEYS: usize = 8;
 const MAX_COMPOSITE_KEYS: usize = 3;
 
+/// The search space: every table's candidate keys, and the facts needed to price them.
 pub(super) struct Space<'a> {
     pub profile: Profile<'a>,
     pub domains: Domains,
@@ -25,23 +34,28 @@ pub(super) struct Space<'a> {
     pub keys: Vec<Vec<Key>>,
 }
 
+/// A candidate shard key of one table.
 #[derive(Clone)]
 pub(super) struct Key {
     pub names: Vec<String>,
-    /// Empty for a backfill.
+    /// The positions of the key's columns. Empty for a backfill, whose column does not exist yet.
     pub columns: Vec<usize>,
     /// The first column, or the column that a backfill ultimately copies.
     pub origin: ColumnId,
     pub backfill: Option<Backfill>,
     pub group: usize,
     pub distribution: Distribution,
+    /// Whether rows may lack a value; see `roles::is_optional`.
     pub is_optional: bool,
 }
 
+/// The source from which a table would copy a key.
 #[derive(Clone, Copy)]
 pub(super) struct Backfill {
+    /// The position of the relation among the table's links.
     pub link: usize,
     pub parent: usize,
+    /// The position of the copied key among the parent's candidate keys.
     pub parent_key: usize,
 }
 
@@ -49,10 +63,13 @@ pub(super) struct Backfill {
 #[derive(Default)]
 pub(super) struct Group {
     pub name: String,
+    /// The table whose rows the values identify, if there is one.
     pub owner: Option<usize>,
+    /// The tables that have a candidate key in the group.
     pub tables: Vec<usize>,
     /// The number of tables that the group can hold; doubtful ones count as a fraction.
     pub reach: f64,
+    /// The largest known number of distinct values among the group's keys.
     pub distinct: Option<f64>,
     /// Its values classify rows, as countries do.
     pub is_lookup: bool,
@@ -87,7 +104,8 @@ impl<'a> Space<'a> {
         space
     }
 
-    /// The first column of the primary key comes first, for the baseline.
+    /// The columns of each key that table `at` has without a backfill. The first column of the
+    /// primary key comes first, because the baseline expects it there.
     fn candidate_keys(&self, at: usize) -> Vec<Vec<usize>> {
         let table = &self.profile.tables[at];
         let promising = (0..table.columns.len()).map(|it| (it, self.promise((at, it))));
@@ -114,7 +132,7 @@ impl<'a> Space<'a> {
         keys
     }
 
-    /// Orders the columns that are worth pricing; zero for the others.
+    /// Scores how likely a column is to make a good key; zero if it is not worth pricing.
     fn promise(&self, id: ColumnId) -> f64 {
         let (table, column) = (&self.profile.tables[id.0], self.profile.column(id));
         if matches!(
@@ -191,6 +209,7 @@ impl<'a> Space<'a> {
         members.max_by_key(|it| self.profile.usage[it.0].columns[it.1].filters as u64).unwrap_or(id)
     }
 
+    /// Adds a candidate key to a table, and the table to the key's group.
     pub(super) fn add_key(&mut self, table: usize, key: Key) {
         let is_new_member = self.key_in(table, key.group).is_none();
         let is_author = self.is_author(&key);
@@ -220,6 +239,7 @@ impl<'a> Space<'a> {
             && parents.any(|it| Some(it) != group.owner && self.roles[it] != Role::Lookup)
     }
 
+    /// The table's first candidate key in `group`.
     pub(super) fn key_in(&self, table: usize, group: usize) -> Option<&Key> {
         self.keys[table].iter().find(|it| it.group == group)
     }

@@ -1,4 +1,11 @@
 //! Works out how each statement would be routed under each candidate key.
+//!
+//! The search prices a statement under many designs, but whether it gives a key depends only on
+//! that key. The answer is therefore computed once for each table reference and candidate key, and
+//! `routing` combines the answers for a design.
+//!
+//! For example, `WHERE project_id = $1` on `tasks` gives the key `project_id`. It does not give
+//! `tenant_id`, but it implies it if each project belongs to one tenant.
 
 use super::profile::{is_unique, values};
 use super::space::{Key, Space};
@@ -10,19 +17,22 @@ use alloc::{vec, vec::Vec};
 const MAX_EXAMPLES: usize = 64;
 const ASSUMED_ARRAY_LENGTH: usize = 4;
 
+/// An understood template, prepared for pricing.
 pub(super) struct Statement<'a> {
     pub template: usize,
     pub shape: &'a Shape,
+    /// The template's share of the understood calls.
     pub share: f64,
     /// By table reference, then by key.
     pub routings: Vec<Vec<Routing>>,
 }
 
+/// What a statement reveals about one candidate key of one table reference.
 #[derive(Clone, Copy)]
 pub(super) struct Routing {
     /// Equal for table references that are joined on their keys.
     pub class: Option<usize>,
-    /// `None` if the statement does not give the key.
+    /// The spread of the given key values; `None` if the statement does not give the key.
     pub fanout: Option<Fanout>,
     pub implied: Implied,
 }
@@ -31,11 +41,16 @@ pub(super) struct Routing {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Implied {
     No,
+    /// A column that determines the key is equated with other columns, but has no value.
     ByJoin,
+    /// A column that determines the key is given a value.
     ByValue,
 }
 
-/// Two probabilities for a set of hashed values and one particular shard.
+/// The spread of a set of hashed values, as two probabilities for one particular shard: that none
+/// of the values lands there, and that all do. The first yields the expected number of shards, and
+/// the second the chance of a single shard. Two values on four shards have 9/16 and 1/16, so they
+/// touch 1.75 shards on average and share one with probability 1/4.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Fanout {
     none_there: f64,
@@ -43,7 +58,9 @@ pub(super) struct Fanout {
 }
 
 impl Fanout {
+    /// The fan-out of no values.
     pub(super) const EMPTY: Self = Self { none_there: 1.0, all_there: 1.0 };
+    /// The fan-out of a call that touches every shard.
     pub(super) const ALL: Self = Self { none_there: 0.0, all_there: 0.0 };
 
     pub(super) fn of(values: usize, shards: f64) -> Self {
@@ -51,6 +68,7 @@ impl Fanout {
         (0..values).fold(Self::EMPTY, |all, _| all.and(one))
     }
 
+    /// The fan-out of the union of two independent sets of values.
     pub(super) fn and(self, other: Self) -> Self {
         Self {
             none_there: self.none_there * other.none_there,
@@ -127,6 +145,7 @@ impl Router<'_> {
         }
     }
 
+    /// The fan-out of a given key. The lengths of lists come from sampled calls where possible.
     fn fanout(&self, key: &Key, bindings: &[&Binding]) -> Fanout {
         let shards = self.space.profile.shards();
         let longest = |length: &dyn Fn(&Binding) -> usize| {
@@ -195,11 +214,13 @@ pub(super) fn repair_discounts(space: &Space<'_>, statements: &[Statement<'_>]) 
     discounts.collect()
 }
 
+/// Whether the access filters `column` by a single value, so that a global index could serve it.
 pub(super) fn gives_column(shape: &Shape, access: &Access, column: usize) -> bool {
     access.operation != Operation::Insert
         && matches!(shape.binding(access, column), Binding::Parameter(_) | Binding::Constant)
 }
 
+/// Whether the access would have to maintain a global index on `column`.
 pub(super) fn writes_index(access: &Access, column: usize) -> bool {
     matches!(access.operation, Operation::Insert | Operation::Delete)
         || access.updated.contains(&column)

@@ -1,4 +1,12 @@
 //! The costs that depend on the placement of one table alone.
+//!
+//! Routing alone would favor bad designs: if every table is unsharded, every call touches one
+//! shard. These costs are the counterweight. An unsharded table pays for loading the first shard, a
+//! reference table for its copies and growth, and a sharded table for its key's skew, risks and
+//! migration. They are computed once for each choice, before the search starts.
+//!
+//! For example, a small static `countries` table is nearly free as a reference table, whereas a
+//! frequently written `orders` table is charged several scatters per call for its expected growth.
 
 use super::distribution::hash_imbalance;
 use super::names;
@@ -16,12 +24,18 @@ const ASSUMED_LOOKUP_VALUES: f64 = 4.0;
 /// The part of the imbalance that counts for an entity, whose values multiply with the data.
 const GROWING_DOMAIN_DISCOUNT: f64 = 0.05;
 
+/// The parts of the cost of one choice, in the units of the objective.
 #[derive(Clone, Copy, Default)]
 pub(super) struct TableCost {
+    /// The assumed lookups that do not give the key, or the assumed writes to a reference table.
     pub assumed: f64,
+    /// The imbalance of rows and calls among the shards.
     pub skew: f64,
+    /// The copies of a reference table, or the upkeep of global indexes.
     pub storage: f64,
+    /// The effort of changing the schema for the key.
     pub migration: f64,
+    /// The key's hazards, such as being mutable or personal.
     pub risk: f64,
 }
 
@@ -31,6 +45,7 @@ impl TableCost {
     }
 }
 
+/// Computes the `TableCost` of each choice.
 pub(super) struct Pricer<'a> {
     pub space: &'a Space<'a>,
     /// By table, the reach of the widest group of the table or of one of its children.
@@ -70,7 +85,8 @@ impl<'a> Pricer<'a> {
         }
     }
 
-    /// Half of the assumed calls are lookups; the other half are joins along relations.
+    /// The cost of the assumed lookups, if `scatter_share` of them scatter. Lookups are half of the
+    /// assumed calls; the other half are joins along relations, which `cost` prices.
     fn assumed(&self, table: usize, scatter_share: f64) -> f64 {
         let profile = &self.space.profile;
         0.5 * profile.assumed_weight(table) * profile.scatter_cost() * scatter_share
@@ -96,6 +112,7 @@ impl<'a> Pricer<'a> {
         0.75 * reach + 0.18 * primary + 0.05 * f64::from(leads_index) + 0.02 * directness
     }
 
+    /// Charges for a hot value and for having too few values, by the table's calls and data.
     fn skew(&self, table: usize, key: &Key) -> f64 {
         let (profile, group) = (&self.space.profile, &self.space.groups[key.group]);
         let shards = profile.shards();
@@ -143,6 +160,7 @@ impl<'a> Pricer<'a> {
             * (rate + weights::ATTRIBUTE_KEY * f64::from(is_attribute))
     }
 
+    /// The cost of copying the table to every shard.
     fn reference(&self, table: usize) -> TableCost {
         let (space, profile) = (self.space, &self.space.profile);
         let reach = space.widest_reach(table);
@@ -177,7 +195,8 @@ impl<'a> Pricer<'a> {
             && references.all(|it| profile.usage[it.0].columns[it.1].filters == 0.0)
     }
 
-    /// The first shard takes all of the table's rows and calls.
+    /// The cost of leaving the table unsharded, so that the first shard takes all its rows and
+    /// calls.
     fn unsharded(&self, table: usize) -> TableCost {
         let profile = &self.space.profile;
         let (weight, share) = (profile.weight(table), self.data_share(table));

@@ -1,4 +1,15 @@
 //! Reduces the sampled transactions to the key values that they touch under each choice.
+//!
+//! A transaction can span shards even if each of its statements touches only one, as a transfer
+//! between two accounts does. The search must detect this for many designs, so the work is done in
+//! advance. Each pair of group and value in a transaction gets a bit, and each table gets a bit
+//! set, its *footprint*, for each of its choices. Pricing a design is then an OR and a count of
+//! bits.
+//!
+//! For example, the transfer sets two bits if accounts are sharded by their IDs, and spans two of
+//! four shards with probability 3/4. Under a tenant key that both statements give the same value,
+//! it sets one bit and is local. Transactions with equal footprints are priced together as a
+//! `Pattern`.
 
 use super::choices::Choice;
 use super::profile::values;
@@ -13,7 +24,9 @@ use shardlab_base::hash::mix;
 
 /// One bit for each key value of a transaction. Bits are reused if there are too many values.
 type Footprint = u128;
+/// The bit for the shard of the unsharded tables.
 const FIRST_SHARD: Footprint = 1;
+/// The bit for the shard of a global index entry. All entries share it.
 const INDEX_SHARD: Footprint = 2;
 const RESERVED_BITS: usize = 2;
 /// Cap on the distinct key values counted; this many almost always span several shards.
@@ -39,6 +52,7 @@ impl Pattern {
     }
 }
 
+/// Groups the sampled transactions into patterns. There are none unless the workload is traced.
 pub(super) fn compile(space: &Space<'_>, choices: &[Vec<Choice>]) -> Vec<Pattern> {
     let profile = &space.profile;
     let sampled_calls: usize = profile.sample.iter().map(|it| it.len()).sum();
@@ -74,7 +88,8 @@ pub(super) fn touches<'a>(space: &Space<'a>, call: &'a Call) -> Vec<Touch<'a>> {
 }
 
 impl Touch<'_> {
-    /// `None` if the call does not give the key; empty if the log does not show its value.
+    /// The hashes of the key's values in this call. Returns `None` if the call does not give the
+    /// key, and an empty list if the log does not show its value.
     pub(super) fn key_values(&self, key: &Key) -> Option<Vec<u64>> {
         let parts = key.columns.iter().map(|&column| {
             let binding = self.shape.binding(self.access, column);
@@ -106,6 +121,7 @@ impl Numbering {
     }
 }
 
+/// For each table of one transaction, its footprint under each of its choices.
 fn footprints(
     space: &Space<'_>,
     choices: &[Vec<Choice>],
@@ -138,6 +154,7 @@ fn footprints(
                 Some((group, Some(0))) => numbering.unknown(group),
                 Some((_, Some(bits))) => bits,
                 Some((group, None)) if reads_index => INDEX_SHARD | numbering.unknown(group),
+                // A scatter or a write to a reference table touches every shard.
                 _ => Footprint::MAX,
             };
             if choice.indexes.iter().any(|&it| writes_index(access, it)) {

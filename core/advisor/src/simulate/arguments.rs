@@ -1,4 +1,12 @@
 //! Draws calls for templates whose values are unknown, with arguments from the sample's rows.
+//!
+//! Counters such as `pg_stat_statements` say how often a template ran, but not with which values.
+//! Arbitrary values would match no rows, so each call picks a row for every table reference and
+//! takes its arguments from there. An INSERT gets a newly generated row.
+//!
+//! For example, for `orders JOIN customers ON customer_id = customers.id WHERE orders.id = $1`, the
+//! binder picks an order, uses its ID as `$1`, and then picks the customer of that order. A
+//! parameter that belongs to no column, such as a LIMIT, gets a fallback that suits its context.
 
 use super::population::Population;
 use super::rows::{PartialRow, State};
@@ -18,12 +26,14 @@ pub(super) const ARRAY_LENGTH: usize = 3;
 const CALLS_PER_TEMPLATE: usize = 120;
 const MAX_CALLS: usize = 2_000;
 
+/// What a template's text and types reveal about one of its parameters.
 pub(super) struct Parameter {
     pub(super) is_array: bool,
     /// A literal that suits the parameter's type and context.
     pub(super) fallback: String,
 }
 
+/// Describes the parameters of a template, starting with `$1`.
 pub(super) fn parameters(sql: &str, values: &mut Values) -> Vec<Parameter> {
     let types =
         values.cluster.describe(0, sql, &[]).map(|it| it.parameter_types).unwrap_or_default();
@@ -63,7 +73,8 @@ fn array(elements: Vec<Value>) -> Value {
     Value::Array(Array::new(Type::Text, elements).into())
 }
 
-/// Systematic sampling gives each template its share of the calls, to within one call.
+/// Draws calls, each as a transaction of its own. Systematic sampling gives each template its share
+/// of the calls, to within one call.
 pub(super) fn draw(
     scope: &Scope<'_>,
     population: &mut Population<'_>,
@@ -95,6 +106,7 @@ pub(super) fn draw(
     calls.into_iter().map(|it| vec![it.1]).collect()
 }
 
+/// Chooses the arguments of one call.
 struct Binder<'b, 'a> {
     population: &'b mut Population<'a>,
     shape: &'b Shape,
@@ -149,6 +161,8 @@ impl<'b, 'a> Binder<'b, 'a> {
         }
     }
 
+    /// Picks or, for an INSERT, generates a row that agrees with the values chosen so far. Falls
+    /// back to any loaded row.
     fn next_row(&mut self, access: &Access) -> Option<usize> {
         let (table, population) = (access.table, &mut *self.population);
         let known = access.equalities.iter().filter_map(|&(column, class)| {

@@ -1,4 +1,9 @@
 //! Satisfies CHECK constraints by trial on the engine, with values taken from their literals.
+//!
+//! A constraint can be any expression, so solving it is impractical. Its literals, however, are
+//! usually close to a solution. For `CHECK (quantity > 10)`, the candidates include 9, 10 and 11. A
+//! row is inserted into a scratch cluster that has the constraints, and is retried with random
+//! candidates until the engine accepts it or the trials run out.
 
 use super::database::insert_rows;
 use super::definitions::words;
@@ -16,10 +21,12 @@ use shardlab_sql::{Dialect, Value};
 const INITIAL_TRIALS: u32 = 400;
 const TRIALS_PER_ROW: u32 = 40;
 
+/// The search for rows that pass the CHECK constraints of one table.
 #[derive(Default)]
 pub(super) struct Checks {
     /// Candidate values for each column that a constraint mentions.
     candidates: Vec<(usize, Vec<Value>)>,
+    /// The last accepted row. Its values are tried if the first random candidates fail.
     last_valid: Option<Vec<Value>>,
     remaining_trials: u32,
 }

@@ -1,6 +1,10 @@
 //! An in-process cluster with a design's tables.
 //!
 //! NOT NULL and CHECK constraints are left out, because they never change the shards of a call.
+//!
+//! `Database` creates the tables with the target's hash function where the engine has it, and loads
+//! a dataset. A definition that the engine refuses is left out and counted in the notes, so that
+//! one unsupported feature does not prevent the simulation.
 
 use super::definitions::{Indexes, UsedNames, identifiers, vendor_hash};
 use super::scope::Scope;
@@ -16,12 +20,15 @@ use shardlab_sql::{quote_identifier, quote_literal};
 const WORK_LIMIT: u64 = 50_000;
 const ROWS_PER_INSERT: usize = 500;
 
+/// A cluster that holds one design, and the script that reproduces it.
 pub(super) struct Database {
     pub(super) cluster: Cluster,
-    /// With the backfilled keys.
+    /// The user's schema with the backfilled keys added.
     pub(super) schema: Schema,
     /// The statements that have succeeded.
     pub(super) script: Vec<String>,
+    /// The tables that fell back to Shardlab's hash, because the target's was refused for their
+    /// key.
     tables_with_own_hash: usize,
     refused_definitions: usize,
 }
@@ -33,7 +40,8 @@ pub(super) fn unsharded(schema: &Schema) -> Design {
 }
 
 impl Database {
-    /// `last_id` gives the value after which the sequence of a table's column starts.
+    /// Creates the empty tables of `scope`. `last_id` gives the value after which the sequence of a
+    /// table's column starts.
     pub(super) fn create(
         scope: &Scope<'_>,
         design: &Design,
@@ -58,6 +66,7 @@ impl Database {
         for &position in &scope.tables {
             let (table, design) = (&schema.tables[position], &design.tables[position]);
             let indexes = Indexes::new(table, design, target, &used);
+            // If the engine refuses the table, it is tried again without defaults.
             let is_created = [true, false].into_iter().any(|has_defaults| {
                 let columns = table.columns.iter().enumerate().map(|(at, column)| {
                     database.column_definition(column, has_defaults, || last_id(position, at))
@@ -72,6 +81,7 @@ impl Database {
         Self { schema, ..database }
     }
 
+    /// Creates the tables and inserts the rows of `dataset`.
     pub(super) fn load(
         scope: &Scope<'_>,
         design: &Design,
@@ -174,6 +184,7 @@ impl Database {
         }
     }
 
+    /// Sentences for the report on how this database differs from the target.
     pub(super) fn notes(&self, target: Target, design: &Design) -> Vec<String> {
         let name = target.name();
         let mut notes = Vec::from([match (vendor_hash(target), self.tables_with_own_hash) {

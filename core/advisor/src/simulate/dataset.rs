@@ -1,4 +1,8 @@
 //! Adapts a sample to a design.
+//!
+//! The sample follows the user's schema, but a design may add backfilled keys. This module performs
+//! that migration: it copies each key from the parent row, and renders the calls as SQL whose
+//! INSERTs supply the key. Rows that a call inserts are backfilled too, but are not loaded.
 
 use super::rewrite::Rewrite;
 use super::rows::{State, project};
@@ -13,7 +17,7 @@ use shardlab_sql::Value;
 
 /// Rows and statements for a design, with backfilled keys added as last columns.
 pub struct Dataset {
-    /// By table. The cells of generated columns are arbitrary.
+    /// By table, the rows to load. The cells of generated columns are arbitrary.
     pub rows: Vec<Vec<Vec<Cell>>>,
     /// Each statement with its template.
     pub transactions: Vec<Vec<(usize, String)>>,
@@ -39,10 +43,11 @@ impl Dataset {
     }
 }
 
+/// The sample's rows while the backfilled keys are added to them.
 struct Migrated<'d> {
     design: &'d Design,
     schema: Schema,
-    /// By table, in any state.
+    /// By table, all rows, including those that are not loaded.
     rows: Vec<Vec<Vec<Value>>>,
 }
 
@@ -51,7 +56,8 @@ impl Migrated<'_> {
         self.rows[table].get(row)?.get(self.schema.tables[table].position(column)?).cloned()
     }
 
-    /// Rows without a parent are spread over all parents.
+    /// Appends the parent's key to each row of a table. Rows without a parent are spread over all
+    /// parents.
     fn backfill(
         &mut self,
         sample: &mut Sample<'_>,

@@ -1,4 +1,8 @@
 //! DDL for the simulated database.
+//!
+//! Most targets enforce uniqueness only within a shard, so a unique index must gain the shard key:
+//! `UNIQUE (email)` becomes `UNIQUE (email, tenant_id)`. For CockroachDB, it becomes a global index
+//! instead. This module also selects the types, sequences and views that a simulation needs.
 
 use super::comma_separated;
 use super::scope::Scope;
@@ -29,10 +33,12 @@ pub(super) fn required_in_unique(design: &TableDesign, target: Target) -> &[Stri
     if target == Target::CockroachDb { &[] } else { &design.key }
 }
 
+/// The SQL that creates the indexes of one table under a design.
 #[derive(Default)]
 pub(super) struct Indexes {
     /// Parts of CREATE TABLE.
     pub(super) constraints: Vec<String>,
+    /// CREATE INDEX statements, to be run after CREATE TABLE.
     pub(super) statements: Vec<String>,
 }
 
@@ -66,7 +72,7 @@ impl Indexes {
             None => identifiers(index.columns.iter().chain(added.iter().copied())),
         };
         if is_unique && !is_global && index.predicate.is_none() && index.expression.is_none() {
-            // An added column may be NULL.
+            // A widened primary key is only declared unique, because an added column may be NULL.
             let kind = if index.is_primary && added.is_empty() { "primary key" } else { "unique" };
             let is_named = used.contains("constraint") && used.contains(&index.name);
             let name = is_named.then(|| format!("constraint {} ", quote_identifier(&index.name)));

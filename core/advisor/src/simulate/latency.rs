@@ -1,4 +1,9 @@
 //! Measures p99 by replaying a small sample in the networked SQL lab.
+//!
+//! The in-process replay counts shards but has no network, so it cannot show latency. This module
+//! writes a scenario that loads a few rows and issues one call every 2 ms, runs it in simulated
+//! time, and takes the 99th percentile. The tables are tiny, so the result compares the round trips
+//! of designs and does not predict the latency of a real system.
 
 use super::Dataset;
 use super::database::{Database, unsharded};
@@ -21,8 +26,10 @@ const DRAIN_MS: usize = 2_500;
 /// The lab remembers only its latest statements, so it is polled after this many events.
 const EVENTS_PER_POLL: u32 = 64;
 
+/// The result of a latency run.
 pub(super) struct Latency {
     pub(super) p99_ms: f64,
+    /// A note for the report on how the number was measured.
     pub(super) conditions: String,
 }
 

@@ -2,6 +2,18 @@
 //!
 //! Invariant: a `Sample` does not depend on the design, so all finalists get the same rows and
 //! calls. A `Dataset` adds only the keys that its design needs.
+//!
+//! The cost model only estimates how statements are routed. The simulation checks that estimate by
+//! loading rows into a sharded cluster and running the user's statements on it:
+//!
+//! - `scope` selects the tables and templates that fit the limits.
+//! - `sample` builds the rows and calls. The calls come from the log (`trace`) or are drawn by
+//!   their counts (`arguments`). `population` makes the rows, using `rows`, `values` and `checks`.
+//! - `dataset` and `rewrite` adapt the sample to a design, and `database` and `definitions` load
+//!   it.
+//! - `replay`, `skew` and `latency` measure the result, and `failure` describes errors.
+//!
+//! `scenario` is separate: it writes a playground scenario of a design, without the user's data.
 
 mod arguments;
 mod checks;
@@ -36,6 +48,7 @@ use shardlab_sql::Cluster;
 
 const LIMITS: Limits = Limits { tables: 200, rows: 6_000, calls: 4_000, has_transactions: true };
 
+/// The rows and statements on which `measure` tests a design.
 #[must_use]
 pub fn dataset(advisor: &Advisor, design: &Design) -> Dataset {
     Dataset::new(&mut Sample::new(advisor, LIMITS), design)
@@ -50,6 +63,7 @@ pub fn load(advisor: &Advisor, design: &Design, dataset: &Dataset) -> Result<Clu
     Ok(database.cluster)
 }
 
+/// Simulates a design. If that fails, the measurement has only a note with the reason.
 #[must_use]
 pub fn measure(advisor: &Advisor, design: &Design) -> Measurement {
     try_measure(advisor, design).unwrap_or_else(|error| Measurement {

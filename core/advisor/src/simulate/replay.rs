@@ -1,4 +1,9 @@
 //! Counts the shards that each call touches, by the definitions in `search`.
+//!
+//! The replay runs every statement of a dataset on the in-process cluster, and asks the engine
+//! which shards it used. A transaction is cross-shard if its calls together used more than one. For
+//! example, calls on shards 0 and 2 count as two single-shard calls and one cross-shard
+//! transaction.
 
 use super::skew::peak_to_mean;
 use super::{Dataset, describe_failure};
@@ -29,6 +34,7 @@ impl WorkGuard {
             return Err("the run reached its limit of processed rows".into());
         }
         cluster.run(sql).map_err(|error| {
+            // SQLSTATE classes 53 and 54 are insufficient resources and exceeded program limits.
             self.exhausted
                 .extend(matches!(&error.state.code()[..2], "53" | "54").then_some(template));
             describe_failure(&error)
@@ -36,6 +42,7 @@ impl WorkGuard {
     }
 }
 
+/// The counts from running a dataset's calls on one design.
 #[derive(Default)]
 pub(super) struct Replay {
     pub(super) succeeded: u64,
@@ -45,7 +52,8 @@ pub(super) struct Replay {
     scatters: u64,
     /// Calls by shard.
     load: Vec<f64>,
-    /// Excludes those that a failure leaves undecided.
+    /// The number of transactions, except those that had a failed call and touched at most one
+    /// shard, since the failed call might have touched another.
     transactions: u64,
     cross_shard: u64,
     /// By template, the number of failures and the first error.
@@ -53,7 +61,8 @@ pub(super) struct Replay {
 }
 
 impl Replay {
-    /// Each call commits on its own, so that a failure does not abort the calls after it.
+    /// Runs all calls. Each commits on its own, so that a failure does not abort the calls after
+    /// it.
     pub(super) fn run(cluster: &mut Cluster, dataset: &Dataset) -> Self {
         let mut replay = Self { load: vec![0.0; cluster.shards().len()], ..Self::default() };
         for transaction in &dataset.transactions {
@@ -95,6 +104,7 @@ impl Replay {
         }
     }
 
+    /// Whether most calls succeeded. Otherwise no metrics are reported.
     pub(super) fn is_conclusive(&self) -> bool {
         self.succeeded > self.failed
     }
@@ -115,6 +125,7 @@ impl Replay {
         }
     }
 
+    /// A note that counts the failures and quotes the template that failed most often.
     pub(super) fn failure_note(&self, templates: &[Template]) -> Option<String> {
         let (template, (_, error)) = self.errors.iter().max_by_key(|(_, failures)| *failures)?;
         let sql = &templates[*template].sql;

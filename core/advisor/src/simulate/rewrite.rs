@@ -1,5 +1,9 @@
 //! Rewrites statements as the application would for a design: each inserted row is given its shard
 //! key, and a conflict target gains the columns that its unique index has gained.
+//!
+//! For example, if `items` is backfilled with `tenant_id`, `INSERT INTO items (id) VALUES (5)`
+//! becomes `INSERT INTO items (tenant_id, id) VALUES (7, 5)` for a row of tenant 7. The edits are
+//! insertions between tokens, so the rest of the statement stays as the user wrote it.
 
 use super::comma_separated;
 use super::definitions::{identifiers, required_in_unique};
@@ -29,16 +33,19 @@ fn stop_at_cycles(mut sql: String) -> String {
     sql
 }
 
+/// Adapts statements to one design.
 pub(super) struct Rewrite<'r> {
     pub(super) scope: &'r Scope<'r>,
     pub(super) design: &'r Design,
+    /// Whether an INSERT without a conflict clause gains `ON CONFLICT DO NOTHING`.
     pub(super) ignores_conflicts: bool,
-    /// Given a table, the number of a row in the statement and a key column, returns SQL for its value.
+    /// Given a table, the number of a row in the statement and a key column, returns SQL for the
+    /// column's value.
     pub(super) key: &'r mut dyn FnMut(usize, usize, &str) -> String,
 }
 
 impl Rewrite<'_> {
-    /// `sql` is the template with any arguments.
+    /// Rewrites `sql`, which is the text of `template` with any arguments filled in.
     pub(super) fn apply(&mut self, template: usize, sql: String) -> String {
         let sql = stop_at_cycles(sql);
         let accesses = self.scope.templates[&template].accesses.iter();
@@ -62,7 +69,8 @@ impl Rewrite<'_> {
         editor.finish()
     }
 
-    /// `start` is the token after the table and its alias.
+    /// Adds the missing key columns to an INSERT's column list and to each of its rows. `start` is
+    /// the token after the table and its alias.
     fn add_key(&mut self, editor: &mut Editor<'_>, table: usize, start: usize) -> Option<()> {
         let (columns, has_list) = (&self.scope.table(table).columns, editor.is(start, "("));
         let is_given = |name: &str| match has_list {

@@ -1,4 +1,8 @@
 //! The rows of one table in a sample.
+//!
+//! The generator constantly looks rows up by some of their columns, to find parents and to avoid
+//! duplicate keys. `Rows` builds an index for each such set of columns on first use. Rows are only
+//! appended, so a position identifies a row for good.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -7,8 +11,10 @@ use shardlab_sql::Value;
 /// The known values of a row, by column.
 pub(super) type PartialRow = BTreeMap<usize, Value>;
 
+/// Whether and how a row gets into the simulated database.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
+    /// The row is loaded before the replay.
     Loaded,
     /// A replayed statement inserts the row.
     Inserted,
@@ -22,6 +28,7 @@ struct Index {
     entries: BTreeMap<Vec<Value>, Vec<usize>>,
 }
 
+/// The values of a table's rows, with the state of each at the same position.
 #[derive(Default)]
 pub(super) struct Rows {
     pub(super) values: Vec<Vec<Value>>,

@@ -1,4 +1,8 @@
 //! The rows and calls that all designs are tested with.
+//!
+//! The order of construction depends on the input. With a log, the calls are sampled first and the
+//! rows are made to fit their values. Without one, the rows come first and the calls take their
+//! arguments from them. Either way, the aim is that a call finds the rows that it asks for.
 
 use super::population::Population;
 use super::scope::Scope;
@@ -8,16 +12,18 @@ use crate::model::Call;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 
+/// The size of a sample.
 #[derive(Clone, Copy)]
 pub(super) struct Limits {
     pub(super) tables: usize,
-    /// Excludes the rows that calls and foreign keys ask for.
+    /// The row budget, excluding the rows that calls and foreign keys ask for.
     pub(super) rows: usize,
     pub(super) calls: usize,
     /// Whether to sample whole transactions of a log, as opposed to single calls.
     pub(super) has_transactions: bool,
 }
 
+/// A call with its arguments, and the rows of the population that it creates.
 #[derive(Default)]
 pub(super) struct SampledCall {
     pub(super) call: Call,
@@ -27,6 +33,7 @@ pub(super) struct SampledCall {
     pub(super) may_conflict: bool,
 }
 
+/// A small database and a workload for it, independent of any design.
 pub(super) struct Sample<'a> {
     pub(super) scope: Rc<Scope<'a>>,
     pub(super) population: Population<'a>,
@@ -50,6 +57,7 @@ impl<'a> Sample<'a> {
         Self { scope, population, transactions }
     }
 
+    /// Sentences for the report on where the rows and calls came from.
     pub(super) fn notes(&self) -> Vec<String> {
         let mut columns = self.scope.tables.iter().flat_map(|it| &self.scope.table(*it).columns);
         let rows = match self.population.user_rows {

@@ -1,4 +1,9 @@
 //! Selects the tables and templates that fit a simulation.
+//!
+//! A schema may have more tables than a simulation can load. The selection is greedy: it takes the
+//! most frequent templates with their tables, and then fills up with the largest tables. A table is
+//! taken only together with the parents that its rows require. For example, a query on
+//! `order_items` also brings `orders` if the foreign key between them is NOT NULL.
 
 use crate::Advisor;
 use crate::access::Shape;
@@ -7,22 +12,26 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec, vec::Vec};
 use core::cmp::Reverse;
 
-/// A relation by positions.
+/// A relation from a table to a parent, with positions in place of names.
 #[derive(Clone)]
 pub(super) struct Link {
     pub(super) columns: Vec<usize>,
     pub(super) parent: usize,
     pub(super) parent_columns: Vec<usize>,
+    /// Whether the relation is a declared foreign key, as opposed to an inferred one.
     pub(super) is_declared: bool,
 }
 
+/// The part of the schema and workload that is simulated. Tables and templates keep the numbers
+/// that they have in the input.
 #[derive(Clone)]
 pub(super) struct Scope<'a> {
     pub(super) advisor: &'a Advisor,
-    /// Parents precede their children, except in cycles.
+    /// The selected tables. Parents precede their children, except in cycles.
     pub(super) tables: Vec<usize>,
     pub(super) templates: BTreeMap<usize, &'a Shape>,
-    /// By table. Wide links come first, because they often imply the narrow ones.
+    /// By table, the links to its parents. Declared links come first, and then wide links before
+    /// narrow ones, which they often imply.
     pub(super) links: Vec<Vec<Link>>,
     positions: BTreeMap<&'a str, usize>,
 }
@@ -144,7 +153,7 @@ impl<'a> Scope<'a> {
         templates.fold(0.0, |sum, it| sum + self.calls(it) as f64) / total.max(1.0)
     }
 
-    /// `None` if no table is left out.
+    /// A sentence for the report on the size of the selection; `None` if no table is left out.
     pub(super) fn note(&self) -> Option<String> {
         let (selected, all) = (self.tables.len(), self.links.len());
         let mut note = format!("The run is limited to {selected} of {all} tables");

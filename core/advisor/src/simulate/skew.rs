@@ -1,5 +1,11 @@
 //! Data skew and the largest tenant, with each table scaled to its real size. As in the cost model,
 //! reference tables are left out.
+//!
+//! The sample shrinks tables by different factors, so each row is weighted by the real rows that it
+//! stands for. If a table of a million rows has 1,000 in the sample, each adds 1,000 to its shard.
+//!
+//! A sample with few keys looks skewed even if the real table is not. Skew is therefore reported
+//! only if most of the data is in tables whose sample has most of the keys, or 100 per shard.
 
 use super::Dataset;
 use super::database::Database;
@@ -17,8 +23,11 @@ const MIN_KEYS_PER_SHARD: f64 = 100.0;
 /// The share of a table's keys, or of all rows, that stands for the whole.
 const MIN_COVERAGE: f64 = 0.8;
 
+/// The measured imbalance of a design. A field is `None` if the sample cannot show it.
 pub(super) struct Skew {
+    /// The ratio of the fullest shard's rows to the mean.
     pub(super) data: Option<f64>,
+    /// The largest share that one key value has of the sharded rows or of the logged calls.
     pub(super) largest_tenant: Option<f64>,
 }
 
@@ -51,7 +60,8 @@ pub(super) fn measure(
         let key = positions(&database.schema.tables[table], &placed.key);
         let mut counts = BTreeMap::new();
         for row in rows {
-            // A key's first row proves no more than that the key exists.
+            // A key's first row proves only that the key exists, so it is not scaled up. Otherwise
+            // every unique key would look like a large tenant.
             let key = Vec::from_iter(key.iter().map(|it| &row[*it]));
             counts.entry(key).and_modify(|it| *it += weight).or_insert(weight.min(1.0));
         }

@@ -1,4 +1,9 @@
 //! Samples a log, and derives rows from the values in its statements.
+//!
+//! A logged call names real values, which a small generated table would rarely contain. The rows
+//! are therefore made to fit the calls: `WHERE id = 4711` adds a row with that ID. If the sample
+//! also inserts row 4711, the row is only reserved and not loaded, so that the INSERT does not fail
+//! on a duplicate key.
 
 use super::population::Population;
 use super::rewrite::is_upsert;
@@ -18,7 +23,7 @@ const MAX_TRANSACTION_CALLS: usize = 500;
 const MAX_ROWS_PER_READ: usize = 8;
 const MAX_ROWS_PER_INSERT: usize = 200;
 
-/// A uniform sample, in log order.
+/// Draws about `limits.calls` calls of the templates in scope, uniformly and in log order.
 pub(super) fn draw(scope: &Scope<'_>, limits: Limits) -> Vec<Vec<SampledCall>> {
     let log = &scope.advisor.input.workload.sample;
     let in_scope = |call: &&Call| scope.templates.contains_key(&call.template);
@@ -53,6 +58,7 @@ pub(super) fn add_rows(
         }
     }
     steps.sort_by_key(|(creates, access, ..)| (!creates, ranks[&access.table]));
+    // The steps interleave the transactions, so each keeps its own recently used rows.
     let mut recent = vec![BTreeMap::new(); transactions.len()];
     for (creates, access, transaction, position) in steps {
         let sampled = &mut transactions[transaction][position];

@@ -1,4 +1,9 @@
 //! Numbers the values of each type, so that equal numbers give equal keys in all tables.
+//!
+//! The generators work with numbers and need values of any SQL type. For each type, this module
+//! finds a *pattern*: an SQL expression that maps a number to a value. Value 7 is `7` for an
+//! integer, the MD5 of `'7'` for a UUID, and seven days after 2025-01-01 for a date. The engine
+//! tries candidate patterns until one fits the type's precision and domain constraints.
 
 use crate::model::Cell;
 use alloc::collections::BTreeMap;
@@ -27,10 +32,12 @@ pub(super) fn to_cell(value: &Value) -> Cell {
     (!value.is_null()).then(|| value.to_text(Dialect::Postgres))
 }
 
+/// Produces the numbered values of SQL types, and evaluates literals.
 pub(super) struct Values {
-    /// Has the schema's types and tables.
+    /// A scratch cluster with the schema's types and tables, which evaluates the expressions.
     pub(super) cluster: Cluster,
     patterns: BTreeMap<String, String>,
+    /// Cached runs of consecutive values, by type and first number.
     blocks: BTreeMap<(String, u64), Vec<Value>>,
 }
 
@@ -48,7 +55,7 @@ impl Values {
         self.patterns[sql_type].replace(PLACEHOLDER, number)
     }
 
-    /// NULL if no value of the type is known.
+    /// The value of a type with the given number; NULL if no value of the type is known.
     pub(super) fn nth(&mut self, sql_type: &str, number: u64) -> Value {
         let first = number - number % BLOCK_SIZE;
         let key = (String::from(sql_type), first);
@@ -99,6 +106,8 @@ impl Values {
     }
 }
 
+/// The patterns to try for a type, best first. `#` stands for the number and `TYPE` for the type's
+/// name.
 fn candidates(data_type: Type) -> &'static [&'static str] {
     match data_type {
         Type::Boolean => &["# % 2 = 1"],

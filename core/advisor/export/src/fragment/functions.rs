@@ -136,7 +136,8 @@ pub(super) fn check_calls(tokens: &[Token]) -> Result<()> {
     check_for_administration(tokens)
 }
 
-/// Also finds `alias.f`, which calls `f` if the alias stands for a function's scalar result.
+/// Fails at the first possible call of an administrative function. This includes `alias.f`, which
+/// calls `f` if the alias stands for a function's scalar result.
 pub(super) fn check_for_administration(tokens: &[Token]) -> Result<()> {
     for (position, token) in tokens.iter().enumerate() {
         let is_qualified = position > 0 && tokens[position - 1].is_any(".");
@@ -148,7 +149,8 @@ pub(super) fn check_for_administration(tokens: &[Token]) -> Result<()> {
     Ok(())
 }
 
-/// A view that a superuser owns would show its readers the passwords in the catalogs.
+/// Fails if the tokens name a system catalog. A view that a superuser owns could otherwise show its
+/// readers the passwords in the catalogs.
 pub(super) fn check_relations(tokens: &[Token]) -> Result<()> {
     let mut names = tokens.iter().filter_map(Token::name);
     let catalog = names.find(|name| is_system_relation(name) || name == "information_schema");

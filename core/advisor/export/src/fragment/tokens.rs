@@ -1,4 +1,8 @@
 //! Decodes a fragment into tokens, and prints tokens so that all lexers read them alike.
+//!
+//! This module performs the first and the last step of checking a fragment. A token holds its
+//! decoded value, not its spelling, so `$$a$$` and `'a'` become the same token and are both printed
+//! as `'a'`.
 
 use super::{Rejection, Result, parse_one};
 use crate::quote::{identifier, is_valid_name, postgres_literal};
@@ -12,6 +16,7 @@ use shardlab_sql::parse::statement::Statement;
 /// PostgreSQL's operator characters, without the backtick.
 const OPERATOR_CHARACTERS: &str = "+-*/<>=~!@#%^&|?";
 
+/// The lexical class of a token, which decides how it is quoted and spaced when printed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     /// A keyword or an unquoted name.
@@ -54,7 +59,7 @@ impl Token {
     }
 }
 
-/// Fails unless every bracket is closed by its counterpart.
+/// Splits a fragment into decoded tokens. Fails unless every bracket is closed by its counterpart.
 pub(super) fn tokenize(text: &str) -> Result<Vec<Token>> {
     let (mut tokens, mut expected_brackets, mut previous_end) = (Vec::new(), Vec::new(), None);
     for lexeme in lexemes(text, Dialect::Postgres).map_err(|_| Rejection::Syntax)? {
@@ -62,6 +67,8 @@ pub(super) fn tokenize(text: &str) -> Result<Vec<Token>> {
             return Err(Rejection::Syntax);
         }
         let (kind, text) = decode(lexeme)?;
+        // Lexemes are slices of the source, so a gap between their addresses was white space or a
+        // comment.
         let range = lexeme.as_bytes().as_ptr_range();
         let follows_space = previous_end.replace(range.end) != Some(range.start);
         tokens.push(Token { kind, text, depth: expected_brackets.len(), follows_space });
@@ -99,7 +106,7 @@ fn decode(lexeme: &str) -> Result<(Kind, String)> {
     Ok((kind, lexeme.into()))
 }
 
-/// PostgreSQL 15 has no hexadecimal integers.
+/// Validates a number. A hexadecimal integer becomes decimal, because PostgreSQL 15 has none.
 fn decode_number(lexeme: &str) -> Option<String> {
     match lexeme.to_ascii_lowercase().strip_prefix("0x") {
         Some(digits) => Some(u128::from_str_radix(digits, 16).ok()?.to_string()),

@@ -1,4 +1,8 @@
 //! The scripts and the runbook that take a database to a design.
+//!
+//! Each target describes its own part of a migration in a `Deployment`, and `assemble` adds the
+//! rest. `source` writes the scripts that prepare and check the present database, `transfer` helps
+//! the targets write the script that copies the rows, and `runbook` puts the steps in order.
 
 mod runbook;
 mod source;
@@ -13,6 +17,7 @@ use shardlab_advisor_model::{Design, Export, ExportFile, Options, Target};
 /// The part of a migration that depends on the target.
 pub(crate) struct Deployment {
     pub files: Vec<ExportFile>,
+    /// A statement of how far the test suite has validated exports for this target.
     pub validation: &'static str,
     /// The cluster and the environment that the commands expect, in Markdown.
     pub requirements: &'static str,
@@ -28,8 +33,11 @@ pub(crate) struct Deployment {
 /// the last byte of a UTF-8 character can swallow the quote after it.
 const PSQL_SETTINGS: &str = "SET client_encoding = 'UTF8';\nSET standard_conforming_strings = on;";
 
-/// Literals escape their control characters and `Advisor::new` refuses them in names. Should one
-/// remain, it is replaced here, because psql drops the rest of a line after a NUL.
+/// An exported file, with any unprintable character replaced.
+///
+/// The replacement is a last defense, since literals escape their control characters and
+/// `Advisor::new` refuses them in names. It matters because psql drops the rest of a line after a
+/// NUL.
 pub(crate) fn file(name: &str, text: &str) -> ExportFile {
     let text = text.replace(|character| !is_allowed_in_file(character), "\u{fffd}");
     ExportFile { name: name.into(), text }

@@ -1,4 +1,8 @@
-//! The migration's steps, in Markdown.
+//! Writes `runbook.md`, which leads the user through the migration.
+//!
+//! The order of the steps is the same for all targets, and the `Deployment` supplies the commands
+//! that differ. A step with nothing to do, such as the backfill of a design that has none, yields
+//! empty text and is left out.
 
 use super::{Deployment, transfer::PSQL};
 use crate::plan::{Plan, is_relational, partitions_every_table, speaks_postgres};
@@ -60,7 +64,7 @@ fn on_source(file: &str) -> String {
     commands(&format!("{PSQL} -At -d \"$SOURCE\" -f {file}"))
 }
 
-/// Empty if there are no rows.
+/// A Markdown table with escaped cells, or empty text if there are no rows.
 fn table<const N: usize>(headers: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
     let rows = join(rows, "\n", |cells| format!("| {} |", join(cells, " | ", |it| markdown(&it))));
     if rows.is_empty() {

@@ -1,4 +1,8 @@
-//! Scripts for the source database.
+//! Writes the scripts that run on the source database before any row is copied.
+//!
+//! `add-keys.sql` adds the missing shard key columns, and `backfill.sql` fills them from the parent
+//! rows. `preflight.sql` counts the rows of each table, and those that do not fit the design, such
+//! as rows whose shard key is NULL.
 
 use crate::plan::{Plan, PlannedTable};
 use crate::quote::{join, literal, single_line};
@@ -6,6 +10,7 @@ use crate::{Backfill, backfills};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::{Column, Design, ExportFile, Relation, Schema};
 
+/// The differences between the scripts for a PostgreSQL source and those for a MySQL source.
 pub(super) struct Dialect {
     /// Ends the names of the files.
     pub suffix: &'static str,
@@ -16,7 +21,8 @@ pub(super) struct Dialect {
 }
 
 impl Dialect {
-    /// Two files, because the application starts to write the columns between them.
+    /// The scripts that add and fill the backfilled keys, if the design has any. They are separate
+    /// files, because the application must start to write the columns between the two.
     pub(super) fn backfill(&self, migrated: &Schema, design: &Design) -> Vec<ExportFile> {
         let (mut additions, mut updates) = (Vec::new(), Vec::new());
         for Backfill { table, parent, relation } in backfills(design) {
@@ -68,6 +74,8 @@ impl Dialect {
         (self.file)(&format!("preflight{}.sql", self.suffix), purpose, &counts)
     }
 
+    /// Queries that count a table's rows, those without a shard key, and those that would violate
+    /// each optional foreign key.
     fn counts(&self, table: &PlannedTable) -> Vec<String> {
         let count = |subject: &str, filter: &str| {
             // The dialects disagree on backslashes in literals.

@@ -1,4 +1,8 @@
-//! Shell commands that read rows from a PostgreSQL source in a target's format.
+//! Builds `copy-data.sh`, which copies the rows from a PostgreSQL source to the target.
+//!
+//! Each table is copied by one shell pipeline. psql runs a query that formats every row as COPY
+//! data, a JSON object or an INSERT, and the target's client reads that output. The source does all
+//! the conversion, so most functions here return SQL expressions for it to evaluate.
 
 use super::shell_file;
 use crate::plan::{Plan, PlannedTable};
@@ -14,14 +18,15 @@ pub(crate) struct Rows<'a> {
     from: String,
 }
 
-/// Includes the lookup tables, unless the target fills them on insert.
+/// The tables to copy. These include the lookup tables, unless the target fills them on insert.
 pub(crate) fn all_rows(plan: &Plan) -> Vec<Rows<'_>> {
     let fills_lookups = matches!(plan.target, Target::Postgres | Target::Vitess);
     let mut all = Vec::new();
     for table in &plan.tables {
         let mut from = identifier(&table.name);
         if let Some(key) = &table.surrogate_key {
-            // Not random, so that a table and its lookup tables agree.
+            // The surrogate key is derived from the row's physical location. A random one would
+            // differ between the copy of a table and the copies of its lookup tables.
             let value = "md5(tableoid::text || ctid::text)::uuid";
             from = format!("(SELECT *, {value} AS {} FROM {from}) t", identifier(key));
         }
@@ -98,7 +103,8 @@ pub(crate) fn tagged(tag: &str, value: &str) -> String {
     format!(r#"'{{"{tag}":' || to_json({value})::text || '}}'"#)
 }
 
-/// `pipelines` are pairs of a reading and a writing command.
+/// The file `copy-data.sh`. Each of `pipelines` is a reading command and the writing command that
+/// receives its output.
 pub(crate) fn script(pipelines: impl Iterator<Item = (String, String)>) -> ExportFile {
     let commands = format!(
         "export PGTZ=UTC PGDATESTYLE=ISO PGCLIENTENCODING=UTF8\n\

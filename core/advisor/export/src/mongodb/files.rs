@@ -1,4 +1,5 @@
-//! Renders the commands as files.
+//! Renders the MongoDB export as files: a mongosh script that creates and shards the collections,
+//! and a shell script that pipes the source's rows into mongoimport.
 
 use super::{commands_of, name};
 use crate::migration::transfer::{self, as_milliseconds, as_text, tagged};
@@ -51,6 +52,8 @@ pub(crate) fn deployment(plan: &Plan) -> Deployment {
     }
 }
 
+/// An expression for a column's value in MongoDB's Extended JSON, whose tags, such as
+/// `$numberLong`, preserve the types that plain JSON lacks.
 fn extended_json(column: &Column) -> String {
     let text = as_text(column);
     match column.kind {

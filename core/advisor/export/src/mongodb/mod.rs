@@ -1,5 +1,8 @@
-//! Sharded collections. A shard key hashes its first field; any others follow in ascending order.
-//! Reference tables become unsharded collections.
+//! Exports a design as commands that create and shard MongoDB collections.
+//!
+//! Each table becomes a collection. A shard key hashes its first field, and any others follow in
+//! ascending order, so the key `(a, b)` becomes `{"a": "hashed", "b": 1}`. MongoDB has no reference
+//! tables, so those become unsharded collections. `files` turns the commands into a script.
 
 mod files;
 
@@ -31,7 +34,8 @@ pub fn name(original: &str) -> String {
     restricted(original, MAX_NAME_BYTES, |c| !c.is_control() && !"$.".contains(c))
 }
 
-/// Takes the original schema, before any backfill.
+/// The commands that create, shard and index the collections in `database`. `schema` is the
+/// original schema, before any backfill.
 #[must_use]
 pub fn commands(schema: &Schema, design: &Design, database: &str) -> Vec<Command> {
     commands_of(&Plan::new(schema, design, Target::MongoDb), database)
@@ -60,6 +64,7 @@ fn commands_of(plan: &Plan, database: &str) -> Vec<Command> {
     commands
 }
 
+/// A key pattern in which the first field has the index type `first`, and the others ascend.
 fn key_pattern(columns: &[String], first: &str) -> String {
     let fields = join(columns.iter().enumerate(), ", ", |(position, column)| {
         format!("{}: {}", json!(name(column)), if position == 0 { first } else { "1" })

@@ -1,4 +1,8 @@
-//! Repairs sequences, expressions and column lengths.
+//! Repairs the features of a table that the target lacks or restricts.
+//!
+//! A serial column gets a named sequence where the target has sequences, and is otherwise left to
+//! the application. Outside PostgreSQL's dialect, CHECK constraints and the defaults that cannot be
+//! translated are dropped. For Vitess, long key columns are shortened to fit an InnoDB index.
 
 use super::{Names, PlannedTable, is_relational, speaks_postgres};
 use crate::mysql;

@@ -1,16 +1,31 @@
 //! Keeps, widens or drops each foreign key.
+//!
+//! A shard can enforce a foreign key only if the parent row is certain to be on that shard. Between
+//! two sharded tables, this holds if they are co-located and the foreign key pairs their shard
+//! keys. A foreign key that lacks the shard key is *widened* by it, but only if the key was
+//! backfilled through that foreign key, because only then do child and parent agree by
+//! construction.
+//!
+//! For example, if `order_items` copies `customer_id` from `orders`, its foreign key `(order_id)`
+//! becomes `(customer_id, order_id)`. Its foreign key to `products`, sharded by product, is
+//! dropped, and the application must prevent orphans. CockroachDB enforces foreign keys across
+//! nodes, so it needs neither repair.
 
 use super::{Plan, PlannedTable, is_relational};
 use crate::types::base_name;
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use shardlab_advisor_model::{Kind, Relation, Target};
 
+/// The treatment of one foreign key on the target.
 enum Decision {
     Keep,
+    /// Replace the foreign key with this one, which includes the shard key.
     Widen(Relation),
-    /// Co-location does not prove that related rows share a key: a comment and its post may both
-    /// be sharded by their own authors.
+    /// Drop the foreign key, and offer this wider one for the user to check. Co-location does not
+    /// prove that related rows share a key: a comment and its post may both be sharded by their own
+    /// authors.
     Suggest(Relation),
+    /// Drop the foreign key, for the given reason.
     Drop(&'static str),
 }
 
@@ -80,6 +95,8 @@ fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relati
     if table.design.group != parent.design.group || table.key().len() != parent.key().len() {
         return ELSEWHERE;
     }
+    // Each pair of shard key columns must either be matched by the foreign key already, or be
+    // absent from both of its sides, in which case the pair is prepended.
     let mut widened = relation.clone();
     for (own, theirs) in table.key().iter().zip(parent.key()).rev() {
         let position = relation.columns.iter().position(|it| it == own);
@@ -106,7 +123,7 @@ fn describe(relation: &Relation) -> String {
     format!("FOREIGN KEY ({own}) REFERENCES {} ({theirs})", relation.parent)
 }
 
-/// Returns the foreign key that remains.
+/// Records the repair that a decision implies, and returns the foreign key that remains.
 fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Option<Relation> {
     let constraint = describe(&relation);
     let actions = join_actions(&relation, &WRITING_ACTIONS);
@@ -134,7 +151,8 @@ fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Op
     None
 }
 
-/// All but the first change the referencing columns.
+/// The referential actions that write to the child table. All but the first change its referencing
+/// columns.
 const WRITING_ACTIONS: [&str; 6] = [
     "ON DELETE CASCADE",
     "ON DELETE SET NULL",
@@ -150,6 +168,7 @@ fn join_actions(relation: &Relation, among: &[&str]) -> String {
     present.join(" ")
 }
 
+/// Removes the referential actions that the target cannot perform safely from a kept foreign key.
 fn repair_actions(
     table: &mut PlannedTable,
     relation: &mut Relation,
@@ -158,6 +177,7 @@ fn repair_actions(
 ) {
     let has_lookups = !table.design.global_indexes.is_empty();
     let has_key = table.key().iter().any(|it| relation.columns.contains(it));
+    // `allowed` counts the leading `WRITING_ACTIONS` that may stay: none, or ON DELETE CASCADE.
     let (allowed, reason) = match target {
         Target::CockroachDb => return,
         Target::Citus if is_reference_to_local => {

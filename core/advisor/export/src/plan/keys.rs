@@ -1,4 +1,11 @@
-//! Repairs shard keys and types that the target cannot distribute by.
+//! Repairs shard keys that the target cannot distribute by.
+//!
+//! A design may name a key that is composite, nullable, generated or of a type without a hash
+//! function, and each target refuses some of these. Co-location adds a further condition: equal
+//! keys of different tables must hash alike. For example, a `uuid` and the same value stored as
+//! `text` have different hashes in PostgreSQL, so their tables are put in separate groups. An
+//! `integer` and a `bigint` hash alike, but Citus demands identical types, so the `integer` is
+//! widened.
 
 use super::{Plan, PlannedTable, speaks_postgres};
 use crate::quote::{join, postgres_literal};
@@ -99,7 +106,8 @@ fn repair_unhashable(table: &mut PlannedTable, target: Target) {
     }
 }
 
-/// A domain of the same name keeps casts, defaults and foreign keys valid.
+/// Replaces each enum that is hashed with a domain over text, since an enum's hash differs between
+/// servers. The domain has the same name, which keeps casts, defaults and foreign keys valid.
 fn replace_enums(plan: &mut Plan) {
     let types: BTreeSet<_> =
         plan.prerequisites.iter().filter_map(|it| defined_by(it, "create type")).collect();
@@ -128,7 +136,7 @@ fn replace_enums(plan: &mut Plan) {
     }
 }
 
-/// Equal values of the types in one family have equal hashes.
+/// Names the family of a table's key types. Equal values within one family have equal hashes.
 fn hash_family(table: &PlannedTable) -> String {
     join(table.columns_named(table.key()), ", ", |column| match column.kind {
         Kind::Integer | Kind::Text => widest(column.kind).into(),
@@ -136,6 +144,8 @@ fn hash_family(table: &PlannedTable) -> String {
     })
 }
 
+/// Moves a table out of its co-location group if its key hashes differently from that of the
+/// group's first table.
 fn split_groups(plan: &mut Plan) {
     let mut families = BTreeMap::new();
     for table in plan.tables.iter_mut().filter(|it| it.is_sharded()) {
@@ -154,6 +164,7 @@ fn split_groups(plan: &mut Plan) {
     }
 }
 
+/// Widens the key types of each group in which they differ, as Citus requires for co-location.
 fn unify_types(plan: &mut Plan) {
     let mut types: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for table in &plan.tables {
@@ -174,6 +185,7 @@ fn unify_types(plan: &mut Plan) {
     }
 }
 
+/// Replaces domains with built-in types, for CockroachDB.
 fn replace_domains(plan: &mut Plan) {
     let domain = |statement: &String| defined_by(statement, "create domain");
     let domains: BTreeSet<_> = plan.prerequisites.iter().filter_map(domain).collect();

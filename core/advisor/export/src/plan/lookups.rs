@@ -1,4 +1,12 @@
 //! Turns global indexes into lookup tables, for targets that have no such indexes.
+//!
+//! A query that lacks the shard key must ask every shard. A lookup table avoids this: it is sharded
+//! by the indexed column, and each entry holds the shard key and the primary key of one row of its
+//! *owner*, the indexed table.
+//!
+//! For example, if `users` is sharded by `id`, a global index on `email` becomes the table
+//! `users_by_email (email, id)`. Finding a user by address reads one shard for the `id` and then
+//! one for the row. Equal addresses share a shard, so the lookup table can also keep them unique.
 
 use super::{Lookup, Names, PlannedTable, prefixed};
 use alloc::{format, string::String, vec};
@@ -20,6 +28,8 @@ pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
         }
         let name = names.allocate(&format!("{}_by_{column}", owner.name));
         let mut table = lookup_table(owner, name, &column);
+        // A unique lookup is keyed by the indexed column alone. Any other is indexed on all its
+        // columns, which form a primary key only on the targets that need one.
         let is_primary = is_unique || matches!(target, Target::Cassandra | Target::Vitess);
         let length = if is_unique { 1 } else { table.columns.len() };
         let columns = table.columns.iter().take(length).map(|it| it.name.clone()).collect();

@@ -1,5 +1,13 @@
-//! Adapts a schema to a design and a target. Each repair is recorded where it is applied, so the
-//! report and the exported files cannot disagree.
+//! Adapts a schema to a design and a target.
+//!
+//! A schema that works on one server has constraints that a sharded database refuses or silently
+//! stops enforcing. `Plan::new` repairs them in a fixed order: `keys` makes the shard keys
+//! acceptable, `foreign_keys` keeps, widens or drops each foreign key, `features` handles sequences
+//! and expressions, `lookups` builds the global indexes, and `unique` adds the shard key to unique
+//! constraints.
+//!
+//! Each repair is recorded where it is applied, so the report and the exported files cannot
+//! disagree.
 
 mod features;
 mod foreign_keys;
@@ -18,13 +26,17 @@ use shardlab_advisor_model::{
     TableDesign, Target,
 };
 
+/// A schema after all repairs for one design and target, from which the export is rendered.
 pub(crate) struct Plan {
     pub target: Target,
+    /// The statements that create types and sequences, which must run before the tables are
+    /// created.
     pub prerequisites: Vec<String>,
     pub tables: Vec<PlannedTable>,
     pub views: Vec<String>,
     /// The checked schema with the backfilled keys, before any repair.
     pub source: Schema,
+    /// A repair that applies to many tables alike and is reported only once.
     refused_everywhere: Option<RefusedConstraint>,
 }
 
@@ -40,6 +52,7 @@ pub(crate) struct PlannedTable {
     pub surrogate_key: Option<String>,
     /// Foreign keys widened by the shard key that hold only if related rows share that key.
     pub optional_foreign_keys: Vec<Relation>,
+    /// The repairs that were applied to this table.
     pub refused: Vec<RefusedConstraint>,
 }
 
@@ -98,6 +111,7 @@ impl Plan {
             .flat_map(|table| [table].into_iter().chain(table.lookups.iter().map(|it| &it.table)))
     }
 
+    /// Every omission and repair, as the report and the runbook list them.
     pub(crate) fn refused(&self) -> impl Iterator<Item = &RefusedConstraint> {
         let repairs = self.tables.iter().flat_map(|table| &table.refused);
         self.source.omitted.iter().chain(&self.refused_everywhere).chain(repairs)
@@ -105,6 +119,7 @@ impl Plan {
 }
 
 impl PlannedTable {
+    /// The columns of the shard key; empty unless the table is sharded.
     pub(crate) fn key(&self) -> &[String] {
         &self.design.key
     }
@@ -129,6 +144,7 @@ impl PlannedTable {
         self.columns.iter().filter(|it| it.generated.is_none())
     }
 
+    /// Whether any of `columns` may be NULL.
     pub(crate) fn is_nullable(&self, columns: &[String]) -> bool {
         self.columns_named(columns).any(|it| !it.not_null && !self.primary_key().contains(&it.name))
     }
@@ -162,6 +178,7 @@ impl PlannedTable {
         Names(self.columns.iter().map(|it| it.name.to_lowercase()).collect()).allocate(name)
     }
 
+    /// Records a repair for the report. The caller makes the change itself.
     fn refuse(&mut self, constraint: &str, reason: &str, repair: &str) {
         self.refused.push(RefusedConstraint {
             table: self.definition.name.clone(),
@@ -171,7 +188,8 @@ impl PlannedTable {
         });
     }
 
-    /// MySQL scopes index names by table, but PostgreSQL by schema.
+    /// Gives each index a name that is unique in the whole schema. MySQL scopes index names by
+    /// table, so the source may repeat a name that PostgreSQL would refuse.
     fn name_indexes(&mut self, names: &mut Names) {
         let Table { name, indexes, .. } = &mut self.definition;
         for index in indexes {
@@ -215,6 +233,7 @@ impl Names {
     }
 }
 
+/// Whether the target accepts PostgreSQL's dialect of SQL.
 pub(crate) fn speaks_postgres(target: Target) -> bool {
     matches!(target, Target::Postgres | Target::Citus | Target::CockroachDb)
 }

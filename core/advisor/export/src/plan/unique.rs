@@ -1,4 +1,12 @@
 //! Repairs primary keys and unique constraints.
+//!
+//! Each shard checks uniqueness only among its own rows. That is enough if the constraint includes
+//! the shard key, because duplicates then land on the same shard. Any other constraint is widened
+//! by the shard key, or dropped if the target cannot express it.
+//!
+//! For example, with the shard key `tenant_id`, `UNIQUE (email)` becomes
+//! `UNIQUE (tenant_id, email)`. Two tenants may then have the same address, so the repair also
+//! states whether something else, such as a lookup table, keeps the old guarantee.
 
 use super::{Plan, PlannedTable, contains_all, partitions_every_table, prefixed, speaks_postgres};
 use crate::quote::identifiers;
@@ -36,6 +44,7 @@ pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
     table.surrogate_key = Some(name);
 }
 
+/// Whether an index is neither an expression index nor a partial one.
 fn is_plain(index: &Index) -> bool {
     index.expression.is_none() && index.predicate.is_none()
 }
@@ -85,6 +94,7 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target) {
     }
 }
 
+/// Whether the target can enforce a unique index unchanged on a table with the shard key `key`.
 fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
     match target {
         Target::Postgres | Target::Citus | Target::Vitess => contains_all(&index.columns, key),
@@ -93,7 +103,8 @@ fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
     }
 }
 
-/// The original index stays for the queries that lack the key.
+/// Replaces a unique index with one that starts with the shard key. An index on the original
+/// columns stays for the queries that lack the key.
 fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
     let is_nullable = table.is_nullable(table.key());
     let mut widened = Index { is_primary: index.is_primary && !is_nullable, ..index.clone() };
@@ -117,6 +128,7 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
     table.indexes.push(Index { name: String::new(), is_primary: false, is_unique, ..index });
 }
 
+/// A sentence on how much of the original guarantee remains once `index` is widened.
 fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
     let key = table.key().join(", ");
     let lookup = table.lookups.iter().find(|it| it.is_unique && index.columns.contains(&it.column));

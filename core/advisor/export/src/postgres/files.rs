@@ -1,4 +1,7 @@
-//! Renders the setup as files.
+//! Renders the postgres_fdw setup as psql scripts for the coordinator and for each shard.
+//!
+//! Each server gets one script to run before the rows are copied and one to run afterwards. The
+//! shards' addresses are placeholders that the user fills in.
 
 use super::{Endpoint, setup_of};
 use crate::migration::transfer::{self, PSQL, apply};

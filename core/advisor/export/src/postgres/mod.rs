@@ -1,10 +1,14 @@
-//! Hash partitions on other servers, through postgres_fdw.
+//! Shards plain PostgreSQL by placing hash partitions on other servers, through postgres_fdw.
 //!
-//! Each shard stores its rows under the table's own name. The coordinator reaches them through the
-//! server `shard_N` and the foreign table `shard_N."table"`, and offers every table under its own
-//! name: a partitioned table if sharded, a foreign table on `shard_0` if unsharded, and a local
-//! table that triggers copy to every shard if it is a reference table. Triggers also maintain
-//! lookup tables. All rows must therefore be written through the coordinator.
+//! The application connects to one server, the *coordinator*. Each shard stores its rows under the
+//! table's own name, and the coordinator reaches them through the server `shard_N` and the foreign
+//! table `shard_N."table"`. For example, on two shards, the coordinator's `orders` is a table with
+//! the partitions `shard_0."orders"` and `shard_1."orders"`. A query that gives the shard key is
+//! pruned to one of them.
+//!
+//! An unsharded table is a foreign table on `shard_0`. A reference table is local to the
+//! coordinator, and triggers copy it to every shard. Triggers also maintain the lookup tables. All
+//! rows must therefore be written through the coordinator.
 
 mod files;
 mod triggers;
@@ -30,10 +34,11 @@ pub struct Endpoint {
     pub password: Option<String>,
 }
 
-/// Statements without semicolons, in the order of their use.
+/// The statements that set up the shards and the coordinator. They have no semicolons, and the
+/// fields are in the order of their use.
 #[derive(Clone, Debug, Default)]
 pub struct Setup {
-    /// By shard.
+    /// For each shard, the statements that create its tables.
     pub shards: Vec<Vec<String>>,
     /// Includes planner settings, for the session and the database.
     pub coordinator: Vec<String>,
@@ -45,7 +50,8 @@ pub struct Setup {
     pub coordinator_after_load: Vec<String>,
 }
 
-/// Takes the original schema, before any backfill.
+/// The statements for a cluster with one shard for each endpoint. `schema` is the original schema,
+/// before any backfill.
 #[must_use]
 pub fn setup(schema: &Schema, design: &Design, endpoints: &[Endpoint]) -> Setup {
     setup_of(&Plan::new(schema, design, Target::Postgres), endpoints)
@@ -69,6 +75,7 @@ fn setup_of(plan: &Plan, endpoints: &[Endpoint]) -> Setup {
     }
 }
 
+/// Whether a shard holds rows of the table. Unsharded tables are on shard 0 only.
 fn is_stored(table: &PlannedTable, shard: usize) -> bool {
     shard == 0 || table.is_sharded() || table.is_reference()
 }
@@ -81,7 +88,7 @@ fn bounds(shard: usize, shards: usize) -> String {
     format!("FOR VALUES WITH (MODULUS {shards}, REMAINDER {shard})")
 }
 
-/// Only the coordinator draws from sequences.
+/// The column definitions on a shard. They use no sequences, which only the coordinator draws from.
 fn stored_columns(table: &PlannedTable) -> Vec<String> {
     table.columns.iter().map(|it| ddl::column(it, None)).collect()
 }
@@ -97,8 +104,11 @@ fn shard(plan: &Plan, shard: usize, shards: usize) -> Vec<String> {
     statements
 }
 
-/// postgres_fdw updates a shard key in place, stranding the row where no query looks for it. As
-/// the only partition of a local parent, the table refuses rows that belong elsewhere.
+/// Makes a shard's table refuse rows that belong to another shard.
+///
+/// postgres_fdw updates a shard key in place, which would strand the row where no query looks for
+/// it. The table is therefore attached as the only partition of a local parent, whose partition
+/// constraint fails such an update.
 fn guard(table: &PlannedTable, bounds: &str) -> [String; 2] {
     let (name, key) = (identifier(&table.name), identifiers(table.key()));
     let parent = format!("{INTERNAL_SCHEMA}.{name}");

@@ -1,4 +1,9 @@
 //! The coordinator's triggers, which repeat writes in reference copies and lookup tables.
+//!
+//! postgres_fdw has neither replicated tables nor global indexes, so a PL/pgSQL function for each
+//! table emulates them. For example, when a user's indexed `email` changes, the function deletes
+//! the old entry from the lookup table and inserts a new one. These writes belong to the user's
+//! transaction, but it commits on the shards without two-phase commit.
 
 use super::INTERNAL_SCHEMA;
 use crate::plan::PlannedTable;
@@ -41,7 +46,8 @@ fn when(condition: &str, statements: impl IntoIterator<Item = String>) -> String
     format!("    IF {condition} THEN\n{statements}    END IF;\n")
 }
 
-/// Row locks on the coordinator's copy order concurrent writers alike on every shard.
+/// The triggers that repeat each write to a reference table in its `copies`. Row locks on the
+/// coordinator's copy order concurrent writers alike on every shard.
 pub(super) fn replicate(table: &PlannedTable, copies: &[String]) -> Vec<String> {
     let assignments =
         join(table.writable_columns(), ", ", |it| format!("{0} = NEW.{0}", identifier(&it.name)));
@@ -59,7 +65,8 @@ pub(super) fn replicate(table: &PlannedTable, copies: &[String]) -> Vec<String> 
     create_triggers(table, &branches.concat())
 }
 
-/// OLD is NULL in an INSERT, and NEW in a DELETE.
+/// The triggers that keep the lookup tables of `owner` up to date. OLD is NULL in an INSERT, and
+/// NEW in a DELETE, so the same two conditions cover INSERT, UPDATE and DELETE.
 pub(super) fn maintain_lookups(owner: &PlannedTable) -> Vec<String> {
     if owner.lookups.is_empty() {
         return Vec::new();
@@ -77,7 +84,10 @@ pub(super) fn maintain_lookups(owner: &PlannedTable) -> Vec<String> {
     create_triggers(owner, &branches)
 }
 
-/// A generic plan would ask every shard for an estimate, even to change one lookup entry.
+/// Creates a trigger function with the body `branches`, and attaches it to the table.
+///
+/// The function forces custom plans, because a generic plan would ask every shard for an estimate,
+/// even to change one lookup entry.
 fn create_triggers(table: &PlannedTable, branches: &str) -> Vec<String> {
     let name = identifier(&table.name);
     let function = format!("FUNCTION {INTERNAL_SCHEMA}.{name}()");

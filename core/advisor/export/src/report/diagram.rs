@@ -1,4 +1,10 @@
-//! Arranges a design as one tree of tables per co-location group.
+//! Arranges a design as trees of tables, for the diagram in the report.
+//!
+//! Tables are divided by co-location group, and the reference and the unsharded tables each form a
+//! further group. Relations form a graph, so each table is drawn under just one parent: the source
+//! of its backfilled key, or else the parent in its group that has the most parents itself. For
+//! example, if `order_items` refers to `orders` and to `customers`, and `orders` refers to
+//! `customers`, the items appear under `orders`.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -10,17 +16,21 @@ use shardlab_advisor_model::{Design, Placement, Relation, TableDesign};
 /// Deeper tables start a new tree, which keeps the diagram narrow.
 const MAX_DEPTH: usize = 4;
 
+/// One box of the diagram: a co-location group, the reference tables or the unsharded tables.
 pub(super) struct Group {
     pub title: String,
     /// `Sharded` also covers backfilled tables.
     pub placement: Placement,
+    /// The number of tables in the group, at all depths.
     pub size: usize,
     pub roots: Vec<Node>,
 }
 
+/// A table in the diagram, with the tables that are drawn under it.
 pub(super) struct Node {
     pub table: String,
     pub key: String,
+    /// Remarks on its backfill, its global indexes and its references across shards.
     pub notes: Vec<String>,
     /// The tables of the group that refer to this one.
     pub children: Vec<Self>,
@@ -33,6 +43,7 @@ struct Layout<'a> {
     parents: BTreeMap<&'a str, Vec<&'a str>>,
 }
 
+/// The groups of a design: the sharded ones first, and larger ones before smaller ones.
 pub(super) fn groups(design: &Design, relations: &[Relation]) -> Vec<Group> {
     let tables: Tables<'_> = design.tables.iter().map(|it| (&*it.table, it)).collect();
     let mut layout = Layout { tables, parents: BTreeMap::new() };
@@ -87,6 +98,8 @@ impl<'a> Layout<'a> {
         Group { title, placement, size: members.len(), roots }
     }
 
+    /// Builds the tree under `table`. `unplaced` holds the remaining tables by their tree parent,
+    /// and removing them from it ensures that each is drawn once, even in a cycle.
     fn node(
         &self,
         table: &'a TableDesign,

@@ -1,4 +1,7 @@
-//! HTML. Text enters the markup only through `text_element`, which escapes it.
+//! Renders the sections of a report as HTML.
+//!
+//! Names and statements come from the user's files and may be hostile. Text therefore enters the
+//! markup only through `text_element`, which escapes it.
 
 use super::diagram::{Group, Node};
 use super::{Block, Finding, Section};
@@ -24,6 +27,7 @@ fn text_element(tag: &str, text: &str) -> String {
     element(tag, [text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")])
 }
 
+/// Renders the first `visible` items and folds the others away, unless only one would be hidden.
 fn list<T>(tag: &str, items: &[T], visible: usize, render: fn(&T) -> String) -> String {
     let render_all = |items: &[T]| element(tag, items.iter().map(render));
     if items.len() <= visible + 1 {

@@ -1,4 +1,7 @@
 //! Renders a report as HTML or as plain text, from the same sections.
+//!
+//! `sections` decides what the report says, as a list of titled blocks, and `diagram` arranges the
+//! tables for one of those blocks. `markup` and `plain` only decide how the blocks look.
 
 mod diagram;
 mod markup;
@@ -23,7 +26,7 @@ struct Section {
     blocks: Vec<Block>,
 }
 
-/// All strings are unescaped.
+/// A unit of content within a section. All strings are unescaped.
 enum Block {
     Paragraph(String),
     /// Pairs of label and value.
@@ -34,6 +37,7 @@ enum Block {
     Findings(Vec<Finding>),
 }
 
+/// An item in a list of warnings, queries or repairs. Empty fields are not shown.
 #[derive(Default)]
 struct Finding {
     title: String,
@@ -66,6 +70,7 @@ pub fn html(report: &Report) -> String {
     )
 }
 
+/// The answer as plain text for a terminal.
 #[must_use]
 pub fn text(report: &Report) -> String {
     plain::render(&sections::of(report))

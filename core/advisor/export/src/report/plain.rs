@@ -1,4 +1,5 @@
-//! Plain text for a terminal.
+//! Renders the sections of a report as plain text for a terminal. Paragraphs are wrapped, the
+//! diagram becomes an indented tree, and long lists of findings are cut short.
 
 use super::diagram::Node;
 use super::{Block, Section};
@@ -35,6 +36,8 @@ impl Writer {
         self.0.push('\n');
     }
 
+    /// Writes `text` in wrapped lines. The first starts with `prefix`, and the others are indented
+    /// by its length.
     fn wrap(&mut self, prefix: &str, text: &str) {
         let mut line = String::from(prefix);
         for word in text.split_whitespace() {

@@ -1,4 +1,8 @@
-//! The contents of a report, in reading order.
+//! Turns a `Report` into sections, in reading order, for both the HTML and the plain text.
+//!
+//! The verdict and the recommended design come first, then the alternatives and the required
+//! changes, and last the limits of the input. A value that the cost model estimated is marked with
+//! ≈, to tell it from one that was measured in the simulation.
 
 use super::{Block, Finding, Section, diagram};
 use alloc::string::String;
@@ -25,7 +29,8 @@ const METRICS: [Metric; 7] = [
 ];
 const HEADLINE_METRICS: usize = 4;
 
-/// Only none and all are shown as 0 % and 100 %.
+/// Formats a share as a percentage. A share that is close to 0 or 1 is not rounded to 0 % or 100 %,
+/// so that a rare case stays visible.
 #[must_use]
 pub fn percent(share: f64) -> String {
     match share {
@@ -167,6 +172,7 @@ fn comparison(report: &Report, best: &Candidate) -> Section {
     }
 }
 
+/// A sentence on the largest difference between an estimated share and the measured one.
 fn model_error(report: &Report) -> String {
     let shares = |it: &Metrics| [it.single_shard_share, it.scatter_share, it.cross_shard_share];
     let pairs = report.candidates.iter().filter_map(|it| {

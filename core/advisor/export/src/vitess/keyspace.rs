@@ -1,4 +1,9 @@
-//! The VSchema and the tables of the two keyspaces.
+//! Builds the VSchema and the tables of the two keyspaces.
+//!
+//! A *VSchema* is the JSON document that tells Vitess how to route a keyspace's tables. A *vindex*
+//! maps column values to a *keyspace ID*, and each shard owns a range of those IDs. The shard key
+//! becomes a table's primary vindex, which hashes it. Each global index becomes a lookup vindex,
+//! which stores the keyspace IDs in a table.
 
 use crate::mysql;
 use crate::plan::{Lookup, Plan, PlannedTable};
@@ -10,6 +15,8 @@ use shardlab_advisor_model::{Column, Index, Kind};
 pub(super) const SHARDED: &str = "app";
 pub(super) const UNSHARDED: &str = "app_global";
 
+/// A logical database in Vitess: the entries of its VSchema, and the statements that create its
+/// tables.
 #[derive(Default)]
 pub(super) struct Keyspace {
     vindexes: Map<String, Value>,
@@ -102,8 +109,8 @@ impl Keyspace {
     }
 }
 
-/// Vitess maps to a keyspace ID rather than a key. It pastes the column names into SQL, so they
-/// must need no quotes.
+/// Adapts a lookup table to Vitess, which maps to a keyspace ID rather than to the shard key.
+/// Vitess pastes the column names into SQL, so they must need no quotes.
 fn lookup_table(generic: &PlannedTable) -> PlannedTable {
     let mut table = PlannedTable::default();
     table.name.clone_from(&generic.name);

@@ -1,4 +1,10 @@
-//! A sharded keyspace, and an unsharded one for sequences and the sources of reference tables.
+//! Exports a design for Vitess, which shards MySQL.
+//!
+//! Vitess groups tables into *keyspaces*. The export uses a sharded keyspace for the sharded
+//! tables, and an unsharded one for the other tables and the sequences. Reference tables are
+//! written in the unsharded keyspace, from which a Materialize workflow copies them to every shard.
+//! `keyspace` builds the definitions, and this module adds the scripts that apply them and copy the
+//! rows.
 
 mod keyspace;
 
@@ -108,6 +114,7 @@ fn copy_from_postgres(plan: &Plan) -> ExportFile {
     }))
 }
 
+/// An expression that the PostgreSQL source evaluates to the column's MySQL literal.
 fn value(column: &Column) -> String {
     let name = identifier(&column.name);
     match column.kind {

@@ -1,4 +1,8 @@
 //! Streams the records of the CSV formats, and checks that they are complete.
+//!
+//! Three kinds of file are CSV: PostgreSQL's csvlog, reports such as `pg_stat_statements`, and the
+//! rows of a table. The first record tells them apart and fixes the number of fields. A shorter
+//! last record, or an open quote at the end, shows that the file was truncated.
 
 use super::reports::Report;
 use super::{Contents, Detected, Format, MAX_RECORD_BYTES, decode, postgres, too_long};
@@ -12,6 +16,7 @@ use shardlab_base::text::csv::{RowReader, headers};
 
 const MAX_COLUMNS: usize = 1_600;
 
+/// The meaning of a CSV file's records.
 enum Layout {
     Log,
     Report(Report),
@@ -21,6 +26,7 @@ enum Layout {
 struct Csv {
     reader: RowReader,
     layout: Layout,
+    /// The number of fields that every record must have.
     width: usize,
     records: u64,
 }
@@ -29,6 +35,7 @@ fn open(head: &str, width: usize, layout: Layout) -> Box<dyn Format> {
     Box::new(Csv { reader: RowReader::new(head.as_bytes()), layout, width, records: 0 })
 }
 
+/// Recognizes a csvlog by its first record, or a report by its header.
 pub(super) fn detect_report(head: &str) -> Option<Detected> {
     let first = headers(head.as_bytes());
     if postgres::is_csvlog(&first) {
@@ -38,6 +45,7 @@ pub(super) fn detect_report(head: &str) -> Option<Detected> {
     Some((report.name(), open(head, first.len(), Layout::Report(report))))
 }
 
+/// Whether a field of the first record looks like a column's name rather than a value.
 pub(super) fn is_column_name(text: &str) -> bool {
     text.starts_with(|it: char| it.is_alphabetic() || it == '_')
         && text.len() < 64
@@ -46,6 +54,7 @@ pub(super) fn is_column_name(text: &str) -> bool {
         && text.split(' ').count() <= 4
 }
 
+/// Recognizes a table's rows by a header of at least two distinct column names.
 pub(super) fn detect_rows(head: &str) -> Option<Detected> {
     let columns = headers(head.as_bytes());
     let width = columns.len();

@@ -1,4 +1,7 @@
-//! The rows in the INSERT and COPY statements of a dump.
+//! Reads the rows in the INSERT and COPY statements of a dump.
+//!
+//! The statements are scanned, not run. Only literals yield values, and an INSERT with placeholders
+//! such as `$1` is not treated as data.
 
 use crate::input::rows::{RowSets, RowSource};
 use crate::input::scanner::{Class, Scanner, Syntax, scan, unescape};
@@ -8,6 +11,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::mem::take;
 
+/// Reads a table's name and its optional list of columns.
 fn row_source(tokens: &mut Scanner<'_>) -> Option<RowSource> {
     let table = table_name(tokens)?;
     let columns = tokens.list().unwrap_or_default().into_iter().map(|it| scan(it).next()?.name());
@@ -18,6 +22,7 @@ fn row_source(tokens: &mut Scanner<'_>) -> Option<RowSource> {
     })
 }
 
+/// A `COPY … FROM stdin` statement whose data lines are being read.
 pub(super) struct CopyIn {
     source: RowSource,
     is_csv: bool,
@@ -35,6 +40,7 @@ impl CopyIn {
         Some(Self { source, is_csv: has("csv"), expects_header: has("header") })
     }
 
+    /// Adds one data line, in COPY's text format or in CSV, to `rows`.
     pub(super) fn read(&mut self, line: &str, rows: &mut RowSets) {
         if take(&mut self.expects_header) {
             return;

@@ -1,4 +1,9 @@
 //! Recognizes file formats by content, and parses them.
+//!
+//! `detect` offers the start of a file to each format in turn, and the first that recognizes it
+//! supplies a parser. `postgres`, `mysql` and `vtgate` read query logs, `script` reads SQL files,
+//! and `csv` reads tables of rows and, with `reports`, of statistics. Every parser fills the same
+//! `Contents`, so later stages need not know the format.
 
 mod csv;
 mod dump_rows;
@@ -26,9 +31,12 @@ const HEAD_LINES: usize = 200;
 const UNRECOGNIZED: &str = "unrecognized format; expected a schema dump, SQL statements, a PostgreSQL or MySQL log, \
     or CSV with a header (pg_stat_statements, pg_stats, table sizes or rows)";
 
+/// A streaming parser for one file format.
 pub(super) trait Format {
-    /// Reads whole lines.
+    /// Parses the next batch, which consists of whole lines. An entry may continue in the next
+    /// batch.
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()>;
+    /// Handles the end of the file, and fails if the file is visibly truncated.
     fn finish(&mut self, contents: &mut Contents) -> Result<()>;
 }
 
@@ -39,9 +47,11 @@ type Detected = (&'static str, Box<dyn Format>);
 #[derive(Default)]
 pub(super) struct Contents {
     pub(super) source: Source,
+    /// A hash of the file's decompressed bytes.
     pub(super) digest: u64,
+    /// Whether the file lacks a final line break, which may mean that it was truncated.
     pub(super) ends_mid_line: bool,
-    /// Each statement is on its original line.
+    /// The file's schema definitions, with each statement on its original line.
     pub(super) ddl: String,
     pub(super) recorder: Recorder,
     pub(super) rows: RowSets,
@@ -50,6 +60,7 @@ pub(super) struct Contents {
     pub(super) stats: Vec<(QualifiedName, String, ColumnStats)>,
 }
 
+/// The size of one table or partition, as a report of table sizes gives it.
 pub(super) struct TableSize {
     pub(super) table: QualifiedName,
     pub(super) rows: Option<u64>,
@@ -57,6 +68,7 @@ pub(super) struct TableSize {
 }
 
 impl Contents {
+    /// Appends a phrase to the file's one-line summary.
     pub(super) fn summarize(&mut self, part: &str) {
         let summary = &mut self.source.summary;
         summary.extend([if summary.is_empty() { "" } else { ", " }, part]);
@@ -68,6 +80,7 @@ impl Contents {
         }
     }
 
+    /// Completes the summary, and fails if the file had nothing that the advisor can use.
     pub(super) fn finish(mut self) -> Result<Self> {
         self.recorder.close_sessions();
         let (calls, templates) =
@@ -93,13 +106,15 @@ impl Contents {
         Ok(self)
     }
 
-    /// Servers end every entry of a log with a line break.
+    /// Marks the file as a log. Servers end every entry with a line break, so a log without a final
+    /// one is truncated.
     fn finish_log(&mut self) -> Result<()> {
         self.recorder.recording.is_traced = true;
         if self.ends_mid_line { truncated("its last line is incomplete") } else { Ok(()) }
     }
 }
 
+/// Chooses the parser for a file from `head`, its first batch of lines.
 pub(super) fn detect(head: &str) -> Result<Detected> {
     if head.trim().is_empty() {
         return Err("the file is empty".into());

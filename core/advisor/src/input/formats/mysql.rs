@@ -1,4 +1,8 @@
-//! MySQL's slow and general query logs.
+//! Parses MySQL's slow and general query logs.
+//!
+//! In the slow log, comment lines such as `# Query_time:` precede each statement. In the general
+//! log, an entry starts with a time, a connection ID and a command. A statement may span lines in
+//! both, so it is recorded only when the next entry begins or the file ends.
 
 use super::{Contents, Detected, Format, HEAD_LINES, append_line, quantity, starts_with_date};
 use crate::input::recorder::Event;
@@ -26,6 +30,7 @@ fn is_banner(line: &str) -> bool {
         || line.starts_with("Time  ") && line.ends_with("Argument")
 }
 
+/// The log entry that is being read.
 #[derive(Default)]
 struct Entry {
     time: String,
@@ -36,7 +41,8 @@ struct Entry {
 }
 
 impl Entry {
-    /// The time and session carry over, because older servers omit them when unchanged.
+    /// Records the pending statement, if any. The time and session carry over to the next entry,
+    /// because older servers omit them when unchanged.
     fn flush(&mut self, contents: &mut Contents) {
         if self.sql.is_empty() {
             return;
@@ -69,6 +75,7 @@ impl Entry {
 #[derive(Default)]
 struct SlowLog {
     entry: Entry,
+    /// Whether the last line ended a statement, so that the file may end here.
     is_complete: bool,
 }
 

@@ -1,4 +1,9 @@
-//! PostgreSQL's csvlog and stderr log.
+//! Parses PostgreSQL's csvlog and stderr log.
+//!
+//! Both formats carry the same messages, such as `duration: 0.2 ms  statement: SELECT 1`, and give
+//! the parameters of a prepared statement in a separate detail. A csvlog has fields for the session
+//! and the transaction. In a stderr log, the time and the session must be recovered from the
+//! configurable prefix of each line.
 
 use super::{
     Contents, Detected, Format, HEAD_LINES, append_line, decode, quantity, starts_with_date,
@@ -12,9 +17,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::take;
 
-/// Later versions append fields.
+/// The fewest fields that a csvlog record may have. Later versions of PostgreSQL append more.
 const MIN_CSVLOG_FIELDS: usize = 22;
 
+/// Recognizes a csvlog record by its leading timestamp and its five-character SQLSTATE.
 pub(super) fn is_csvlog(record: &[String]) -> bool {
     record.len() >= MIN_CSVLOG_FIELDS
         && starts_with_date(&record[0])
@@ -34,6 +40,8 @@ pub(super) fn read_csvlog(record: &[Vec<u8>], contents: &mut Contents) {
     );
 }
 
+/// Records the statement or the duration in a log message, and ignores other messages. `origin`
+/// supplies the time, the session and the transaction.
 fn read_message(message: &str, detail: &str, origin: &Event<'_>, contents: &mut Contents) {
     let timed = message.strip_prefix("duration: ").and_then(|it| it.split_once(" ms"));
     let (total_ms, message) =
@@ -67,7 +75,7 @@ fn parameters(detail: &str) -> Bindings {
     bindings
 }
 
-/// The entry being read.
+/// The parser of a stderr log. It holds the current entry, which later lines may continue.
 #[derive(Default)]
 struct StderrLog {
     prefix: String,

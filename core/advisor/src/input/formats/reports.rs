@@ -1,4 +1,10 @@
 //! CSV files that describe a database: statements, column statistics and table sizes.
+//!
+//! These files are exports of views such as `pg_stat_statements` and `pg_stats`, or of the user's
+//! own queries, so the names and order of their columns vary. The reader finds each field under any
+//! of several names, and infers the subject of a file from the fields that are present. For
+//! example, `query` with `calls` marks statement counters, and `relname` with `reltuples` marks
+//! table sizes.
 
 use super::csv::is_column_name;
 use super::{Contents, TableSize, decode, quantity, starts_with_date};
@@ -44,25 +50,31 @@ const TABLE_BYTES: Field<'_> = &["table_bytes", "data_length", "pg_table_size", 
 const INDEX_BYTES: Field<'_> = &["index_bytes", "index_length", "pg_indexes_size"];
 const HIDDEN_QUERY: &str = "<insufficient privilege>";
 
+/// The kind of thing that each record of a report describes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Subject {
+    /// A statement with its number of calls.
     Counters,
+    /// One call of a statement.
     Log,
     Statistics,
     Sizes,
 }
 
+/// The layout of a recognized CSV file: its subject and the position of each column.
 pub(super) struct Report {
     subject: Subject,
     positions: BTreeMap<String, usize>,
 }
 
+/// One CSV record, whose cells can be looked up by field.
 struct Record<'a> {
     report: &'a Report,
     cells: &'a [Vec<u8>],
 }
 
 impl Report {
+    /// Recognizes a report by its header and by `head`, the start of the file.
     pub(super) fn detect(header: &[String], head: &str) -> Option<Self> {
         // A select list also has commas.
         header.first().filter(|it| it.is_empty() || is_column_name(it) && !it.contains(' '))?;
@@ -101,6 +113,8 @@ impl Report {
         field.iter().find_map(|it| self.positions.get(*it).copied())
     }
 
+    /// Adds one record to `contents`. If `may_be_cut` is set, an incomplete statement in the last
+    /// cell is reported as a truncated file.
     pub(super) fn read(
         &self,
         cells: &[Vec<u8>],
@@ -136,7 +150,7 @@ impl Record<'_> {
             return Ok(None);
         }
         let number = text.parse().ok().filter(|it: &f64| it.abs() < 1e15);
-        // The field is not quoted, because it may hold data.
+        // The error does not quote the cell, because the cell may hold the user's data.
         number.map(Some).ok_or_else(|| format!("expected a number for {}", field[0]))
     }
 

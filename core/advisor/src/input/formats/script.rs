@@ -1,4 +1,12 @@
 //! SQL files: dumps, migrations, lists of queries and mixtures of them.
+//!
+//! The reader splits a file into statements. It keeps definitions as the schema, reads COPY data as
+//! rows, and records queries as the workload.
+//!
+//! An INSERT is ambiguous: in a dump it supplies rows, but in a list of queries it is a call. The
+//! INSERTs before the first query are therefore read both ways until the file shows which is meant.
+//! For example, CREATE TABLE followed by an INSERT of 500 rows supplies rows, whereas a single-row
+//! INSERT followed by a SELECT is a call.
 
 use super::dump_rows::{CopyIn, read_insert};
 use super::splitter::{Splitter, line_breaks};
@@ -23,19 +31,24 @@ const ROUTINES: [&str; 5] = ["function", "procedure", "trigger", "rule", "event"
 const OBJECTS: [&str; 6] = ["table", "index", "view", "type", "domain", "sequence"];
 /// A file with fewer statements or rows is taken to be written by hand.
 const MIN_RECORDED: u64 = 100;
+/// A file counts as a log only if it repeats its templates this often on average.
 const MIN_CALLS_PER_TRACED_TEMPLATE: u64 = 3;
 
 struct Script {
     splitter: Splitter,
+    /// The closing comment of a dump, until it has been seen.
     missing_trailer: Option<&'static str>,
     statements: Statements,
 }
 
+/// Interprets the statements of a script, and remembers what kinds it has seen.
 #[derive(Default)]
 struct Statements {
     syntax: Syntax,
     is_dump: bool,
+    /// The COPY whose rows are being read.
     copy: Option<CopyIn>,
+    /// Set while skipping the body of a routine that was split at its inner semicolons.
     is_in_routine: bool,
     /// The INSERTs before the first query are read as both rows and calls, until `settle_inserts`.
     has_query: bool,
@@ -168,6 +181,7 @@ impl Statements {
         contents.recorder.record(&Event { sql, syntax: self.syntax, ..Event::default() });
     }
 
+    /// Reads a query or INSERT while no query of the application has been seen yet.
     fn read_leading_query(&mut self, sql: &str, contents: &mut Contents) {
         if let Some(rows) = read_insert(sql, self.syntax, &mut contents.rows) {
             self.inserts += 1;
@@ -187,6 +201,7 @@ impl Statements {
             || !contents.ddl.is_empty() && self.inserted_rows > self.inserts.min(MIN_RECORDED)
     }
 
+    /// Discards the wrong reading of the leading INSERTs: either their rows or their calls.
     fn settle_inserts(&self, are_rows: bool, contents: &mut Contents) {
         if !are_rows {
             contents.rows = RowSets::default();
@@ -217,6 +232,7 @@ impl Statements {
         self.keep_ddl(sql, line, contents)
     }
 
+    /// Appends a definition to the schema, after enough line breaks to keep its line number.
     fn keep_ddl(&mut self, sql: &str, line: usize, contents: &mut Contents) -> Result<()> {
         // Line numbers in warnings are approximate after a long run of rows.
         let gap = (line - 1).saturating_sub(self.ddl_lines).min(u16::MAX.into());

@@ -1,14 +1,21 @@
 //! Splits a stream of SQL into statements, as `psql` and `mysql` do.
+//!
+//! A semicolon ends a statement only outside quotes and comments, so the splitter scans tokens:
+//! `SELECT ';'; SELECT 2;` is two statements. Text arrives in batches of lines, and an unfinished
+//! statement stays in the buffer until its delimiter arrives. Client commands such as `\connect`
+//! are skipped, and MySQL's DELIMITER changes the delimiter.
 
 use crate::input::scanner::{Class, Syntax};
 use alloc::string::String;
 use core::mem::take;
 
+/// A buffer of SQL text from which complete statements or lines are taken.
 pub(super) struct Splitter {
     syntax: Syntax,
     /// Set by MySQL's DELIMITER, or a line break if each line is a statement.
     delimiter: Option<String>,
     buffer: String,
+    /// The bytes at the start of `buffer` that have already been returned or skipped.
     consumed: usize,
     /// The length of the prefix of `rest` that is known to have no delimiter.
     scanned: usize,
@@ -65,7 +72,8 @@ impl Splitter {
         Some((self.line(), self.consume(length, terminator_length)))
     }
 
-    /// Also skips comments, except the version comments in which MySQL hides statements.
+    /// Skips client commands and comments, except the version comments in which MySQL hides
+    /// statements. Returns `None` if the line of a command is incomplete.
     fn skip_client_commands(&mut self) -> Option<()> {
         loop {
             let rest = self.rest();

@@ -1,4 +1,7 @@
 //! The tab-separated query log of Vitess's VTGate.
+//!
+//! VTGate is the proxy that routes queries to shards. Each line of its log holds one statement with
+//! placeholders such as `:id`, and their values as JSON. This reader passes both to the recorder.
 
 use super::{Contents, Detected, Format, quantity, starts_with_date};
 use crate::input::Result;
@@ -30,6 +33,7 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
     Some(("VTGate query log", Box::new(VtGateLog { lines: 0 })))
 }
 
+/// Converts the JSON bind variables of a log entry to SQL literals.
 fn bindings(json: &str) -> Bindings {
     let Ok(Value::Object(variables)) = serde_json::from_str(json) else { return Bindings::new() };
     let literal = |variable: &Value| match &variable["value"] {

@@ -1,4 +1,12 @@
 //! Completes a partial row from statistics, parent rows and counters.
+//!
+//! A row is built in steps. Unknown columns first draw NULLs and most common values with their real
+//! frequencies, which reproduces skew. Each relation then finds or creates a parent row. Unique
+//! columns take the next unused value, other columns a random one, and `checks` repairs the result.
+//!
+//! For example, an order item with only `order_id = 7` known causes order 7 to be added if it is
+//! missing, which may in turn add a customer. If the finished row duplicates a unique key or fails
+//! a check, it is built again with the next `Attempt`.
 
 use super::Population;
 use crate::model::Kind;
@@ -81,6 +89,7 @@ impl Population<'_> {
         row
     }
 
+    /// Fills the unknown columns. Returns `None` if the row would violate NOT NULL or a unique key.
     fn complete(
         &mut self,
         table: usize,
@@ -116,6 +125,8 @@ impl Population<'_> {
         self.conflict(table, &row).is_none().then(|| row.into_values().collect())
     }
 
+    /// Makes `row` refer to a parent through `link`. A parent that cannot be added now, because of
+    /// a cycle or the depth limit, is deferred if the foreign key is declared.
     fn reference_parent(
         &mut self,
         table: usize,
@@ -163,6 +174,7 @@ impl Population<'_> {
         }
     }
 
+    /// Picks or adds a row of `parent` with the values in `key`, preferring the one last used.
     fn choose_parent(
         &mut self,
         parent: usize,
@@ -200,7 +212,8 @@ impl Population<'_> {
         }
     }
 
-    /// The histogram of a small column lists its real values, which decide the balance of shards.
+    /// The value of a column with the given number, counted from 1. The histogram of a small column
+    /// lists its real values, which are preferred because they decide the balance of shards.
     fn nth_value(&mut self, table: usize, at: usize, number: u64) -> Value {
         let column = &self.scope.table(table).columns[at];
         let stats = column.stats.as_ref();

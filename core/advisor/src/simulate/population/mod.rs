@@ -1,4 +1,12 @@
 //! Rows that satisfy the schema's types, unique keys, checks and foreign keys.
+//!
+//! A simulation needs a small database that resembles the real one. Each table gets a part of a row
+//! budget, and fills it from the user's rows if there are any, or else with rows from `generate`.
+//! The sampled calls add the rows that they name, and every row brings the parents that it needs.
+//!
+//! Foreign keys may form cycles, as when a department refers to its manager and the manager to a
+//! department. The parent that closes a cycle is deferred. `settle` adds such parents at the end,
+//! and drops the rows whose parents could not be made.
 
 mod generate;
 
@@ -18,21 +26,25 @@ const MAX_ROWS_OF_UNKNOWN_TABLE: usize = 300;
 /// Bounds the rows that are attempted, including those for calls and parents.
 const MAX_ATTEMPTS: usize = 150_000;
 
+/// The rows of one table, and the state needed to generate more.
 #[derive(Default)]
 pub(super) struct TableState {
     pub(super) rows: Rows,
     pub(super) unique_keys: Vec<Vec<usize>>,
-    /// Empty if the table is not simulated.
+    /// The type of each column. Empty if the table is not simulated.
     types: Vec<DeclaredType>,
     /// The user's rows, from which `rows` are taken where possible.
     supplied: Rows,
     checks: Checks,
+    /// The table's part of the row budget.
     target_rows: usize,
+    /// Whether an attempt to add a parent row to this table has failed.
     has_failed: bool,
     /// The number of the last distinct value, by column.
     counters: BTreeMap<usize, u64>,
 }
 
+/// The rows of a sample, for all tables, while they are generated.
 pub(super) struct Population<'a> {
     scope: Rc<Scope<'a>>,
     pub(super) tables: Vec<TableState>,
@@ -40,6 +52,7 @@ pub(super) struct Population<'a> {
     pub(super) rng: Rng,
     /// By table, the row that the current transaction last used. New rows prefer it as a parent.
     pub(super) recent: BTreeMap<usize, usize>,
+    /// The number of rows that were taken from the user's files.
     pub(super) user_rows: usize,
     /// The tables whose rows wait for a parent to be generated.
     ancestry: Vec<usize>,
@@ -54,7 +67,8 @@ pub(super) fn real_rows(table: &Table) -> Option<u64> {
 }
 
 impl<'a> Population<'a> {
-    /// Half of `budget` is divided equally among the tables, and half by their sizes.
+    /// Creates empty tables that aim at `budget` rows in all. Half of the budget is divided equally
+    /// among the tables, and half by their sizes.
     pub(super) fn new(scope: &Rc<Scope<'a>>, budget: usize) -> Self {
         let design = unsharded(&scope.advisor.input.schema);
         let mut values = Values::new(Database::create(scope, &design, 1, &|_, _| 0).cluster);
@@ -140,6 +154,7 @@ impl<'a> Population<'a> {
             .or_else(|| self.add(table, &row, State::Loaded).inspect(|_| self.user_rows += 1))
     }
 
+    /// An existing row that has the same value as `row` in one of the unique keys.
     pub(super) fn conflict(&mut self, table: usize, row: &PartialRow) -> Option<usize> {
         let state = &mut self.tables[table];
         state.rows.conflict(&state.unique_keys, row)

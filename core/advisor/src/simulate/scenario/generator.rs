@@ -1,4 +1,11 @@
 //! The rows and queries of a scenario. Each is tried on an in-process cluster first.
+//!
+//! A scenario cannot look rows up, so related values must agree by construction. Row `i` of every
+//! table holds value number `i` in each column, which makes it refer to row `i` of its parents. A
+//! column that holds a tenant has value number `i % tenants + 1` instead.
+//!
+//! A query computes its arguments in the same way from the workload parameter `:row_no`. With 100
+//! tenants, row 205 belongs to tenant 6, and a query for that row filters on tenant 6 and ID 205.
 
 use crate::access::{Binding, Operation, Shape};
 use crate::input::instantiate;
@@ -25,18 +32,21 @@ const NEW_ROW_STRIDE: usize = 2_000;
 const MAX_QUERY_BYTES: usize = 6_000;
 const MIN_HOT_SHARE: f64 = 0.1;
 
+/// One statement of the scenario's workload, with its relative frequency.
 pub(super) struct Query {
     pub(super) name: String,
     pub(super) sql: String,
     pub(super) weight: f64,
 }
 
+/// Fills a design's tables with computed rows, and writes queries that find those rows.
 pub(super) struct Generator<'g> {
     scope: &'g Scope<'g>,
     design: &'g Design,
     pub(super) database: Database,
     values: Values,
-    /// The number of values of each table's columns that hold a tenant. Others differ in each row.
+    /// The number of distinct values, by table and column, for the columns that hold a tenant.
+    /// Other columns follow the row number.
     tenants: BTreeMap<(usize, usize), u64>,
 }
 
@@ -56,7 +66,8 @@ impl<'g> Generator<'g> {
         positions(&self.database.schema.tables[table], &self.design.tables[table].key)
     }
 
-    /// A group has tenants if one of its tables can repeat a key.
+    /// Finds the columns that hold a tenant. A group has tenants if one of its tables can repeat a
+    /// key, and columns that refer to a tenant column inherit its number of values.
     fn find_tenants(&mut self) {
         let distinct = distinct_keys(self.scope, self.design);
         let mut groups = BTreeMap::new();
@@ -92,7 +103,8 @@ impl<'g> Generator<'g> {
         }
     }
 
-    /// The estimated share of the largest tenant, if uniform traffic would fall well short of it.
+    /// The share of requests to direct at one hot row, so that the largest tenant gets its
+    /// estimated share. Returns `None` if uniform traffic comes close enough.
     pub(super) fn hot_share(&self) -> Option<f64> {
         let mut candidates = self.scope.advisor.ranking.candidates.iter();
         let share =
@@ -101,6 +113,7 @@ impl<'g> Generator<'g> {
         (share > MIN_HOT_SHARE.max(2.0 * uniform)).then(|| (share - uniform) / (1.0 - uniform))
     }
 
+    /// SQL for a column's value in the row whose number is the SQL operand `row`.
     fn value(&mut self, table: usize, column: usize, row: &str) -> String {
         let tenant =
             self.tenants.get(&(table, column)).map(|count| format!("({row} % {count} + 1)"));
@@ -124,7 +137,7 @@ impl<'g> Generator<'g> {
         )
     }
 
-    /// A table whose rows are refused stays empty.
+    /// Inserts the rows of a table. A table whose rows are refused stays empty.
     fn fill(&mut self, table: usize) {
         let (head, columns) = insert_head(&self.database.schema.tables[table]);
         let values = comma_separated(columns.into_iter().map(|it| self.value(table, it, "i")));
@@ -135,7 +148,7 @@ impl<'g> Generator<'g> {
             .or_else(|_| self.database.run(&(sql + " on conflict do nothing")));
     }
 
-    /// Most frequent first, weighted by their shares of all calls.
+    /// The user's templates that run, most frequent first, weighted by their shares of all calls.
     pub(super) fn logged_queries(&mut self) -> Vec<Query> {
         let templates = self.scope.templates.iter();
         let mut queries: Vec<_> = templates.map(|(at, shape)| self.query(*at, shape)).collect();
@@ -183,6 +196,7 @@ impl<'g> Generator<'g> {
         value(offset.unwrap_or(0))
     }
 
+    /// One lookup per table by its shard key or primary key, for use if no template runs.
     pub(super) fn key_lookups(&mut self) -> Vec<Query> {
         let mut queries = Vec::new();
         for &table in &self.scope.tables {
@@ -205,6 +219,7 @@ impl<'g> Generator<'g> {
         queries
     }
 
+    /// Whether a query fits a scenario, and succeeds for the first, middle and last row.
     fn runs(&mut self, sql: &str) -> bool {
         sql.len() <= MAX_QUERY_BYTES
             && super::fits_scenario(sql)

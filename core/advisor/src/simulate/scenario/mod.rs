@@ -2,6 +2,10 @@
 //!
 //! Every value is a function of a row number, so rows take one `generate_series` per table, and
 //! the workload's integer parameters select existing rows.
+//!
+//! The scenario lets the user watch the design under traffic, and contains none of the user's rows
+//! or arguments. `generator` makes the rows and queries, and this module writes the scenario's
+//! text.
 
 mod generator;
 
@@ -75,8 +79,8 @@ pub(super) fn setup(database: &Database) -> Result<(String, usize), String> {
     Ok((format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"), end))
 }
 
-/// A double quote would end the scenario's string, and the rest of the SQL would become commands.
-/// Only one inside a name has no other spelling.
+/// Whether SQL can be put in a scenario. A double quote would end the scenario's string, and the
+/// rest of the SQL would become commands. Only one inside a name has no other spelling.
 pub(super) fn fits_scenario(sql: &str) -> bool {
     !without_double_quotes(sql).contains('"')
 }
