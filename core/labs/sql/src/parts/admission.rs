@@ -2,8 +2,9 @@
 //!
 //! A part can be harmed in two ways. Another part may keep data where the first does not look: a
 //! consumer of `posts` would miss the increments that `salt posts` diverts to a side table. Or
-//! resharding may undo a placement on which the part depends: ADD SHARD takes rows from every table,
-//! so the new shard would hold rows of both a standby and its source, and one crash would lose both.
+//! resharding may undo a placement on which the part depends: ADD SHARD takes rows from every
+//! table, so the new shard would hold rows of both a standby and its source, and one crash would
+//! lose both.
 //!
 //! In either case the later command is refused with an alert or an error, before it has any effect.
 
@@ -26,6 +27,9 @@ const FIXED_PLACEMENT: &str = "shards cannot be added or moved while a standby i
 
 /// The request that `node` receives for the command that deploys `part`. An accepted part is added
 /// to `config`.
+///
+/// Only one node gets a request. That is normally `clients`; if it is down, the first gateway
+/// reports the refusal.
 pub(crate) fn deployment_request(
     part: &Rc<Deployment>,
     config: &mut Rc<ClusterConfig>,
@@ -70,7 +74,8 @@ pub(crate) fn after_recovery(
     }
 }
 
-/// Builds the request for an operator's command that moves shards or replicas.
+/// Chooses the constructor of the request for an operator's command that moves shards or replicas.
+/// The request is a refusal while any part depends on the placement of its tables.
 pub(crate) fn placement_request(
     config: &ClusterConfig,
 ) -> fn(u64, Rc<ControllerCommand>) -> Request {

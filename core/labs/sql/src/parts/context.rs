@@ -1,4 +1,13 @@
-//! The effects that are available to a part.
+//! The interface through which a part acts on the world, and the statements that pass between
+//! parts.
+//!
+//! A part is a state machine without I/O. Each of its callbacks receives a `PartContext`, with
+//! which it can run SQL, answer a statement, send messages and set timers. Statements and answers
+//! are only queued as an `Action`, which the node's `Host` performs after the callback has
+//! returned.
+//!
+//! A *token* is a number that the part chooses for a statement or a timer. It comes back with the
+//! result or the timeout, so that the part can tell which one has ended.
 
 use super::takeover::Peers;
 use super::{Payload, Sql};
@@ -12,7 +21,8 @@ use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_sql::{Reply, SqlResult};
 
-/// SQLSTATE 40003 means that the statement may have committed.
+/// The result of a statement, as a part sees it. After an error with SQLSTATE 40003, the statement
+/// may still have committed.
 pub type PartResult = SqlResult<Reply>;
 
 /// A part's position in the order of deployment.
@@ -20,6 +30,7 @@ pub type PartResult = SqlResult<Reply>;
 pub struct PartId(pub u16);
 
 impl PartId {
+    /// The name under which gateways and shards know one of the part's own sessions.
     pub(crate) fn session_name(self, number: usize) -> alloc::string::String {
         alloc::format!("part {} session {number}", self.0)
     }
@@ -33,7 +44,9 @@ impl PartId {
 /// The recipient of a statement's result.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Caller {
+    /// The workload client with this number.
     Workload(u32),
+    /// A part, with the token that it chose for the statement.
     Part(PartId, u64),
 }
 
@@ -45,7 +58,8 @@ pub struct Call {
     pub in_block: bool,
     /// The user's region, whose gateways receive the statement.
     pub region: Option<RegionId>,
-    /// A session has at most one outstanding statement.
+    /// The database session that runs the statement. A session has at most one outstanding
+    /// statement.
     pub(crate) session: ClientId,
     pub(crate) caller: Caller,
 }
@@ -63,14 +77,18 @@ impl Call {
     }
 }
 
+/// An effect that is queued for the node's `Host` to perform.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
     /// Runs a statement on this session, or else on any idle one.
     Execute(Option<ClientId>, Sql, Caller),
+    /// Delivers the result of a statement to its caller.
     Respond(Caller, PartResult),
+    /// Connects a session to the gateways of a region.
     Locate(ClientId, RegionId),
 }
 
+/// One part's access to its node for the duration of a callback.
 pub struct PartContext<'a, 'b> {
     pub config: &'a ClusterConfig,
     pub(super) peers: &'a Peers,
@@ -91,7 +109,8 @@ impl PartContext<'_, '_> {
         self.node() == self.config.clients
     }
 
-    /// The part's home worker. Parts take turns in the order of deployment.
+    /// The part's home worker, or `None` if the cluster has no workers. Parts are assigned to the
+    /// workers round-robin, in the order of deployment.
     #[must_use]
     pub fn worker(&self) -> Option<NodeId> {
         let workers = &self.config.workers;
@@ -125,7 +144,8 @@ impl PartContext<'_, '_> {
         self.process.rng
     }
 
-    /// Runs an autocommit statement on any idle connection. Outstanding statements need distinct tokens.
+    /// Runs an autocommit statement on any idle connection. Outstanding statements need distinct
+    /// tokens.
     pub fn query(&mut self, sql: impl Into<Sql>, token: u64) {
         self.submit(None, sql.into(), token);
     }
@@ -152,14 +172,17 @@ impl PartContext<'_, '_> {
         self.actions.push_back(Action::Execute(session, sql, Caller::Part(self.part, token)));
     }
 
+    /// Answers a call that the part has kept. Each such call must be answered exactly once.
     pub fn respond(&mut self, call: &Call, result: PartResult) {
         self.actions.push_back(Action::Respond(call.caller, result));
     }
 
+    /// Sends a message to the same part on another node.
     pub fn send(&mut self, to: NodeId, message: impl Payload) {
         self.process.send(to, Message::Part(self.part, Rc::new(message)));
     }
 
+    /// Records an event in the trace, where the part's observer sees it.
     pub fn trace(&mut self, event: impl Payload) {
         self.process.trace(SqlEvent::Part(self.part, Rc::new(event)));
     }
@@ -169,7 +192,7 @@ impl PartContext<'_, '_> {
         self.process.trace(SqlEvent::PartError(message.into()));
     }
 
-    /// Reports an error if there is no such region.
+    /// Looks up a region by its name, and raises an alert if there is none.
     pub fn find_region(&mut self, name: &str) -> Option<RegionId> {
         let region = self.config.geography.find(name);
         if region.is_none() {
@@ -178,14 +201,14 @@ impl PartContext<'_, '_> {
         region
     }
 
-    /// Reports an error that a retry cannot fix. `source` names the part.
+    /// Raises an alert for `error`, unless a retry could fix it. `source` names the part.
     pub fn report_if_permanent(&mut self, source: &str, error: &shardlab_sql::SqlError) {
         if !super::is_transient(error) {
             self.report_error(alloc::format!("{source}: {error}"));
         }
     }
 
-    /// Replaces any timer with the same token.
+    /// Schedules a call of `Part::on_timer`. Replaces any timer with the same token.
     pub fn set_timer(&mut self, token: u64, after: Duration) {
         self.process.set_timer(Timer::Part(self.part, token), after);
     }

@@ -1,6 +1,9 @@
 //! Recognises the moments at which a part begins to send the workload's writes to another place.
 //!
-//! A workload's audits bypass the parts, so from then on they may read outdated values.
+//! A workload's audits are queries that bypass the parts, so after such a *diversion* they may read
+//! outdated values. For example, once `salt posts` sends increments to `posts_salts`, an audit of
+//! `posts` misses them. The cluster's invariant checker passes the parts' events and the committed
+//! changes to this module to learn when that has begun.
 
 use super::migration::Released;
 use super::{Payload, Redirected};
@@ -9,7 +12,8 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 use shardlab_workload::Diversion;
 
-/// The promotion of a standby, or the end of a migration's dual writes.
+/// The diversion that a part's event announces: the promotion of a standby, or the end of a
+/// migration's dual writes.
 pub(crate) fn announced_by(event: &dyn Payload) -> Option<Diversion> {
     if let Some(redirected) = event.get::<Redirected>() {
         return Some(Diversion {
@@ -22,7 +26,8 @@ pub(crate) fn announced_by(event: &dyn Payload) -> Option<Diversion> {
     event.get::<Released>()?.diversion()
 }
 
-/// An increment of a salted counter's sub-key.
+/// The diversion that a committed change reveals, if it changes an existing sub-key of a salted
+/// counter. The side table is recognised by its name and its columns.
 pub(crate) fn shown_by(change: &Change, catalog: &Catalog) -> Option<Diversion> {
     let base = change.table.strip_suffix("_salts").filter(|_| change.before.is_some())?;
     let side = catalog.tables.get(&*change.table)?;

@@ -1,4 +1,9 @@
-//! One row of the price matrix: the price of sending data from a region to each of the others.
+//! The `egress` part, which sets the prices of sending data from one region to the others.
+//!
+//! For example, `egress eu, to us 0.05` charges 5 cents per gigabyte from `eu` to `us`, and leaves
+//! the opposite direction as it was. The part handles no statements. It only records its prices in
+//! the trace, for the metric `transfer-cost`, and its observer checks that messages are charged at
+//! them.
 
 use super::{Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Verdict};
 use crate::Spec;
@@ -17,7 +22,7 @@ use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_runtime::lab::EventMeta;
 
-/// Prices are in millionths of a dollar per gigabyte.
+/// The price of a route that no `egress` names. Prices are in millionths of a dollar per gigabyte.
 pub const DEFAULT_PRICE: u64 = 20_000;
 
 const INVARIANT: &str = "correct-charges";
@@ -35,19 +40,21 @@ pub(super) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of an `egress` command: a source region, and a price for each named destination.
 #[derive(Clone, Debug)]
 struct Egress {
     from: Rc<str>,
     prices: Vec<(String, u64)>,
 }
 
-/// By source and destination.
+/// The trace event that sets prices, keyed by source and destination region.
 #[derive(Debug)]
 pub(crate) struct Prices(pub(crate) BTreeMap<(RegionId, RegionId), u64>);
 
 /// The price at which one message enters `transfer-cost`.
 #[derive(Clone, Copy, Debug)]
 pub struct Charge {
+    /// The message's source and destination.
     pub(crate) route: (RegionId, RegionId),
     pub(crate) price: u64,
 }
@@ -104,6 +111,7 @@ impl PartSpec for Egress {
     }
 }
 
+/// Checks `correct-charges`, by comparing each charge on a declared route with the declared price.
 #[derive(Clone, Debug)]
 struct ChargeChecker {
     spec: Rc<Egress>,

@@ -1,4 +1,15 @@
 //! Runs the parts of one application node, and passes statements and results between them.
+//!
+//! The parts form a chain, ordered by their *layer*, which is the position of their kind in
+//! `KINDS`. A workload statement is offered to each in turn, until one keeps it or it reaches the
+//! database. A statement that a part runs enters the chain just after that part. For example, a
+//! buffer's flush passes through the cache and so invalidates it, but does not enter the buffer
+//! again.
+//!
+//! Parts never call each other. They queue actions, which `Host::poll` performs one at a time.
+//!
+//! Application nodes have no disk, so they forget their parts in a crash. The list of deployments
+//! is therefore announced periodically, and a node starts whichever parts it lacks.
 
 use super::context::Action;
 use super::prepared::PreparedStatements;
@@ -22,6 +33,7 @@ use shardlab_sql::catalog::Catalog;
 /// Without that state, statements would miss salted increments or leave copies and columns stale.
 const UNRECOVERABLE: [&str; 3] = ["salt", "copy", "migrate-column"];
 
+/// The parts on one application node, and the queue of actions that they have requested.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     config: Rc<ClusterConfig>,
@@ -33,8 +45,10 @@ pub(crate) struct Host {
     peers: Peers,
     /// A part whose state on this node was lost in a crash.
     lost_part: Option<Rc<Deployment>>,
+    /// The settings that gateways enforce on this node's statements.
     pub(crate) limits: Rc<super::limits::Limits>,
-    /// The part and token of the statement on each shared session.
+    /// The pool of sessions behind `PartContext::query`. A busy one holds the part and token of its
+    /// statement.
     shared_sessions: Vec<Option<(PartId, u64)>>,
     /// The waiting workload client on whose behalf a part runs a statement, for cost accounting.
     clients_served: BTreeMap<(PartId, u64), u32>,
@@ -43,9 +57,11 @@ pub(crate) struct Host {
     catalog: Rc<Catalog>,
 }
 
+/// The work that the host leaves to its node.
 pub(crate) enum Output {
     /// The statement has passed all parts.
     Database(Call),
+    /// The result for the workload client with this number.
     Workload(u32, PartResult),
     /// The session's next statement comes from this region.
     Locate(ClientId, RegionId),
@@ -80,9 +96,11 @@ impl Host {
         self.announce(ctx);
     }
 
-    /// Repeated periodically, because nodes forget their parts when they crash. Normally `clients`
-    /// announces. The others stand in while it is silent, and workers that could take over from each
-    /// other announce to show that they are up.
+    /// Sends the list of deployments to the other application nodes. This is repeated periodically,
+    /// because nodes forget their parts when they crash.
+    ///
+    /// Normally `clients` announces. The others stand in while it is silent, and workers that could
+    /// take over from each other announce to show that they are up.
     pub(crate) fn announce(&self, ctx: &mut ProcessContext<'_>) {
         let (config, own) = (&self.config, ctx.id);
         let is_announcer = own == config.clients
@@ -156,10 +174,13 @@ impl Host {
         self.parts.values_mut().for_each(|part| part.on_catalog(catalog));
     }
 
+    /// The part's place in the chain, which is also its key in `parts`.
     fn position(&self, part: PartId) -> Option<(usize, PartId)> {
         Some((self.deployments.get(usize::from(part.0))?.layer, part))
     }
 
+    /// Calls `step` with a part's state and context. Does nothing if the part has no role on this
+    /// node.
     pub(crate) fn with_part(
         &mut self,
         part: PartId,
@@ -184,6 +205,7 @@ impl Host {
         self.actions.push_back(Action::Respond(caller, result));
     }
 
+    /// The workload client on whose behalf `caller` runs its statement, if there is one.
     pub(crate) fn client_served(&self, caller: Caller) -> Option<u32> {
         match caller {
             Caller::Workload(client) => Some(client),
@@ -236,7 +258,8 @@ impl Host {
         })
     }
 
-    /// Performs the parts' actions until one concerns the database or the workload.
+    /// Performs the parts' actions until one concerns the database or the workload. `in_block`
+    /// tells whether a session has an open transaction block.
     pub(crate) fn poll(
         &mut self,
         in_block: impl Fn(&ClientId) -> bool,
@@ -271,6 +294,7 @@ impl Host {
         }
     }
 
+    /// Reserves the first idle shared session for `caller`, and adds a session if all are busy.
     fn acquire_session(&mut self, caller: Caller) -> ClientId {
         let sessions = &mut self.shared_sessions;
         let index = sessions.iter().position(Option::is_none).unwrap_or(sessions.len());

@@ -1,4 +1,12 @@
-//! Identifies rows by the equalities of a statement, and follows their committed changes.
+//! Matches the rows that a statement selects with the changes that the shards commit.
+//!
+//! A statement names its rows by equalities such as `author = 'ann'`, whereas a commit reports
+//! whole rows. To check a result, an observer needs the commits that concern it. `KeyWatcher`
+//! therefore remembers the sets of columns that statements have used, and derives a key on each set
+//! from the old and the new image of every changed row.
+//!
+//! For example, changing a post's author from Ann to Bob is a deletion under the key `author = ann`
+//! and an insertion under `author = bob`.
 
 use super::shape::Equalities;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -16,6 +24,8 @@ use shardlab_sql::{Dialect, Value};
 /// The hidden column that follows the declared ones in a stored row.
 const ROW_ID: &str = "rowid";
 
+/// A conjunction of `column = value` terms, which identifies the rows that satisfy it.
+///
 /// Values are kept as text, so that `id = 7` and `id = '7'` are one key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key(Rc<BTreeMap<String, String>>);
@@ -53,10 +63,12 @@ impl fmt::Display for Key {
     }
 }
 
-/// An image is `None` if the row did not exist, or had another key.
+/// A committed change of one row, as it appears under one key.
 #[derive(Clone, Debug)]
 pub(super) struct KeyedChange {
     table: Rc<Table>,
+    /// The row before and after the change. An image is `None` if the row did not exist, or had
+    /// another key.
     images: [Option<Row>; 2],
     pub(super) timestamp: Timestamp,
     /// The row holds only one share of a salted counter.
@@ -120,6 +132,7 @@ pub(super) fn normalize(value: Value) -> Value {
 pub(super) struct KeyWatcher {
     table: Rc<str>,
     pub(super) catalog: Rc<Catalog>,
+    /// The combinations of columns on which keys are watched.
     column_sets: BTreeSet<Vec<String>>,
 }
 
@@ -162,6 +175,8 @@ impl KeyWatcher {
         typed.collect::<Option<Equalities>>().map_or(key, |terms| Key::new(&terms))
     }
 
+    /// Returns the change under each watched key that the row had before or has after it. A change
+    /// to a reference table, which every shard reports, counts only on the first shard.
     pub(super) fn attribute(&self, shard: usize, change: &Change) -> BTreeMap<Key, KeyedChange> {
         let mut changes = BTreeMap::new();
         let is_salted = change.table.strip_suffix("_salts") == Some(&*self.table);

@@ -1,4 +1,7 @@
-//! The syntax and vocabulary of parts.
+//! Describes the commands that deploy parts.
+//!
+//! A `PartKind` is the static description of one command, from which the parser, the reference and
+//! the Build panel take their keywords. A `Deployment` is one use of that command in a scenario.
 
 use super::{KINDS, PartSpec};
 use alloc::rc::Rc;
@@ -26,13 +29,15 @@ pub struct PartKind {
     pub duration_metrics: &'static [&'static str],
     /// Checked in every run that deploys the part.
     pub invariants: &'static [KeywordDoc],
+    /// The kinds of trace event that serve as triggers and timeline markers.
     pub events: &'static [KeywordDoc],
-    /// Receives the name, and a reader at the comma that follows it.
+    /// Parses the options. It receives the part's name, and a reader at the comma after that name.
     pub parse: Parser,
 }
 
 impl PartKind {
-    /// A description without its example, and the example.
+    /// Splits a keyword's description into its prose and its example. Without an example, the
+    /// keyword itself serves as one.
     #[must_use]
     pub fn split_doc(doc @ (_, description): KeywordDoc) -> (&'static str, &'static str) {
         let example = description.rsplit_once(": ").filter(|(_, it)| it.contains(doc.0));
@@ -71,8 +76,9 @@ pub(crate) use collect_keywords;
 /// A parsed part command. Two are equal if their texts are.
 #[derive(Debug)]
 pub struct Deployment {
-    /// The position in [`KINDS`].
+    /// The position of the part's kind in `KINDS`, which is the order that statements pass through.
     pub(super) layer: usize,
+    /// The word after the keyword, which for most parts names a table.
     pub name: Rc<str>,
     /// The command without its timing clause and subject.
     pub text: Rc<str>,
@@ -97,7 +103,8 @@ impl Deployment {
         self.kind().command.0 == keyword && *self.name == *name
     }
 
-    /// For a part that finishes the workload's writes later, the metric that counts its remaining work.
+    /// For a part that finishes the workload's writes later, the metric that counts its remaining
+    /// work.
     pub(crate) fn backlog_metric(&self) -> Option<&'static str> {
         match self.kind().command.0 {
             "buffer" => Some("unflushed-writes"),
@@ -117,6 +124,7 @@ impl Deployment {
         alloc::format!("{} {}", self.kind().command.0, self.name)
     }
 
+    /// Explains why the two parts cannot be combined, if either of them objects.
     pub(super) fn describe_conflict(&self, other: &Self) -> Option<String> {
         let reason = self.spec.conflict(other).or_else(|| other.spec.conflict(self))?;
         Some(alloc::format!("it conflicts with `{}`, because {reason}", other.label()))

@@ -1,8 +1,19 @@
-//! Parts: the components that an application puts around its database, such as caches and consumers.
+//! Parts: the components that an application puts around its database, such as caches and
+//! consumers.
 //!
-//! A scenario deploys a part with a command such as `cache posts, ttl 1s`. The part then runs on the
-//! application nodes (`clients`, `cache1`, `worker1`, ...), and reaches the database only through SQL.
-//! Its [`Observer`] derives metrics and a verdict from the trace.
+//! A scenario deploys a part with a command such as `cache posts, ttl 1s`. The part then runs on
+//! the application nodes (`clients`, `cache1`, `worker1`, ...), and reaches the database only
+//! through SQL. Its [`Observer`] derives metrics and a verdict from the trace.
+//!
+//! Each kind of part provides four things. A `PartKind` describes its command, a `PartSpec` holds
+//! the parsed settings, a `Part` is its state machine on one node, and an `Observer` checks it from
+//! outside. A `Call` is a statement on its way through the parts. A token is a number that a part
+//! attaches to a statement or timer, and gets back with the result or when the timer fires.
+//!
+//! `host` runs the parts of one node, and `context` offers them their effects. `sql`, `shape` and
+//! `usage` tell a part what a statement does. `admission`, `prepared` and `takeover` deal with
+//! unsafe commands, prepared statements and lost workers. Most other modules implement one part or
+//! a family of them.
 
 pub(crate) mod admission;
 mod backup;
@@ -111,9 +122,11 @@ pub trait PartSpec: Debug {
         Vec::new()
     }
 
-    /// Called on every application node, and again after it restarts. `None` if the part has no role there.
+    /// Called on every application node, and again after it restarts. `None` if the part has no
+    /// role there.
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>>;
 
+    /// Creates the observer that measures and checks this deployment on all nodes.
     fn observer(self: Rc<Self>) -> Box<dyn Observer>;
 
     /// Adds the settings that gateways enforce on this node's statements.
@@ -140,10 +153,12 @@ pub trait Part: DynClone + Debug {
     /// Precedes every successful result on this node. Gateways can lag, so versions may decrease.
     fn on_catalog(&mut self, _catalog: &Rc<Catalog>) {}
 
-    /// Every statement that the part runs gets exactly one result.
+    /// Delivers the result of the statement that the part ran with this token. Every statement gets
+    /// exactly one result.
     fn on_result(&mut self, _token: u64, _result: PartResult, _cx: &mut PartContext<'_, '_>) {}
 
-    /// A message from the same part on another node. Messages can be lost, duplicated and reordered.
+    /// A message from the same part on another node. Messages can be lost, duplicated and
+    /// reordered.
     fn on_message(&mut self, _from: NodeId, _message: &dyn Payload, _cx: &mut PartContext<'_, '_>) {
     }
 
@@ -153,9 +168,11 @@ dyn_clone::clone_trait_object!(Part);
 
 /// A message or trace event of a part.
 pub trait Payload: Any + Debug {
-    /// A short label. An event whose kind is in [`PartKind::events`] is a trigger and a timeline marker.
+    /// A short label. An event whose kind is in [`PartKind::events`] is a trigger and a timeline
+    /// marker.
     fn kind(&self) -> &'static str;
 
+    /// The text that the trace shows, such as "throttles a request to s2".
     fn describe(&self) -> String;
 
     /// The size of a message's body.
@@ -172,6 +189,7 @@ pub trait Payload: Any + Debug {
 }
 
 impl dyn Payload {
+    /// Downcasts the payload, if it is a `T`.
     #[must_use]
     pub fn get<T: Payload>(&self) -> Option<&T> {
         (self as &dyn Any).downcast_ref()

@@ -1,4 +1,8 @@
 //! Measures and checks parts from outside, using only the trace and the committed rows.
+//!
+//! An observer is not part of the simulated system, so it sees all nodes and survives their
+//! crashes. Each deployed part has one `Observer`. `Observers` passes the events of a run to all of
+//! them, and combines their metrics and verdicts.
 
 use super::egress::Charge;
 use super::{Deployment, PartId, Payload, Redirected};
@@ -25,6 +29,7 @@ use shardlab_sql::txn::TxnId;
 
 const MAX_ERRORS: usize = 3;
 
+/// Something that happened in the run, as it is presented to one observer.
 #[derive(Clone, Copy, Debug)]
 pub enum Observation<'a> {
     /// An event of the observed part.
@@ -44,7 +49,8 @@ pub enum Observation<'a> {
     Other(&'a SqlEvent),
 }
 
-/// Ordered by severity.
+/// The outcome of checking an invariant. The variants are ordered by severity, so the maximum of
+/// several verdicts is the worst.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
     /// Says what was checked, such as "212 cache hits were fresh".
@@ -70,6 +76,8 @@ impl Verdict {
     }
 }
 
+/// Derives the metrics, status and verdict of one deployed part from the events of a run.
+///
 /// Checkpoints clone observers, so large state should be copy-on-write.
 pub trait Observer: DynClone + Debug {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>);
@@ -77,6 +85,7 @@ pub trait Observer: DynClone + Debug {
     /// Sees every message. Those of Raft are only summaries.
     fn on_sent(&mut self, _message: &Message, _transmission: Transmission) {}
 
+    /// Sees each charge for traffic between regions.
     fn on_charge(&mut self, _charge: Charge, _geography: &Geography) {}
 
     /// Sees the nodes and their disks after each event and fault.
@@ -86,9 +95,11 @@ pub trait Observer: DynClone + Debug {
     /// are reported for the first shard only.
     fn on_own_commit(&mut self, _meta: EventMeta, _txn: TxnId, _changes: &[Rc<Change>]) {}
 
-    /// Offers the committed rows at deployment and after each schema change, which no row event shows.
+    /// Offers the committed rows at deployment and after each schema change, which no row event
+    /// shows.
     fn reload_rows(&mut self, _tables: Tables<'_>) {}
 
+    /// The current value of a metric. `None` if the part lacks that metric or has no value for it.
     fn metric(&self, keyword: &str, now: Time) -> Option<Number>;
 
     /// The rows, in millionths, that the part wrote for requests that it had already taken over:
@@ -138,6 +149,7 @@ impl Observers {
         self.errors.iter().map(Rc::as_ref)
     }
 
+    /// Passes a trace event to every observer. A deployment first creates the new part's observer.
     pub(crate) fn on_event(&mut self, meta: EventMeta, event: &SqlEvent) {
         self.last_seq = meta.seq;
         if let SqlEvent::PartError(error) = event
@@ -169,6 +181,7 @@ impl Observers {
         }
     }
 
+    /// Reports the commit or the new catalog that results from an applied log entry.
     pub(crate) fn on_output(&mut self, meta: EventMeta, output: &LogOutput) {
         match output {
             LogOutput::Shard(it) if !it.effects.changes.is_empty() => {
@@ -220,7 +233,8 @@ impl Observers {
         self.parts.iter_mut().for_each(|(_, observer)| observer.observe(meta, observation));
     }
 
-    /// The metric of the parts with this name, or of all: the sum of counts and sizes, else the maximum.
+    /// The metric of the parts with this name, or of all: the sum of counts and sizes, else the
+    /// maximum.
     pub(crate) fn metric(&self, keyword: &str, name: Option<&str>, now: Time) -> Option<Number> {
         let named = self.iter().filter(|(it, _)| name.is_none_or(|name| *it.name == *name));
         named.filter_map(|(_, it)| it.metric(keyword, now)).reduce(|a, b| match a.unit {
@@ -231,7 +245,8 @@ impl Observers {
         })
     }
 
-    /// Whether a part has yet to finish some writes. A commit that a shard has not applied may add more.
+    /// Whether a part has yet to finish some writes. A commit that a shard has not applied may add
+    /// more.
     pub(crate) fn has_backlog(&self, tables: Tables<'_>) -> bool {
         let mut backlogs = self.iter().filter_map(|(deployment, observer)| {
             // A promoted standby has given up its backlog.
@@ -243,9 +258,10 @@ impl Observers {
             || self.iter().any(|(_, observer)| observer.is_backfilling())
     }
 
-    /// The most severe verdict of the parts that have the invariant. `tables` has the rows that were
-    /// committed, of which the shards have lost some in the `damaged` tables. The `repeating` parts have
-    /// committed a write that a shard executed twice, which is harmless only if it is idempotent.
+    /// The most severe verdict of the parts that have the invariant. `tables` has the rows that
+    /// were committed, of which the shards have lost some in the `damaged` tables. The `repeating`
+    /// parts have committed a write that a shard executed twice, which is harmless only if it is
+    /// idempotent.
     pub(crate) fn verdict(
         &self,
         keyword: &str,

@@ -60,7 +60,7 @@ impl PreparedStatements {
     }
 }
 
-/// The arguments do not affect which tables a statement uses.
+/// Replaces each parameter with NULL, since the arguments do not affect which tables are used.
 fn with_null_parameters(text: &str) -> Sql {
     let replace = |token: Token<'_>| (token.class == Class::Parameter).then(|| " null ".into());
     replace_tokens(text, replace).into()

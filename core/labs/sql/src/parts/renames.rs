@@ -1,9 +1,9 @@
 //! Follows a table and its columns when they are renamed.
 //!
-//! A scenario names a table and its columns once, but a part uses them for the whole run. A table is
-//! therefore recognised by its creation timestamp, which a rename preserves. Columns have no such
-//! identity, and two catalogs cannot tell `rename a to b` from `drop a, add b`. Only an observer can
-//! follow them, because it sees the statements that changed the schema.
+//! A scenario names a table and its columns once, but a part uses them for the whole run. A table
+//! is therefore recognised by its creation timestamp, which a rename preserves. Columns have no
+//! such identity, and two catalogs cannot tell `rename a to b` from `drop a, add b`. Only an
+//! observer can follow them, because it sees the statements that changed the schema.
 
 use crate::invariants::Tables;
 use alloc::collections::BTreeMap;
@@ -41,7 +41,8 @@ impl FollowedTable {
         self.table = same.or(catalog.tables.get(&self.first_name)).cloned();
     }
 
-    /// Follows the columns too. Returns false if the table has been dropped.
+    /// Follows the table and the renames of its columns. Returns false if the table has been
+    /// dropped.
     pub(super) fn follow_columns(&mut self, tables: Tables<'_>) -> bool {
         let old_version = core::mem::replace(&mut self.catalog_version, tables.catalog().version);
         let old = self.table.clone();
@@ -60,7 +61,7 @@ impl FollowedTable {
         true
     }
 
-    /// Takes the present names of the columns for their first ones.
+    /// Treats the present names of the columns as their first ones from now on.
     pub(super) fn forget_renames(&mut self) {
         self.renamed_columns.clear();
     }

@@ -1,4 +1,9 @@
 //! Recognises the simple single-table statements that parts intercept, and renders values as SQL.
+//!
+//! A part can speed up a statement only if it knows which rows it concerns and what it does to
+//! them. A `Shape` summarises that. For example, `update posts set likes = likes + 1 where id = 7`
+//! is an increment of `likes` by 1 on the table `posts`, with the single equality `id = 7`. `usage`
+//! covers the statements that have no shape.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -15,12 +20,14 @@ pub(crate) use shardlab_sql::quote_identifier as identifier;
 /// Constant values by column name.
 pub type Equalities = BTreeMap<String, Value>;
 
+/// A summary of a statement on one table: its operation, and the equalities that select its rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shape {
     /// The table that is written, or the only one in FROM.
     pub table: Ident,
     pub operation: Operation,
-    /// The `column = constant` terms of WHERE, or the constants of a one-row INSERT with a column list.
+    /// The `column = constant` terms of WHERE, or the constants of a one-row INSERT with a column
+    /// list.
     pub equalities: Equalities,
     /// Whether WHERE consists of the equalities alone, and no WITH clause does further work.
     pub is_point: bool,
@@ -28,6 +35,7 @@ pub struct Shape {
     pub filter_start: Option<usize>,
 }
 
+/// The kind of work that a statement does on its table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// A SELECT of plain columns, with no clause but WHERE. The list is empty for `*`.
@@ -39,11 +47,13 @@ pub enum Operation {
     /// Any other UPDATE, with the assigned columns.
     Update(Vec<String>),
     Insert,
+    /// A DELETE or a TRUNCATE.
     Delete,
 }
 
 impl Shape {
-    /// `None` for joins, set operations, DDL, transaction control and syntax errors.
+    /// Parses one statement and returns its shape. Joins, set operations, syntax errors,
+    /// transaction control and DDL other than TRUNCATE have none.
     #[must_use]
     pub fn of(sql: &str) -> Option<Self> {
         match &parse(sql, Dialect::Postgres).ok()?[..] {
@@ -134,7 +144,7 @@ fn binary(expr: &Expr) -> Option<(&Expr, BinaryOp, &Expr)> {
     if let [(operator, right)] = &rest[..] { Some((left, *operator, right)) } else { None }
 }
 
-/// Returns whether the equalities express all of `filter`.
+/// Adds the `column = constant` terms of `filter`, and returns whether they express all of it.
 fn collect_equalities(filter: &Expr, equalities: &mut Equalities) -> bool {
     if let ExprKind::And(terms) = &filter.kind {
         return terms.iter().filter(|it| collect_equalities(it, equalities)).count() == terms.len();
@@ -176,7 +186,8 @@ fn inserted_constants(insert: &Insert) -> Option<Equalities> {
     Some(pairs.filter_map(|(name, it)| Some((name.text.clone(), constant(it)?.clone()))).collect())
 }
 
-/// Values without a literal syntax become strings, which take their type from the context.
+/// Renders a value as SQL. Values without a literal syntax become strings, which take their type
+/// from the context.
 #[must_use]
 pub fn literal(value: &Value) -> String {
     let text = value.to_text(Dialect::Postgres);

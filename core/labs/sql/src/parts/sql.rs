@@ -1,4 +1,7 @@
 //! The text of a statement together with its syntax tree.
+//!
+//! A statement may pass through several parts on its way to the database. They hand it on as an
+//! `Sql`, so that it is parsed at most once.
 
 use super::shape::Shape;
 use alloc::rc::Rc;

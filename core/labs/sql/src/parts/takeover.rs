@@ -1,13 +1,13 @@
 //! Chooses the worker that runs a part, so that another takes over when that worker is lost.
 //!
-//! Each part has a home worker. The workers hear each other's periodic announcements, and a part runs
-//! on the first worker from its home onward that has not fallen silent. For example, with three
-//! workers, a consumer at home on `worker2` moves to `worker3` half a second after `worker2` crashes,
-//! and moves back when `worker2` is heard again.
+//! Each part has a home worker. The workers hear each other's periodic announcements, and a part
+//! runs on the first worker from its home onward that has not fallen silent. For example, with
+//! three workers, a consumer at home on `worker2` moves to `worker3` half a second after `worker2`
+//! crashes, and moves back when `worker2` is heard again.
 //!
-//! Silence does not prove a crash, so two workers can run one part during a partition. Only parts for
-//! which that is safe take over: they commit each effect together with a compare-and-set of their
-//! progress, or their statements are idempotent.
+//! Silence does not prove a crash, so two workers can run one part during a partition. Only parts
+//! for which that is safe take over: they commit each effect together with a compare-and-set of
+//! their progress, or their statements are idempotent.
 
 use crate::config::ClusterConfig;
 use alloc::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! Finds everything that a statement may do to one table.
 //!
-//! A [`Shape`](super::shape::Shape) describes the simple statements that a part can speed up. A part
-//! that keeps data outside the table must also notice all other statements that touch it, or it
-//! would serve stale or partial data. `with gone as (delete from posts) select 1` has no shape, for
-//! example, but it deletes rows.
+//! A [`Shape`](super::shape::Shape) describes the simple statements that a part can speed up. A
+//! part that keeps data outside the table must also notice all other statements that touch it, or
+//! it would serve stale or partial data. `with gone as (delete from posts) select 1` has no shape,
+//! for example, but it deletes rows.
 //!
 //! The analysis walks the syntax tree and the views that it names. It resolves no column to its
 //! table, so it may report a use that is not there, but it never misses one.
@@ -71,6 +71,7 @@ impl<'s> Usage<'s> {
     }
 }
 
+/// The walk that collects a `Usage`, first from the statement and then from the views it names.
 struct Finder<'t, 's> {
     table: &'t str,
     catalog: &'s Catalog,
@@ -78,6 +79,7 @@ struct Finder<'t, 's> {
     is_in_view: bool,
     /// The views found so far. Each is visited once.
     views: BTreeSet<&'s str>,
+    /// The syntax trees that have yet to be walked.
     pending: Vec<Node<'s>>,
 }
 
@@ -168,6 +170,7 @@ impl<'s> Finder<'_, 's> {
                 for name in &truncate.tables {
                     self.usage.deletes |= self.mention(name, None);
                 }
+                // CASCADE may reach the table through any of its foreign keys.
                 let table = self.catalog.tables.get(self.table);
                 if truncate.cascade && table.is_none_or(|table| !table.foreign_keys.is_empty()) {
                     self.usage.mentions += 1;

@@ -1,4 +1,8 @@
 //! A population of users, whose statements enter the database at a gateway of their region.
+//!
+//! The part runs on `clients`, and labels each matching statement with a region unless an earlier
+//! population has done so. Users can travel: given several regions, they spend `stay` in each and
+//! then start over. A transaction block remains in the region where it began.
 
 use super::{Call, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Verdict};
 use crate::Spec;
@@ -38,8 +42,10 @@ pub(super) const KIND: PartKind = PartKind {
 
 #[derive(Debug)]
 struct UsersSpec {
+    /// The names of the regions that the users visit in turn.
     itinerary: Vec<String>,
     stay: Duration,
+    /// The text that a statement must contain. An empty pattern matches every statement.
     pattern: String,
 }
 
@@ -103,6 +109,7 @@ impl PartSpec for UsersSpec {
     }
 }
 
+/// Resolves a region's name, and raises an alert if users cannot enter the database there.
 fn entry_region(name: &str, cx: &mut PartContext<'_, '_>) -> Option<RegionId> {
     let (region, config) = (cx.find_region(name)?, cx.config);
     if config.gateways.iter().all(|it| config.geography.region_of(*it) != Some(region)) {
@@ -130,6 +137,7 @@ impl Part for Users {
     }
 }
 
+/// The trace event for a statement that was assigned to the named region.
 #[derive(Debug)]
 struct UserRequest(String);
 

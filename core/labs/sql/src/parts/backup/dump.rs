@@ -1,4 +1,9 @@
-//! Reads the shards in turn. An error loses the snapshot, so the backup starts over.
+//! Takes a backup on a worker, by reading every table from s0, then from s1, and so on.
+//!
+//! Each read is a query with the prefix `on shard`, and the backup is complete when the next shard
+//! does not exist. An error aborts the transaction and loses its snapshot, so the rows read so far
+//! could not be combined with later ones. After a transient error, or while a table is missing, the
+//! backup therefore starts over. Any other error ends it with an alert.
 
 use super::{Backup, Dump, Event, select_all};
 use crate::bugs::Bug;
@@ -12,6 +17,7 @@ use shardlab_sql::{SqlError, SqlState};
 /// Identifies the only session, statement and timer.
 const TOKEN: u64 = 0;
 
+/// The statement that is running, or that will run when the timer fires.
 #[derive(Clone, Copy, Debug)]
 enum Phase {
     Begin,
@@ -21,13 +27,16 @@ enum Phase {
     Rollback {
         has_failed: bool,
     },
+    /// Ends the last transaction, after success or a permanent error.
     Finish,
 }
 
+/// The state machine that takes one backup. It runs one statement at a time.
 #[derive(Clone, Debug)]
 pub(super) struct Dumper {
     spec: Rc<Backup>,
     phase: Phase,
+    /// The shard that is being read.
     shard: usize,
     dump: Dump,
 }
@@ -39,6 +48,7 @@ impl Dumper {
         dumper
     }
 
+    /// Switches to `phase` and sends its statement.
     fn enter(&mut self, phase: Phase, cx: &mut PartContext<'_, '_>) {
         self.phase = phase;
         if matches!(phase, Phase::Begin) && self.shard == 0 {
@@ -56,6 +66,7 @@ impl Dumper {
         cx.execute(0, sql, TOKEN);
     }
 
+    /// Continues with the next table of this shard, or else with the next shard after a pause.
     fn finish_table(&mut self, table: usize, cx: &mut PartContext<'_, '_>) {
         if table + 1 < self.spec.tables.len() {
             return self.enter(Phase::Read(table + 1), cx);

@@ -1,4 +1,14 @@
-//! A logical backup that reads one shard after another, at one snapshot or at a new one per shard.
+//! A logical backup, which reads tables with ordinary queries, one shard after another.
+//!
+//! Writes continue during a backup, so it is consistent only if all shards are read at one
+//! snapshot. By default the worker therefore holds a single REPEATABLE READ transaction, as
+//! `pg_dump` does. The price is that the shards must keep old row versions until it ends.
+//!
+//! With `per-shard`, each shard is read in a transaction of its own. If 10 dollars move from an
+//! account on s0 to one on s1 between the two reads, the backup has the credit without the debit,
+//! and a restore creates money.
+//!
+//! `dump` takes the backup on a worker, and `observer` restores and checks it.
 
 mod dump;
 mod observer;
@@ -49,11 +59,14 @@ pub(super) const KIND: PartKind = PartKind {
 
 const INVARIANT: &str = "consistent-backups";
 
+/// The settings of a `backup` command.
 #[derive(Debug, Default)]
 struct Backup {
     tables: Vec<String>,
     per_shard: bool,
+    /// The pause between two shards.
     stagger: Duration,
+    /// A query whose result should be 0 on a correctly restored database.
     discrepancy: Option<Statement>,
 }
 
@@ -112,15 +125,19 @@ fn select_all(table: &str) -> String {
     format!("select *, rowid from {}", super::shape::identifier(table))
 }
 
+/// The trace events from which the observer follows a backup.
 #[derive(Debug)]
 enum Event {
     Started,
+    /// All tables have been read from `shard`. `keeps_snapshot` is true if the transaction stays
+    /// open for the next shard.
     Copied {
         shard: usize,
         keeps_snapshot: bool,
     },
     Abandoned,
-    /// The trace stands in for the backup storage. The budget limits the restore.
+    /// The backup is complete. The event carries the rows, because the trace stands in for the
+    /// backup storage, and the execution budget that limits the restore test.
     Completed(Dump, BudgetRef),
 }
 

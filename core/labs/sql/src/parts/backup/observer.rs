@@ -1,19 +1,21 @@
-//! Restores each backup into an empty database, and searches the history for a state that equals it.
+//! Restores each backup into an empty database, and searches the history for a state that equals
+//! it.
 //!
-//! States are compared by a checksum that is a sum over rows, so a commit can be subtracted from it.
-//! The search starts from the last rows under the backup's schema, and undoes one commit after another
-//! back to the start of the backup. For example, a backup with the debit of a transfer but not its
-//! credit matches neither the state after that commit nor the one before it. A state that
-//! the tables reached only after the backup does not count. If the schema changed during the backup,
-//! the states under each of its versions are searched.
+//! States are compared by a checksum that is a sum over rows, so a commit can be subtracted from
+//! it. The search starts from the last rows under the backup's schema, and undoes one commit after
+//! another back to the start of the backup. For example, a backup with the debit of a transfer but
+//! not its credit matches neither the state after that commit nor the one before it. A state that
+//! the tables reached only after the backup does not count. If the schema changed during the
+//! backup, the states under each of its versions are searched.
 //!
-//! Commits have two orders: that of their timestamps, and that in which the shards first apply them.
-//! Both yield states of the tables, with one exception. A *local* transaction skips the oracle, and can
-//! get a lower timestamp than a commit that preceded it. A snapshot between these two timestamps has the
-//! second commit without the first (*causal reverse*), which the tables had at no moment.
+//! Commits have two orders: that of their timestamps, and that in which the shards first apply
+//! them. Both yield states of the tables, with one exception. A *local* transaction skips the
+//! oracle, and can get a lower timestamp than a commit that preceded it. A snapshot between these
+//! two timestamps has the second commit without the first (*causal reverse*), which the tables had
+//! at no moment.
 //!
-//! The run may end before every shard has applied a commit. The part that is known would pass for the
-//! whole, so a backup that matches only a state with such a commit is untested.
+//! The run may end before every shard has applied a commit. The part that is known would pass for
+//! the whole, so a backup that matches only a state with such a commit is untested.
 //!
 //! A backup is not redirected to a promoted standby. One that begins after the promotion copies the
 //! abandoned source, and is untested unless it includes the standby's table too.
@@ -53,6 +55,7 @@ struct ChecksumChange {
     timestamp: Timestamp,
     catalog_version: Timestamp,
     difference: Checksum,
+    /// The transaction that made the change.
     txn: TxnId,
     /// The trace event at which a shard applied the change.
     seq: u32,
@@ -63,7 +66,8 @@ struct ChecksumChange {
 enum UnappliedShares {
     /// The missing shares do not concern the backup's tables.
     AreIrrelevant,
-    /// The missing shares change these tables in an unknown way, so no state with the commit matches.
+    /// The missing shares change these tables in an unknown way, so no state with the commit
+    /// matches.
     AreUnknown,
 }
 
@@ -83,8 +87,10 @@ fn undo_in_order(mut state: Checksum, changes: &[ChecksumChange]) -> Vec<Checksu
     states
 }
 
+/// The result of restoring one completed backup, and the period in which the backup was taken.
 #[derive(Clone, Debug)]
 struct Restore {
+    /// The checksum of the restored rows, or the error that stopped the restore.
     checksum: SqlResult<Checksum>,
     /// A mistake in the user's query says nothing against the backup.
     discrepancy_error: Option<SqlError>,
@@ -92,14 +98,18 @@ struct Restore {
     earliest: Timestamp,
     /// The last commit before the backup ended.
     latest: Timestamp,
+    /// The trace event at which the backup began.
     start_seq: u32,
+    /// The trace event at which the backup completed.
     seq: u32,
     /// The versions of the catalog that were current during the backup.
     catalog_versions: Vec<Timestamp>,
     rows: u64,
+    /// Whether a standby outside the backup had replaced one of its tables before it began.
     reads_abandoned_source: bool,
 }
 
+/// Derives the metrics of a backup from the trace, and checks `consistent-backups`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BackupObserver {
     spec: Rc<Backup>,
@@ -109,12 +119,14 @@ pub(super) struct BackupObserver {
     /// The change of the checksum by each commit since the deployment.
     commits: CowLog<ChecksumChange>,
     last_commit: Timestamp,
+    /// When the current backup began, and the timestamp of the last commit before that.
     started: (Time, Timestamp),
     start_seq: u32,
     copied_shards: usize,
     /// The versions overwritten so far, while a snapshot is held between shards.
     pinned: Option<u64>,
     peak_pinned: u64,
+    /// The duration of the longest completed backup.
     longest: Duration,
     restores: Vec<Restore>,
     restored_rows: u64,
@@ -133,6 +145,7 @@ impl BackupObserver {
         let Change { timestamp, table, before, after, .. } = change;
         self.last_commit = self.last_commit.max(*timestamp);
         self.pinned = self.pinned.map(|count| count + u64::from(before.is_some()));
+        // Every shard reports a change to a reference table, so only the first one counts.
         let is_copy =
             shard > 0 && self.catalog.tables.get(&**table).is_some_and(|it| it.is_reference());
         if !is_copy && self.spec.tables.iter().any(|it| **it == **table) {
@@ -191,6 +204,7 @@ impl BackupObserver {
         });
     }
 
+    /// Loads `dump` into `database`, reads the rows back, and returns their checksum.
     fn restore(
         &mut self,
         dump: &Dump,
@@ -220,7 +234,8 @@ impl BackupObserver {
     fn measure_discrepancy(&mut self, database: &mut Cluster) -> SqlResult<()> {
         let Some(query) = self.spec.discrepancy.clone() else { return Ok(()) };
         let reply = database.run_statement(query)?;
-        // The query may return one difference per account, and any of them can reveal a torn backup.
+        // The query may return one difference per account, and any of them can reveal a torn
+        // backup.
         for value in reply.rows.iter().filter_map(|row| row.first()) {
             let Value::Real(amount) = cast(value, Type::Real, Dialect::Postgres)? else { continue };
             // Rounding to a whole number would hide a difference of a few cents.
@@ -281,17 +296,20 @@ impl BackupObserver {
             last_state - commits.iter().map(|commit| commit.difference).sum::<Checksum>()
         };
 
+        // The states during the backup, in the order in which the shards applied the commits.
         commits.sort_by_key(|commit| commit.seq);
         let start = commits.partition_point(|commit| commit.seq < restore.start_seq);
         let end = commits.partition_point(|commit| commit.seq < restore.seq);
         let states = undo_in_order(undo_all(&commits[end..]), &commits[start..end]);
 
+        // The states that a snapshot could have seen, in the order of the commit timestamps.
         commits.sort_by_key(|commit| commit.timestamp);
         let start = commits.partition_point(|commit| commit.timestamp <= restore.earliest);
         let end = commits.partition_point(|commit| commit.timestamp <= restore.latest);
         let snapshots = undo_in_order(undo_all(&commits[end..]), &commits[start..end]);
         for (cut, snapshot) in (start..=end).rev().zip(snapshots) {
-            // Looking for a causal reverse takes a pass over the commits, so only a match is examined.
+            // Looking for a causal reverse takes a pass over the commits, so only a match is
+            // examined.
             if snapshot == restored && !has_causal_reverse(&commits[..cut], &commits[cut..]) {
                 return true;
             }

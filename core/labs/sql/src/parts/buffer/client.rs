@@ -1,4 +1,14 @@
-//! Diverts increments to the worker. Each is offered to only one epoch of it, and so applies at most once.
+//! The application's side of the write buffer, which diverts increments to the worker.
+//!
+//! Messages can be lost, so the client retransmits an increment until it is answered or times out.
+//! The worker recognises duplicates, but forgets them in a crash. Each increment therefore names
+//! the worker's *epoch*, which is its start time, and the worker accepts only its own epoch.
+//!
+//! For example, suppose that the worker flushes an increment and crashes, and that its reply is
+//! lost. The restarted worker answers the retransmission with its new epoch. The client then
+//! reports an unknown outcome, because sending the increment again could add it twice.
+//!
+//! Invariant: an increment is offered to only one epoch, and so applies at most once.
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
@@ -11,6 +21,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::{SqlError, SqlState};
 
+/// An increment that the worker has not answered yet, with the statement that waits for it.
 #[derive(Clone, Debug)]
 struct Pending {
     call: Call,
@@ -18,12 +29,15 @@ struct Pending {
     deadline: Time,
 }
 
+/// The buffer's state on the node that runs the workload.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     spec: Rc<BufferSpec>,
     worker: NodeId,
+    /// The worker's latest known start time, or `None` until its first reply.
     epoch: Option<Time>,
     next_id: u64,
+    /// Keyed by the ID of the increment, which is also the token of its retransmission timer.
     pending: BTreeMap<u64, Pending>,
 }
 
@@ -37,6 +51,7 @@ impl Client {
         Self { spec, worker, epoch: None, next_id: now.0 << 16, pending: BTreeMap::new() }
     }
 
+    /// The increment that `call` requests, or `None` if the statement cannot be buffered.
     fn recognize(&self, call: &Call) -> Option<Rc<Increment>> {
         if !call.is_workload_autocommit() {
             return None;
@@ -54,6 +69,7 @@ impl Client {
         commutes.then(|| Rc::new(Increment { id: self.next_id, client, counter, amounts }))
     }
 
+    /// Sends or retransmits an increment, or gives up on it once its deadline has passed.
     fn transmit(&mut self, id: u64, cx: &mut PartContext<'_, '_>) {
         let Some((pending, &floor)) = self.pending.get(&id).zip(self.pending.keys().next()) else {
             return;
@@ -75,6 +91,9 @@ impl Client {
         cx.respond(&pending.call, result);
     }
 
+    /// Handles the pending increments when the worker reports a newer epoch. Those that were sent
+    /// without an epoch cannot have been accepted, so they are sent again. Those that were sent to
+    /// an earlier epoch may have been flushed, so their outcome is unknown.
     fn on_new_epoch(&mut self, epoch: Time, cx: &mut PartContext<'_, '_>) {
         let previous = self.epoch.replace(epoch);
         for id in Vec::from_iter(self.pending.keys().copied()) {

@@ -1,4 +1,16 @@
 //! A write buffer: a worker adds up the increments of each row and writes them as one UPDATE.
+//!
+//! Increments of a popular row queue for its lock, and each needs its own commit. Additions
+//! commute, however, so they can be combined. For example, 50 statements `likes = likes + 1` that
+//! arrive for one post within the flush interval become a single `likes = likes + 50`. The price is
+//! that reads do not see buffered increments, and that a crash of the worker loses acknowledged
+//! ones unless `ack-after-flush` is set.
+//!
+//! A *counter* is a row's key together with the columns to increment. A *batch* is the increments
+//! that have collected for one counter, and a *flush* is the UPDATE that writes their sum.
+//!
+//! `client` intercepts the workload's increments and sends them to `worker`, using the messages in
+//! `protocol`. `observer` checks the flushes with the help of `ledger` and `row_change`.
 
 mod client;
 mod ledger;
@@ -51,11 +63,15 @@ pub(super) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of a `buffer` command.
 #[derive(Debug)]
 struct BufferSpec {
     table: Rc<str>,
+    /// The time from the first increment of a batch until its flush is due.
     interval: Duration,
+    /// The number of unflushed increments at which the worker rejects new ones.
     capacity: usize,
+    /// Whether a client waits for the result of the flush, instead of being acknowledged at once.
     acks_after_flush: bool,
 }
 

@@ -1,12 +1,14 @@
 //! Follows each increment from the buffer to a shard. The worker's own sums are not consulted.
 //!
-//! The observer adds up each batch itself, and the `ledger` looks for a committed change of that row
-//! by that sum. A flush that reports success without such a change violates `exact-flushes`, as do
-//! more commits than flushes. A flush that leaves its row as it was, such as one that adds to NULL,
-//! is no evidence, because any sum would have looked the same. `row_change` defines the match.
+//! The observer adds up each batch itself, and the `ledger` looks for a committed change of that
+//! row by that sum. A flush that reports success without such a change violates `exact-flushes`, as
+//! do more commits than flushes. A flush that leaves its row as it was, such as one that adds to
+//! NULL, is no evidence, because any sum would have looked the same. `row_change` defines the
+//! match.
 //!
-//! A two-phase commit is acknowledged before all of its shards apply it, so the run may end before the
-//! change of a correct flush appears. Each such commit of the worker excuses one flush, and no more.
+//! A two-phase commit is acknowledged before all of its shards apply it, so the run may end before
+//! the change of a correct flush appears. Each such commit of the worker excuses one flush, and no
+//! more.
 
 use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
@@ -36,6 +38,7 @@ use shardlab_workload::TrafficEvent;
 /// How late the timer of an idle worker may fire.
 const TIMER_SLACK: Duration = Duration::millis(200);
 
+/// The latest step that the trace has shown for an increment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Progress {
     Accepted,
@@ -43,6 +46,7 @@ enum Progress {
     Acknowledged,
 }
 
+/// Derives the metrics of a write buffer from the trace, and checks `exact-flushes`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BufferObserver {
     acks_after_flush: bool,
@@ -52,16 +56,20 @@ pub(super) struct BufferObserver {
     standby: Option<Rc<str>>,
     catalog: Rc<Catalog>,
     worker: Option<NodeId>,
+    /// Every accepted increment, by its ID.
     progress: LayeredMap<Progress>,
+    /// The batches that the worker should be holding, rebuilt from its `Accepted` events.
     waiting: BTreeMap<Rc<Counter>, Batch>,
     ledger: Ledger,
-    /// Destroyed by a crash, or rejected by the database.
+    /// The batches that a crash destroyed before their flush, or that the database rejected.
     dropped: CowLog<Batch>,
     /// The template of each workload client's current request, and that of each increment.
     client_templates: Rc<BTreeMap<u32, Rc<str>>>,
     increment_templates: LayeredMap<Rc<str>>,
-    /// Each flush writes one row, which its increments share. In millionths, by template.
+    /// The rows that flushes have written, by workload template and in millionths of a row. Each
+    /// flush writes one row, which its increments share equally.
     written_rows: BTreeMap<Rc<str>, i64>,
+    /// The flushes that succeeded, whether or not they found their row.
     flushes: u64,
     /// The flushes that found their row.
     committed_flushes: u64,
@@ -72,11 +80,14 @@ pub(super) struct BufferObserver {
     /// The transactions whose commit was acknowledged to the worker.
     acknowledged: CowLog<TxnId>,
     moves: Moves,
+    /// Whether any flush has altered a row's values, without which the invariant is untested.
     has_changed_row: bool,
-    /// The database has refused increments that the buffer does not wait to acknowledge.
+    /// Whether the database has rejected a flush of increments that were acknowledged in advance.
     has_rejected_flush: bool,
     last_flush_ended_at: Time,
+    /// The number of increments in all successful flushes.
     flushed_writes: u64,
+    /// The longest time from the opening of a batch to the end of its successful flush.
     delay: Duration,
     violation: Option<Verdict>,
 }
@@ -91,6 +102,7 @@ impl BufferObserver {
         }
     }
 
+    /// Follows one event of the buffer. An error describes a violation of the invariant.
     fn on_event(&mut self, meta: EventMeta, event: &Event) -> Result<(), &'static str> {
         match event {
             Event::Accepted(increment) => self.on_accepted(meta, increment),
@@ -179,14 +191,16 @@ impl BufferObserver {
         Ok(())
     }
 
-    /// Whether a flush may write to the stored table `name`. The buffer may name one of its partitions.
+    /// Whether a flush may write to the stored table `name`. The buffer may name one of its
+    /// partitions.
     fn is_flush_target(&self, name: &str) -> bool {
         name.strip_suffix("_salts") == Some(&*self.table)
             || self.standby.as_deref() == Some(name)
             || self.catalog.table(&self.table).is_some_and(|table| table.name == name)
     }
 
-    /// `part_query` is the transaction, if it is a part's own statement.
+    /// Credits a committed change to the flush that explains it, if any. `part_query` is the
+    /// change's transaction if a part's own statement caused it.
     fn on_change(&mut self, shard: usize, change: &Rc<Change>, part_query: Option<TxnId>) {
         let Some(table) = self.catalog.tables.get(&*change.table) else { return };
         if !self.is_flush_target(&table.name) || shard > 0 && table.is_reference() {
@@ -226,13 +240,15 @@ impl BufferObserver {
         }
     }
 
+    /// Whether a batch has waited, or has been in flight, for far longer than the flush interval.
     fn is_stalled(&self, now: Time) -> bool {
         let in_flight = self.ledger.in_flight.iter().map(|(batch, _)| batch);
         let mut batches = self.waiting.values().chain(in_flight);
         batches.any(|batch| now.since(batch.opened_at) > self.interval + STALL_TIME)
     }
 
-    /// Whether a batch is overdue although no flush holds it up. The worker has then lost it or stopped.
+    /// Whether a batch is overdue although no flush holds it up. The worker has then lost it or
+    /// stopped.
     fn has_missed_flush(&self, now: Time) -> bool {
         self.ledger.in_flight.is_empty()
             && self.waiting.values().any(|batch| {
@@ -255,6 +271,7 @@ impl BufferObserver {
         text
     }
 
+    /// The number of acknowledged increments whose batch was dropped or is still in doubt.
     fn lost(&self) -> usize {
         let missing =
             self.dropped.iter_from(0).chain(&self.ledger.in_doubt).flat_map(|it| &it.increments);
@@ -266,6 +283,9 @@ impl BufferObserver {
         self.waiting.values().chain(in_flight).map(|it| it.increments.len()).sum()
     }
 
+    /// Judges the flushes at the end of the run. Each that reported a commit needs a matching
+    /// change, and there must be no more matching transactions than flushes that could have
+    /// committed.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
         let checked = self.committed_flushes - self.ledger.unapplied.len() as u64;
         let excused =

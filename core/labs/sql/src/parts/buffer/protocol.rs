@@ -1,4 +1,7 @@
 //! The messages and trace events of a write buffer.
+//!
+//! The client and the worker exchange each `Message` over the simulated network. Both also record
+//! an `Event` at each step of an increment, from which the observer follows it to the database.
 
 use crate::parts::shape::{Equalities, predicate};
 use crate::parts::{PartResult, Payload, is_transient};
@@ -13,35 +16,43 @@ use shardlab_sql::shard::ValueVisitor;
 const UNKNOWN_STATES: [SqlState; 2] =
     [SqlState::StatementCompletionUnknown, SqlState::TransactionResolutionUnknown];
 
-/// Increments are combined if they have the same key and columns.
+/// The target of an increment: the equalities that select its row, and the columns to add to.
+/// Increments are combined only if they have the same counter.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Counter {
     pub(super) key: Equalities,
     pub(super) columns: Vec<String>,
 }
 
+/// One buffered statement of the form `UPDATE table SET c = c + n WHERE column = constant`.
 #[derive(Debug)]
 pub(super) struct Increment {
+    /// Stays the same in retransmissions, so that the worker can recognise them.
     pub(super) id: u64,
     /// The workload client that sent it.
     pub(super) client: u32,
     pub(super) counter: Rc<Counter>,
-    /// One per column. They are narrow so that their sums cannot overflow.
+    /// The amount for each of the counter's columns. An `i32` keeps their `i64` sums from
+    /// overflowing.
     pub(super) amounts: Vec<i32>,
 }
 
+/// The total that `increments` add to the column at position `column` of `Counter::columns`.
 pub(super) fn sum(increments: &[Rc<Increment>], column: usize) -> i64 {
     increments.iter().map(|it| i64::from(it.amounts[column])).sum()
 }
 
+/// The classification of a flush's result, which decides whether its batch is written again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FlushOutcome {
     Committed,
+    /// The UPDATE succeeded but matched no row.
     NoSuchRow,
-    /// Had no effect, and may succeed later.
+    /// The flush had no effect, and may succeed later.
     Retryable,
+    /// The flush failed with an error that a retry cannot fix, such as a violated constraint.
     Rejected,
-    /// Never retried, because an increment is not idempotent.
+    /// The flush may have committed. It is never retried, because an increment is not idempotent.
     Unknown,
 }
 
@@ -57,14 +68,17 @@ impl FlushOutcome {
     }
 }
 
+/// A message between the buffer's client and its worker.
 #[derive(Debug)]
 pub(super) enum Message {
-    /// The client no longer waits for any increment below `floor`.
+    /// Asks the worker that started at `epoch` to buffer an increment. The client no longer waits
+    /// for any ID below `floor`, so the worker may forget those results.
     Add {
         increment: Rc<Increment>,
         epoch: Option<Time>,
         floor: u64,
     },
+    /// The result that the workload should get for the increment `id`.
     Done {
         id: u64,
         result: PartResult,
@@ -101,12 +115,16 @@ impl Payload for Message {
     }
 }
 
+/// A step in the life of an increment or a batch, recorded for the observer.
 #[derive(Debug)]
 pub(super) enum Event {
+    /// The worker has added an increment to its buffer.
     Accepted(Rc<Increment>),
     /// The workload was told that this increment succeeded.
     Acknowledged(u64),
+    /// The worker has sent the UPDATE for this counter's batch.
     Flushing(Rc<Counter>),
+    /// The flush of this counter has ended, successfully or not.
     Flushed(Rc<Counter>, PartResult),
 }
 

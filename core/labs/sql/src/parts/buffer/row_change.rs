@@ -5,8 +5,8 @@
 //! column's own type. No other column may differ. Otherwise the commit of `a = a + 1, b = b + 1`
 //! would be credited to a concurrent flush of `a = a + 1`, and its own flush would seem lost.
 //!
-//! A flush that increments the shard key may move its row. One shard then reports the old values and
-//! another the new ones, and [`Moves`] joins the two halves into one change.
+//! A flush that increments the shard key may move its row. One shard then reports the old values
+//! and another the new ones, and `Moves` joins the two halves into one change.
 
 use super::protocol::{Counter, Increment, sum};
 use alloc::collections::BTreeMap;
@@ -24,8 +24,8 @@ use shardlab_sql::{Dialect, Value};
 pub(super) struct Moves(Rc<BTreeMap<(Timestamp, i64), Rc<Change>>>);
 
 impl Moves {
-    /// Returns the whole move once `half` completes it. An insert looks like the arrival of a row, so
-    /// it waits in vain.
+    /// Returns the whole move if `half` completes one, and otherwise remembers `half`. A plain
+    /// insert looks like the arrival of a moved row, so it is remembered too and never completed.
     pub(super) fn join(&mut self, half: &Rc<Change>) -> Option<Change> {
         let (halves, id) = (Rc::make_mut(&mut self.0), (half.timestamp, half.row_id));
         let Some(other) = halves.remove(&id) else {
@@ -46,6 +46,8 @@ pub(super) struct RowChange {
 }
 
 impl RowChange {
+    /// Whether the row's values differ after the change. Adding to NULL, for example, alters
+    /// nothing.
     pub(super) fn alters_row(&self) -> bool {
         self.change.before.as_ref() != self.change.after.row()
     }

@@ -1,4 +1,14 @@
-//! The buffer itself. Each counter has its own timer, and at most one flush in flight.
+//! The write buffer itself, which collects increments in a worker's memory and flushes their sums.
+//!
+//! The first increment of a counter opens a batch and starts a timer, and later ones join that
+//! batch. When the timer fires, the counter is due. Its flush begins as soon as a connection is
+//! free and the counter's previous flush has ended. For example, with `flush 100ms`, increments at
+//! 0, 30 and 90 ms are written together at 100 ms, and one at 110 ms opens the next batch.
+//!
+//! A flush that failed with a transient error and had no effect returns its increments to the
+//! buffer. One with an unknown outcome is abandoned, because repeating it could add the sum twice.
+//!
+//! Invariant: each counter has at most one flush in flight.
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, FlushOutcome, Increment, Message, sum};
@@ -16,19 +26,27 @@ use shardlab_sql::{Reply, SqlError, SqlState};
 /// Limits the worker's database connections.
 const MAX_CONCURRENT_FLUSHES: usize = 32;
 
+/// The buffer's state on its worker. All of it is lost in a crash.
 #[derive(Clone, Debug)]
 pub(super) struct Worker {
     spec: Rc<BufferSpec>,
+    /// The time at which this state was created. Increments that name another epoch are not
+    /// accepted.
     epoch: Time,
-    /// Deduplicates the increments from `floor` on. `None` until the result is known.
+    /// The result of each increment from `floor` on, with which a retransmission is answered. The
+    /// value is `None` until the result is known.
     results: BTreeMap<u64, Option<PartResult>>,
+    /// The client waits for no ID below this one, so late duplicates of those are ignored.
     floor: u64,
-    /// Each of these counters is in either `timers` or `due`.
+    /// The open batch of each counter. Each of these counters is in either `timers` or `due`.
     waiting: BTreeMap<Rc<Counter>, Vec<Rc<Increment>>>,
+    /// The counters whose interval is still running, by timer token.
     timers: BTreeMap<u64, Rc<Counter>>,
+    /// The counters whose interval has ended, oldest first.
     due: VecDeque<Rc<Counter>>,
-    /// Non-empty batches by the ID of their first increment.
+    /// The batches being written, by the ID of their first increment. None of them is empty.
     flushing: BTreeMap<u64, Vec<Rc<Increment>>>,
+    /// The number of increments in `waiting` and `flushing`.
     unflushed: usize,
 }
 
@@ -74,6 +92,7 @@ impl Worker {
         self.flushing.values().any(|batch| *batch[0].counter == *counter)
     }
 
+    /// Starts as many due flushes as the limit allows, skipping counters with a flush in flight.
     fn flush_due(&mut self, cx: &mut PartContext<'_, '_>) {
         while self.flushing.len() < MAX_CONCURRENT_FLUSHES
             && let Some(position) = self.due.iter().position(|it| !self.is_flushing(it))

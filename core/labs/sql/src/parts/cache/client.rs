@@ -1,4 +1,14 @@
 //! The application's side of the cache: get, and on a miss, fetch from the database and set.
+//!
+//! Jump hashing of a read's key chooses its cache node. A hit answers the read. After a miss, the
+//! client runs the statement on the database, answers the reader, and sends the result to the node.
+//!
+//! When a popular entry expires, all of its readers miss at once (a *thundering herd*). For
+//! example, 100 concurrent readers would run the same query 100 times. With `coalesce`, they share
+//! one fetch. With `leases`, one of them fetches while the others ask the cache again every 10 ms.
+//!
+//! A cache node that does not answer in time is bypassed until it is heard from again, so its reads
+//! go to the database instead of failing.
 
 use super::CacheSpec;
 use super::invalidator::{Invalidator, RETRANSMIT, written_rows};
@@ -16,8 +26,10 @@ use shardlab_placement::jump::jump;
 use shardlab_sql::Reply;
 use shardlab_sql::gateway::Traffic;
 
+/// The pause before a reader asks again for an entry whose lease another reader holds.
 const LEASE_RETRY: Duration = Duration::millis(10);
 
+/// A cacheable statement of the workload that has not been answered yet.
 #[derive(Clone, Debug)]
 struct Read {
     call: Call,
@@ -27,16 +39,21 @@ struct Read {
     node: NodeId,
     /// After this time, the read stops waiting for another reader's lease.
     deadline: Time,
+    /// Whether the read's timer is the pause of `LEASE_RETRY`, rather than the cache node's
+    /// timeout.
     is_backing_off: bool,
 }
 
+/// A read that missed or bypassed the cache, and is running on the database.
 #[derive(Clone, Debug)]
 struct Fetch {
     read: Read,
     lease: Option<u64>,
+    /// The other statements that wait for the same result.
     coalesced: Vec<Call>,
 }
 
+/// The cache's state on an application node that is not a cache node.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     spec: Rc<CacheSpec>,
@@ -68,6 +85,8 @@ impl Client {
         self.get(self.last_id, read, cx);
     }
 
+    /// Asks the read's cache node. If that node is unresponsive, probes it and reads from the
+    /// database.
     fn get(&mut self, id: u64, read: Read, cx: &mut PartContext<'_, '_>) {
         if self.unresponsive.contains(&read.node) {
             cx.send(read.node, Message::Ping);
@@ -84,6 +103,7 @@ impl Client {
             .then(|| self.fetches.values_mut().rfind(|it| it.read.query == *query))?
     }
 
+    /// Runs the read on the database, or joins a running fetch of the same entry.
     fn fetch(&mut self, id: u64, read: Read, lease: Option<u64>, cx: &mut PartContext<'_, '_>) {
         let key = read.query.key.clone();
         // A lease is only valid for a value that was read after it was granted.
@@ -138,6 +158,7 @@ impl Part for Client {
         let Some(Fetch { read, lease, coalesced }) = self.fetches.remove(&token) else {
             return self.invalidator.on_result(token, result, cx);
         };
+        // Only the read that ran the statement is charged with its database traffic.
         let shared = result.clone().map(|reply| Reply { traffic: Traffic::default(), ..reply });
         cx.respond(&read.call, result);
         coalesced.iter().for_each(|call| cx.respond(call, shared.clone()));

@@ -1,11 +1,16 @@
 //! Compares cached values with the writes that the shards have committed.
 //!
-//! A cached result carries no version, so the checker walks back through the writes to its key until
-//! one explains the value. The oldest write that it passes is the one since which the value is stale.
+//! A cached result carries no version, so the checker walks back through the writes to its key
+//! until one explains the value. The oldest write that it passes is the one since which the value
+//! is stale.
 //!
 //! That method can be fooled by a result of several rows, because one row may explain a write to
-//! another. For an entry that has outlived its TTL, the checker therefore also adds up the writes since
-//! the fetch, and asks whether they cancel out.
+//! another. For an entry that has outlived its TTL, the checker therefore also adds up the writes
+//! since the fetch, and asks whether they cancel out.
+//!
+//! As an example of the walk, suppose that a post's likes went from 5 to 6 and then to 7, and that
+//! a hit returns 5. The write of 7 does not involve that value, but the write of 6 overwrote it.
+//! The hit has therefore been stale since the write of 6.
 
 use super::protocol::Fill;
 use crate::invariants::Tables;
@@ -31,10 +36,14 @@ pub(super) struct Write {
     previous: Option<usize>,
 }
 
+/// The committed writes to the cached table, linked into one list per key that the cache has
+/// fetched.
 #[derive(Clone, Debug)]
 pub(super) struct WriteHistory {
+    /// Attributes each committed change to the watched keys that it concerns.
     pub(super) watcher: KeyWatcher,
     writes: CowLog<Write>,
+    /// The position in `writes` of each key's newest write.
     latest: Rc<BTreeMap<Key, usize>>,
     /// The times of the schema changes that rewrote the table, which logs no writes, or that
     /// renamed a column, after which the same name may denote other values.
@@ -60,6 +69,7 @@ impl WriteHistory {
         }
     }
 
+    /// Records the schema change in `rewrites` if it makes older cached values incomparable.
     pub(super) fn on_schema_change(&mut self, table: &str, tables: Tables<'_>) {
         let definition = tables.catalog().tables.get(table);
         let has_renames = definition.is_some_and(|definition| {
@@ -90,7 +100,8 @@ impl WriteHistory {
         core::iter::successors(newest, move |write| self.writes.get(write.previous?))
     }
 
-    /// The time since which the rows of `key` have differed from those at the time of the fetch.
+    /// The time since which the rows of `key` have differed from those at the time of the fetch, in
+    /// the columns of `fill`. `None` if there were no later writes, or if they cancel out.
     pub(super) fn changed_since(&self, key: &Key, fill: &Fill, fetched_at: Time) -> Option<Time> {
         let later = Vec::from_iter(self.writes_to(key).take_while(|write| write.at > fetched_at));
         // The number of times that each row has been added, less the times that it was removed.
@@ -110,8 +121,9 @@ impl WriteHistory {
         since
     }
 
-    /// The oldest write that `fill` provably lacks: it holds the overwritten value, or
-    /// had been fetched before the write. The fetch took its snapshot at some time in `period`.
+    /// The oldest write that `fill` provably lacks, because the fill holds the value that the write
+    /// replaced, or because it was fetched before the write. The fetch took its snapshot at some
+    /// time in `period`.
     pub(super) fn missed_write(
         &self,
         key: &Key,
@@ -120,6 +132,7 @@ impl WriteHistory {
     ) -> Option<&Write> {
         let fetched_at = period.end;
         let rows = &fill.reply.rows;
+        // Whether the fill contains a row image. An absent row matches an empty result.
         let holds =
             |image: &Option<Row>| image.as_ref().map_or(rows.is_empty(), |it| rows.contains(it));
         let mut missed = None;
@@ -140,6 +153,8 @@ impl WriteHistory {
                         inserted == before
                     })
             };
+            // The `true` arms concern a write to a sub-key of a salted counter, and the `false`
+            // arms a write to the row itself. The walk stops at a write that the fill may include.
             match change.is_salted {
                 _ if before == after => {}
                 false if after.is_none() && is_replaced() => {}

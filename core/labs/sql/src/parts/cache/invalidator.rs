@@ -1,7 +1,16 @@
-//! Sends invalidations once a write may have committed. Any earlier, a reader could refill the old value.
+//! Invalidates cache entries on behalf of the statements that write to the cached table.
 //!
-//! An invalidation is retransmitted until its cache node acknowledges it, or until every entry that it
-//! could concern has expired. Applying one twice costs at most a miss.
+//! An invalidation must follow the commit. If it came earlier, a reader could miss, fetch the old
+//! value and cache it again. The invalidator therefore collects the writes of a transaction block
+//! until its COMMIT, and sends them to every cache node when the result arrives. It does so after
+//! an error too, because a statement with an unknown outcome may have committed.
+//!
+//! For example, `update posts set likes = 6 where id = 1` drops the entries for `id = 1` and keeps
+//! those for `id = 2`. It also drops those for `author = 7`, since that author may have written
+//! post 1.
+//!
+//! An invalidation is retransmitted until its cache node acknowledges it, or until every entry that
+//! it could concern has expired. Applying one twice costs at most a miss.
 
 use super::CacheSpec;
 use super::protocol::{Message, Written};
@@ -27,13 +36,16 @@ struct Unacknowledged {
     sent_at: Time,
 }
 
+/// Follows one node's writes from their statement until the cache nodes have invalidated them.
 #[derive(Clone, Debug)]
 pub(super) struct Invalidator {
     ttl: Duration,
     last_id: u64,
     /// Keyed by cache node and sequence number.
     unacknowledged: BTreeMap<(NodeId, u64), Unacknowledged>,
+    /// The writes of each session's open transaction block.
     uncommitted: BTreeMap<ClientId, Vec<Written>>,
+    /// The running COMMITs and autocommit writes by token, each with the writes to invalidate.
     committing: BTreeMap<u64, (Call, Vec<Written>)>,
 }
 
@@ -43,6 +55,8 @@ impl Invalidator {
         Self { ttl: spec.ttl, last_id: first_id, unacknowledged, uncommitted, committing }
     }
 
+    /// Notes the rows that a statement writes. If the statement may commit writes, it is kept and
+    /// forwarded under `token`, so that its result reaches `on_result`. Any other is returned.
     pub(super) fn on_call(
         &mut self,
         call: Call,
@@ -67,6 +81,8 @@ impl Invalidator {
         None
     }
 
+    /// Sends the invalidations of a finished statement, and answers its caller without waiting for
+    /// their acknowledgements.
     pub(super) fn on_result(
         &mut self,
         token: u64,
@@ -79,7 +95,8 @@ impl Invalidator {
         }
         for written in writes {
             self.last_id += 1;
-            // A row may be cached under keys that the statement does not name, and thus on any node.
+            // A row may be cached under keys that the statement does not name, and thus on any
+            // node.
             for &node in &*cx.config.caches {
                 cx.send(node, Message::Invalidate([(self.last_id, written.clone())].into()));
                 let pending = Unacknowledged { written: written.clone(), sent_at: cx.now() };
@@ -98,7 +115,8 @@ impl Invalidator {
     /// Sends each cache node its overdue invalidations in one message.
     pub(super) fn retransmit(&mut self, cx: &mut PartContext<'_, '_>) {
         let (now, timeout) = (cx.now(), cx.config.retransmit_timeout());
-        // A fetch that began before the write can still store the old value a statement timeout later.
+        // A fetch that began before the write can still store the old value a statement timeout
+        // later.
         let lifetime = self.ttl + cx.config.statement_timeout();
         self.unacknowledged.retain(|_, pending| now.since(pending.sent_at) <= lifetime);
         let mut overdue: BTreeMap<NodeId, Vec<(u64, Written)>> = BTreeMap::new();
@@ -116,8 +134,8 @@ impl Invalidator {
     }
 }
 
-/// The rows of `table` that a statement may write. A write that its shape does not describe, such as
-/// one in a CTE, may affect any row.
+/// The rows of `table` that a statement may write. A write that its shape does not describe, such
+/// as one in a CTE, may affect any row.
 pub(super) fn written_rows(
     statement: &Statement,
     shape: Option<Shape>,
@@ -132,7 +150,9 @@ pub(super) fn written_rows(
     }
 }
 
-/// Keeps the equalities that hold both before and after the write.
+/// Describes the written rows by the equalities that hold both before and after the write. An
+/// UPDATE that assigns `author`, for example, affects entries for the new author as well as the old
+/// one.
 fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
     let Shape { mut equalities, operation, .. } = shape;
     match statement {

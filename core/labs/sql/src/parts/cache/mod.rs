@@ -1,4 +1,17 @@
 //! A look-aside cache for point reads, after "Scaling Memcache at Facebook" (NSDI 2013).
+//!
+//! The cache takes repeated reads off the database. A reader first asks a cache node. On a miss, it
+//! *fetches* the result from the database itself, and *sets* it in the cache as a *fill*. The entry
+//! then serves reads until its time to live (TTL) ends, even if the row changes.
+//!
+//! With `invalidate`, a writer deletes the affected entries after its commit. That leaves a race: a
+//! reader fetches 5 likes, a writer commits 6 and invalidates, and only then does the reader's set
+//! arrive. This *stale set* keeps the 5 in the cache. With `leases`, a miss grants a token that the
+//! set must present, and an invalidation revokes it, so the late set is refused.
+//!
+//! `server` runs on the cache nodes. `client` and its `invalidator` run on the other application
+//! nodes, and `protocol` has the messages between them. `observer` checks each hit against the
+//! history of writes in `freshness`.
 
 mod client;
 mod freshness;
@@ -53,20 +66,27 @@ pub(super) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The policy that chooses which entry a full cache node drops.
 #[derive(Clone, Copy, Debug)]
 enum Eviction {
+    /// The least recently used entry.
     Lru,
+    /// The entry with the fewest hits.
     Lfu,
+    /// The entry that was stored first.
     Fifo,
 }
 
+/// The settings of a `cache` command.
 #[derive(Debug)]
 struct CacheSpec {
     table: Rc<str>,
     ttl: Duration,
+    /// The number of entries per cache node.
     capacity: usize,
     eviction: Eviction,
     invalidates: bool,
+    /// Whether a miss may join a running fetch of the same entry.
     coalesces: bool,
     has_leases: bool,
 }

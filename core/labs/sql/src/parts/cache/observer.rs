@@ -1,5 +1,10 @@
 //! Measures a cache's effect on the database, and the staleness of its hits.
 //!
+//! The staleness of a hit is the age of the oldest committed write that it lacks (see `freshness`).
+//! `cache-freshness` bounds it by the TTL, plus the time that the entry took to fill, plus any
+//! follower lag. With a TTL of 1 s and a fill of 5 ms, for example, no hit may lack a write that is
+//! more than 1005 ms old. With leases, the invariant also forbids stale sets.
+//!
 //! A set is stale if it stores an outdated value after an invalidation that followed the commit. A
 //! two-phase commit is acknowledged once its primary shard has applied it, so the invalidation and
 //! even the set may come before the row's own shard reports the write. The checker therefore dates
@@ -30,8 +35,10 @@ use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::shard::ShardRequest;
 
+/// The sliding window over which `peak-fetch-rate` is measured.
 const PEAK_WINDOW: Duration = Duration::millis(100);
 
+/// The timeline of one database read for the cache, from its start until its result is stored.
 #[derive(Clone, Debug)]
 struct Fetch {
     key: Key,
@@ -66,13 +73,16 @@ struct Totals {
     staleness: Duration,
 }
 
+/// Derives the metrics of a cache from the trace, and checks `cache-freshness`.
 #[derive(Clone, Debug)]
 pub(super) struct CacheObserver {
     spec: Rc<CacheSpec>,
     history: WriteHistory,
+    /// Every fetch, by the ID of its read.
     fetches: LayeredMap<Fetch>,
     /// When the primary shard applied each two-phase commit, by the hash of the transaction's ID.
     commit_points: LayeredMap<Time>,
+    /// The start times of the fetches within the last `PEAK_WINDOW`.
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<(EventMeta, Written)>,
     totals: Totals,
@@ -143,6 +153,8 @@ impl CacheObserver {
         self.check_set(fill);
     }
 
+    /// Counts the set of `fill` as stale if the fill lacks a write, and the same cache node applied
+    /// a matching invalidation between that write's commit and the set.
     fn check_set(&mut self, fill: &Fill) {
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
         let Some(set) = fetch.set else { return };
@@ -165,6 +177,7 @@ impl CacheObserver {
         self.update_fetch(fill, |fetch| fetch.set = None);
     }
 
+    /// Measures the staleness of a hit, and compares it with the bound.
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
         let Some(fetch) = self.fetches.get(&fill.read) else { return };

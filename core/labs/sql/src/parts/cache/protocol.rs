@@ -1,4 +1,7 @@
 //! The messages and trace events of a cache.
+//!
+//! Clients and cache nodes exchange each `Message` over the simulated network. Both also record an
+//! `Event` at each step, from which the observer learns where every cached value came from.
 
 use crate::parts::Payload;
 use crate::parts::keyed::Key;
@@ -12,7 +15,8 @@ use shardlab_base::{Duration, MessageClass};
 use shardlab_sql::shard::ValueVisitor;
 use shardlab_sql::{Reply, Value};
 
-/// Identifies an entry.
+/// Identifies a cache entry by the text of its statement. The key, which holds the equalities of
+/// the WHERE clause, decides which writes invalidate the entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Query {
     pub(super) sql: Rc<str>,
@@ -22,6 +26,7 @@ pub(super) struct Query {
 /// The result of the database read that followed a miss.
 #[derive(Debug)]
 pub(super) struct Fill {
+    /// The ID of the read that fetched the result, which links a later hit to that fetch.
     pub(super) read: u64,
     pub(super) key: Key,
     pub(super) reply: Reply,
@@ -30,7 +35,9 @@ pub(super) struct Fill {
 /// The rows that a statement may have written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Written {
+    /// Existing rows with this key, whose other columns may have any value.
     Existing(Key),
+    /// New rows with these values. Only entries whose whole key is among them are affected.
     Inserted(Key),
 }
 
@@ -40,6 +47,7 @@ impl Written {
         key
     }
 
+    /// Whether the write invalidates an entry with the key `entry`.
     pub(super) fn affects(&self, entry: &Key) -> bool {
         match self {
             Self::Existing(key) => key.overlaps(entry),
@@ -48,6 +56,7 @@ impl Written {
     }
 }
 
+/// A message between a client and a cache node. `read` matches a reply with its `Get`.
 #[derive(Debug)]
 pub(super) enum Message {
     Get {
@@ -58,6 +67,7 @@ pub(super) enum Message {
         read: u64,
         fill: Rc<Fill>,
     },
+    /// The entry is absent or expired. With leases, the reply carries the token for the `Set`.
     Miss {
         read: u64,
         lease: Option<u64>,
@@ -66,7 +76,7 @@ pub(super) enum Message {
     Wait {
         read: u64,
     },
-    /// A failed fetch has no fill, and only returns its lease.
+    /// Stores a fetched result. A failed fetch has no fill, and only returns its lease.
     Set {
         query: Query,
         lease: Option<u64>,
@@ -75,6 +85,7 @@ pub(super) enum Message {
     /// The writes by their sequence numbers, which `Invalidated` echoes.
     Invalidate(Vec<(u64, Written)>),
     Invalidated(Vec<u64>),
+    /// Probes a cache node that has timed out.
     Ping,
     Pong,
 }
@@ -147,21 +158,27 @@ impl Payload for Message {
     }
 }
 
+/// A step of a client or a cache node, recorded for the observer.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// `replica_lag` is the staleness that the database itself may have.
+    /// A client begins a database read. `replica_lag` is the staleness that the database itself may
+    /// have, because of follower reads.
     Fetching {
         read: u64,
         equalities: Equalities,
         replica_lag: Duration,
     },
     Fetched(Rc<Fill>),
+    /// A read has joined a running fetch instead of starting its own.
     Coalesced(Key),
     /// A hit reached its reader in time.
     Served(Key),
+    /// A cache node has answered a get with this fill.
     Hit(Rc<Fill>),
     Stored(Rc<Fill>),
+    /// A cache node has refused a set without a valid lease.
     Refused(Key),
+    /// A cache node has dropped an unexpired entry to make room.
     Evicted(Key),
     Invalidated(Written),
 }

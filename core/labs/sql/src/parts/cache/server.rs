@@ -1,4 +1,11 @@
 //! A cache node. It keeps entries and leases in memory, and never contacts the database.
+//!
+//! A get is a hit if its entry exists and has not expired. With leases, the first miss receives a
+//! token, and later readers of that entry are told to wait. A set is accepted only with the current
+//! token. For example, if an invalidation arrives between a reader's miss and its set, the lease is
+//! gone, and the value that the reader fetched is refused as possibly outdated.
+//!
+//! A lease expires after one statement timeout, so a reader that crashes cannot block an entry.
 
 use super::protocol::{Event, Fill, Message, Query, Written};
 use super::{CacheSpec, Eviction};
@@ -8,6 +15,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
+/// A cached result, with the statistics that the eviction policies need.
 #[derive(Clone, Debug)]
 struct Entry {
     fill: Rc<Fill>,
@@ -27,12 +35,14 @@ impl Entry {
     }
 }
 
+/// One reader's exclusive right to fill an entry.
 #[derive(Clone, Copy, Debug)]
 struct Lease {
     token: u64,
     expires_at: Time,
 }
 
+/// The entries and leases that one cache node holds for one table.
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     spec: Rc<CacheSpec>,
@@ -63,6 +73,8 @@ impl Server {
         Message::Miss { read, lease }
     }
 
+    /// Stores a fetched result and ends its lease. Without a `fill`, the fetch has failed, and only
+    /// the lease ends.
     fn set(
         &mut self,
         query: &Query,
@@ -89,6 +101,7 @@ impl Server {
         cx.trace(Event::Stored(Rc::clone(fill)));
     }
 
+    /// Drops one entry: an expired one if there is any, and otherwise the one with the lowest rank.
     fn evict(&mut self, cx: &mut PartContext<'_, '_>) {
         let now = cx.now();
         let victim = self

@@ -1,8 +1,15 @@
 //! A consumer runs SQL for each batch of changes, to maintain read tables, timelines and rankings.
 //!
+//! The user's statements see the batch as two *transition tables*, `deleted` and `inserted`, as a
+//! statement-level trigger does. For example,
+//! `insert into authored select author, id from inserted` adds each new post to a table of posts by
+//! author. The consumer defines these tables by prepending CTEs that contain the batch's rows as
+//! literals.
+//!
 //! `exactly-once-effects` adds up the checksums of the batches that committed. Whenever the cursor
-//! moves, the sum must have grown by the source's changes over that span, and at the end it must equal
-//! the source as of the cursor (see `progress`). A repeated batch counts twice, and so breaks the sum.
+//! moves, the sum must have grown by the source's changes over that span, and at the end it must
+//! equal the source as of the cursor (see `progress`). A repeated batch counts twice, and so breaks
+//! the sum.
 
 use super::delta::{Checksum, Column, Delta, column_list, values_clause};
 use super::pipeline::{Pipeline, Sink};
@@ -73,10 +80,13 @@ pub(crate) const KIND: PartKind = PartKind {
     parse: parse_consumer,
 };
 
+/// The settings of a `consumer` command.
 #[derive(Debug)]
 struct Consumer {
     subscription: Subscription,
+    /// The statements of `apply`, which run in this order for each batch.
     statements: Vec<String>,
+    /// Whether the cursor is saved after a batch's transaction, instead of within it.
     at_least_once: bool,
 }
 
@@ -107,6 +117,8 @@ fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
     Ok(writes)
 }
 
+/// The CTE that defines the table `name` with the given rows of literals. VALUES cannot be empty,
+/// so an empty table is a query that has the right column types and returns nothing.
 fn transition_table(name: &str, columns: &[Column], rows: &[Vec<String>]) -> String {
     let query = if rows.is_empty() {
         let nulls: Vec<String> = columns.iter().map(|it| it.typed_literal(&Value::Null)).collect();
@@ -121,7 +133,8 @@ fn transition_table(name: &str, columns: &[Column], rows: &[Vec<String>]) -> Str
     format!("{name} ({}) as ({query})", column_list(columns))
 }
 
-/// Defines the transition tables that `sql` names. `None` if all of them are empty.
+/// Prepends to `sql` the transition tables that it names. Returns `None` if all of those are empty,
+/// in which case the statement is skipped. A statement that names neither table always runs.
 fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
     let mut tables = Vec::from([("deleted", &delta.deleted), ("inserted", &delta.inserted)]);
     tables.retain(|(name, _)| !find_identifier(sql, name).is_empty());
@@ -190,12 +203,14 @@ struct Commit {
     writes_cursor: bool,
 }
 
+/// Derives the metrics of a consumer from the trace, and checks `exactly-once-effects`.
 #[derive(Clone, Debug)]
 struct ConsumerObserver {
     spec: Rc<Consumer>,
     progress: Progress,
     /// The batches whose COMMIT was sent. The reply or the cursor's row proves that one committed.
     in_doubt: BTreeMap<Time, Checksum>,
+    /// The sum of the checksums of all batches that are known to have committed.
     delivered: Checksum,
     /// The value of `delivered` when the cursor last changed its position.
     delivered_at_cursor: Checksum,
@@ -206,7 +221,8 @@ struct ConsumerObserver {
     is_source_rewritten: bool,
     /// The violation that was evident when a schema change rewrote the source.
     earlier_violation: Option<Verdict>,
-    /// A standby replaced the source before the backfill, so the consumer may have read either table.
+    /// A standby replaced the source before the backfill, so the consumer may have read either
+    /// table.
     reads_standby: bool,
     /// The promoted standby of the source. The consumer's feed lacks the changes to it.
     standby: Option<Rc<str>>,
@@ -214,11 +230,13 @@ struct ConsumerObserver {
 }
 
 impl ConsumerObserver {
+    /// Adds a batch to `delivered`. Further evidence of the same commit has no effect.
     fn on_committed(&mut self, attempt: Time) {
         self.delivered.add(self.in_doubt.remove(&attempt).unwrap_or_default(), 1);
     }
 
-    /// Checks the moves of the cursor from number `first` on against the batches delivered meanwhile.
+    /// Checks the moves of the cursor from number `first` on against the batches delivered
+    /// meanwhile.
     fn check_moves(&mut self, first: usize, seq: u32) {
         let mut expected = core::mem::replace(&mut self.delivered_at_cursor, self.delivered);
         for cursor_move in self.progress.moves.iter_from(first) {

@@ -1,4 +1,9 @@
 //! The one-row table that records how far a feed has been applied.
+//!
+//! The cursor is stored in the database so that it survives the worker, and so that it can commit
+//! in the same transaction as a batch's effects. It advances by compare-and-set. If two workers
+//! both try to move it on from the same position, the second matches no row and rolls its batch
+//! back.
 
 use crate::parts::shape::identifier;
 use alloc::format;
@@ -8,12 +13,14 @@ use shardlab_base::Time;
 use shardlab_sql::Value;
 use shardlab_sql::txn::Timestamp;
 
+/// The contents of the cursor's row.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Cursor {
-    /// Zero until the existing rows have been applied.
+    /// The commit timestamp up to which changes have been applied. Zero until the backfill commits.
     pub(super) position: Timestamp,
-    /// The batch that last moved the cursor.
+    /// The start time of the batch that last moved the cursor, which identifies that batch.
     pub(super) attempt: Time,
+    /// Whether a standby has replaced its source. A promoted cursor cannot advance.
     pub(super) is_promoted: bool,
 }
 
@@ -30,12 +37,16 @@ impl Cursor {
         })
     }
 
+    /// Whether the rows that existed before the feed have been applied.
     pub(super) fn is_backfilled(self) -> bool {
         self.position > Timestamp::ZERO
     }
 }
 
-/// Generates the statements. The row's key is the number of its shard.
+/// Generates the SQL that creates, reads and updates a cursor.
+///
+/// The table is sharded by range with bounds at 1, 2 and so on, and the row's key is the number of
+/// a shard. That places the row on the shard that the scenario has chosen.
 #[derive(Clone, Debug)]
 pub(super) struct CursorTable {
     name: String,
@@ -66,7 +77,8 @@ impl CursorTable {
         format!("select * from {} where id = {}", self.name, self.shard)
     }
 
-    /// A compare-and-set, which loses to an earlier attempt that was in doubt, and to a promotion.
+    /// The compare-and-set that moves the cursor from `from` to `to`. It updates no row if another
+    /// attempt has moved the cursor in the meantime, or if the standby has been promoted.
     pub(super) fn advance(&self, from: Timestamp, to: Timestamp, attempt: Time) -> String {
         format!(
             "update {} set applied = '{to}', attempt = {} \

@@ -1,4 +1,11 @@
 //! Decodes fetched changes, and reduces a batch of them to its net effect.
+//!
+//! A batch may change one row many times, but only its first and last versions matter. Each change
+//! counts -1 for the row's old *image* (its values as text) and +1 for the new one. Images with a
+//! negative total are deleted, and those with a positive total are inserted.
+//!
+//! For example, if a post's likes go from 5 to 6 and then to 7, the version with 6 cancels out. The
+//! batch deletes the version with 5 and inserts the one with 7.
 
 use super::invalid;
 use crate::parts::shape::{identifier, literal};
@@ -11,15 +18,15 @@ use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::{Dialect, SqlResult, Value, csv};
 
-/// A row image is a CSV record, including its newline.
+/// Formats a row as its image, which is a CSV record including the newline.
 pub(super) fn image(values: &[Value]) -> String {
     csv::format_record(values, Dialect::Postgres)
 }
 
-/// A row of SHOW COLUMNS.
+/// A column of the source table, as SHOW COLUMNS describes it.
 #[derive(Clone, Debug)]
 pub(super) struct Column {
-    /// Quoted if necessary.
+    /// The name as an SQL identifier, quoted if necessary.
     pub(super) name: String,
     data_type: String,
     pub(super) is_key: bool,
@@ -37,6 +44,8 @@ impl Column {
         })
     }
 
+    /// Formats a field of an image as an SQL expression of this column's type. The cast is left out
+    /// where a plain literal has that type already.
     pub(super) fn typed_literal(&self, field: &Value) -> String {
         match (field, &*self.data_type) {
             (Value::Text(digits), "integer") if digits.parse::<i32>().is_ok() => {
@@ -56,7 +65,8 @@ pub(super) fn values_clause(rows: &[Vec<String>]) -> String {
     format!("values ({})", rows.iter().map(|row| row.join(", ")).collect::<Vec<_>>().join("), ("))
 }
 
-/// A row of FETCH CHANGES.
+/// One row change from FETCH CHANGES, with the row's images before and after it. An insert has no
+/// `before`, and a delete has no `after`.
 #[derive(Clone, Debug)]
 pub(super) struct FetchedChange {
     pub(super) timestamp: Timestamp,
@@ -84,6 +94,7 @@ impl FetchedChange {
 pub(super) struct Delta {
     pub(super) deleted: Vec<Vec<String>>,
     pub(super) inserted: Vec<Vec<String>>,
+    /// The checksum of the inserted rows minus that of the deleted ones.
     pub(super) checksum: Checksum,
 }
 
@@ -107,6 +118,7 @@ impl Delta {
     }
 }
 
+/// Converts an image to one SQL literal per column.
 fn decode(image: &str, columns: &[Column]) -> SqlResult<Vec<String>> {
     let mut fields = Vec::new();
     csv::read(image, &mut |record| {
@@ -122,6 +134,7 @@ fn decode(image: &str, columns: &[Column]) -> SqlResult<Vec<String>> {
 /// An additive hash of a multiset of rows, so that a table's checksum is the sum of its changes'.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Checksum {
+    /// The net number of rows, which is negative for a change that removes more than it adds.
     pub(super) rows: i64,
     hash: u64,
 }
@@ -131,12 +144,14 @@ impl Checksum {
         Self { rows: 1, hash: StableHasher::of(image) }
     }
 
+    /// Adds `other` the given number of times. A negative number subtracts it.
     pub(super) fn add(&mut self, other: Self, times: i64) {
         self.rows += other.rows * times;
         self.hash = self.hash.wrapping_add(other.hash.wrapping_mul(times.cast_unsigned()));
     }
 
-    /// Ignores the row ID, in which a stored row ends.
+    /// Adds a row as a shard stores it. Its last value is the row ID, which is left out because the
+    /// feed's images lack it.
     pub(super) fn add_stored_row(&mut self, row: &[Value], times: i64) {
         self.add(Self::of_image(&image(&row[..row.len().saturating_sub(1)])), times);
     }

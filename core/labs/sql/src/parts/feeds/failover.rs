@@ -1,4 +1,17 @@
 //! Detects the loss of a standby's source, promotes the copy, and redirects statements to it.
+//!
+//! A `Monitor` on the clients' node periodically probes the source and reads the cursor. If neither
+//! answers, the fault may be anywhere, and a promotion could not commit. If only the cursor answers
+//! for `promote-after`, the monitor marks the cursor as promoted. That fences off the copier, whose
+//! compare-and-set fails from then on. Every node then replaces the source's name in its
+//! statements.
+//!
+//! For example, after the shard of `orders` is lost, `select * from orders` fails until the
+//! promotion, and then runs as `select * from orders_copy`. The copy is asynchronous, so it lacks
+//! any commits beyond the cursor, even acknowledged ones.
+//!
+//! A promotion is final. It is stored in the cursor's row, so a restarted monitor learns it from
+//! there.
 
 use super::cursor::Cursor;
 use super::pipeline::Pipeline;
@@ -17,14 +30,17 @@ use shardlab_sql::parse::find_identifier;
 use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::{SqlError, SqlState};
 
+// The tokens of the monitor's three statements.
 const PROBE: u64 = 0;
 const READ_CURSOR: u64 = 1;
 const PROMOTE: u64 = 2;
 const PROBES_PER_TIMEOUT: u64 = 10;
-/// After an outage of the whole cluster, the cursor may merely be the first to answer.
+/// The replies that the cursor must give before a promotion. One is not enough, because after an
+/// outage of the whole cluster, the cursor may merely be the first to answer.
 const MIN_CURSOR_REPLIES: u32 = 3;
 
 /// The table that serves statements. The clients' node decides, and keeps telling the others.
+/// `Standby` is the greater value, so that a delayed message cannot undo a promotion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Route {
     Source,
@@ -41,7 +57,8 @@ impl Payload for Route {
     }
 }
 
-/// Tells the observers of other parts that their statements now name another table.
+/// The trace event that announces that statements on the table `from` now run on its standby `to`.
+/// The observers of other parts need it to find their rows.
 #[derive(Debug)]
 pub(crate) struct Redirected {
     pub(crate) from: Rc<str>,
@@ -58,6 +75,7 @@ impl Payload for Redirected {
     }
 }
 
+/// Applies the current `Route` to the statements of one node.
 #[derive(Clone, Debug)]
 struct Router {
     spec: Rc<Standby>,
@@ -91,7 +109,8 @@ impl Router {
     }
 }
 
-/// The role of every application node except the clients'. The worker on duty also copies the rows.
+/// A standby's state on every application node except `clients`. It redirects the node's statements
+/// as the monitor announces. On a worker, it also has the pipeline that copies rows while on duty.
 #[derive(Clone, Debug)]
 pub(super) struct Follower {
     router: Router,
@@ -136,16 +155,21 @@ impl Part for Follower {
     }
 }
 
-/// The role of the clients' node.
+/// A standby's state on `clients`: the failure detector, which decides on the promotion and
+/// announces the route to the other nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Monitor {
     router: Router,
+    /// The tokens of the running statements. At most one of each kind runs at a time.
     outstanding: BTreeSet<u64>,
+    /// When the source last answered a probe.
     source_seen_at: Time,
     /// Since when the cursor alone has answered, and how often.
     suspicion: Option<(Time, u32)>,
+    /// Whether the latest read of the cursor showed that the backfill is complete.
     is_copy_ready: bool,
-    /// Final, because a promotion with an unknown outcome may have stopped the copier.
+    /// Whether the monitor has decided to promote. The decision is final, because a promotion with
+    /// an unknown outcome may have stopped the copier.
     is_promoting: bool,
     /// Whether the copy's sharding rule spreads it without regard to the source's machines.
     is_copy_scattered: bool,
@@ -181,7 +205,8 @@ impl Monitor {
         }
     }
 
-    /// An error such as an unknown column says nothing against the source's shards.
+    /// Clears the suspicion unless the probe failed with a transient error. A permanent error, such
+    /// as an unknown column, says nothing against the source's shards.
     fn on_probe(&mut self, result: &PartResult, cx: &mut PartContext<'_, '_>) {
         match result {
             Err(error) if is_transient(error) => return,
@@ -193,6 +218,8 @@ impl Monitor {
         (self.source_seen_at, self.suspicion) = (cx.now(), None);
     }
 
+    /// Handles a read of the cursor, and promotes the standby once the source has been suspected
+    /// for long enough. A copy whose backfill is incomplete is never promoted.
     fn on_cursor(&mut self, result: PartResult, cx: &mut PartContext<'_, '_>) {
         let is_answered = !result.as_ref().is_err_and(is_transient);
         let cursor = result.ok().and_then(|reply| Cursor::from_row(reply.rows.first()?));

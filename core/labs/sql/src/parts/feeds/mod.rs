@@ -1,6 +1,17 @@
 //! Parts that follow a table's change feed: the general `consumer`, and the `standby`.
 //!
-//! Both run a `pipeline` on a worker. Their observers derive its `progress` from the shards' logs.
+//! A change feed lists the committed row changes of a *source* table in timestamp order. Both parts
+//! fetch those changes on a worker and apply them in *batches* of one transaction each. A *cursor*
+//! in the database records the timestamp up to which they have been applied. The first batch is the
+//! *backfill*, which presents the rows that the source already has as inserts.
+//!
+//! - `subscription` holds the options that both parts share.
+//! - `pipeline` is the worker's loop. It reduces each batch to a `delta`, and advances the
+//!   `cursor`.
+//! - `consumer` and `standby` translate a delta into SQL, and each has an observer.
+//! - `failover` promotes a standby when its source is lost.
+//! - `progress` tells both observers, from the shards' commits, which changes should have been
+//!   applied.
 
 pub(super) mod consumer;
 mod cursor;
@@ -21,6 +32,7 @@ use delta::Checksum;
 use shardlab_base::Time;
 use shardlab_sql::{SqlError, SqlState};
 
+/// The trace events of a consumer or a standby.
 #[derive(Clone, Copy, Debug)]
 enum FeedEvent {
     /// The worker is about to commit a batch. An attempt is identified by its start time.
@@ -28,9 +40,11 @@ enum FeedEvent {
         attempt: Time,
         checksum: Checksum,
     },
+    /// The worker has learned that the batch committed.
     Committed {
         attempt: Time,
     },
+    /// A standby has replaced its source, which last answered a probe at `source_seen_at`.
     Promoted {
         source_seen_at: Time,
     },

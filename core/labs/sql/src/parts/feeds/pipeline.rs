@@ -1,6 +1,16 @@
 //! The worker's loop: fetch changes, then commit their effects together with the cursor.
 //!
-//! Any error discards the volatile state, as a crash does, so there is only one path of recovery.
+//! A worker can crash at any point. If it saved its position after the effects, a crash in between
+//! would repeat a batch; if before, it would skip one. Each batch is therefore one transaction that
+//! advances the cursor by compare-and-set and then applies the effects, so both commit or neither
+//! does.
+//!
+//! For example, suppose that the COMMIT of a batch times out. The worker rereads the cursor under a
+//! lock. If the cursor has moved, the batch committed, and otherwise its changes are fetched again.
+//! An `at-least-once` consumer gives up this guarantee by saving its cursor at the next poll.
+//!
+//! The loop is a queue of steps, each of which is one statement or a pause. Any error discards the
+//! volatile state, as a crash does, so there is only one path of recovery.
 
 use super::cursor::{Cursor, CursorTable};
 use super::delta::{Checksum, Column, Delta, FetchedChange, image};
@@ -24,8 +34,10 @@ use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState};
 const SETUP_GRACE: Duration = Duration::seconds(2);
 const MAX_RETRY_DELAY: Duration = Duration::millis(100);
 
-/// Translates changes into their effects.
+/// The destination of a pipeline, which translates changes into the SQL that applies them.
 pub(super) trait Sink: Debug {
+    /// The statements that apply `delta`, to be run in order in the batch's transaction. `columns`
+    /// describes the source table.
     fn statements(
         &self,
         catalog: &Catalog,
@@ -34,22 +46,30 @@ pub(super) trait Sink: Debug {
     ) -> SqlResult<Vec<String>>;
 }
 
+/// One statement or pause of the pipeline.
 #[derive(Clone, Debug)]
 enum Step {
+    /// Reads the columns of the source.
     Describe,
     ReadCursor,
     /// DDL that an earlier attempt may have completed.
     Create(String),
+    /// Asks for the timestamp of the backfill's snapshot, which becomes the cursor's first
+    /// position.
     ReadSnapshot,
+    /// Reads all rows of the source for the backfill.
     Scan,
+    /// Reads the feed's changes after the current position.
     Fetch,
     AdvanceCursor,
     Execute(String),
+    /// Commits a batch, whose checksum is traced for the observer.
     Commit(Checksum),
     Rollback,
     Sleep(Duration),
 }
 
+/// The state machine that applies one change feed to a `Sink` on a worker.
 #[derive(Clone, Debug)]
 pub(super) struct Pipeline {
     subscription: Subscription,
@@ -61,13 +81,19 @@ pub(super) struct Pipeline {
     columns: Vec<Column>,
     /// The first step is in progress. None remains after a promotion.
     steps: VecDeque<Step>,
+    /// The result of the latest fetch in timestamp order, which may fill several batches.
     fetched: Rc<[FetchedChange]>,
+    /// The position of the cursor, as this worker last read or wrote it.
     position: Timestamp,
     /// The position after the current batch.
     target: Timestamp,
+    /// The time at which the current batch was planned, which identifies it.
     attempt: Time,
+    /// The number of changes to aim for in a batch. It halves after a timeout, and doubles after a
+    /// commit up to the configured size.
     batch_limit: usize,
     started_at: Time,
+    /// The error of the latest alert, which is not raised again on every retry.
     last_reported: Option<SqlState>,
 }
 
@@ -130,6 +156,7 @@ impl Pipeline {
         identifier(&self.subscription.feed_name())
     }
 
+    /// Handles the result of the step in progress, and plans the next batch if no step remains.
     fn finish_step(&mut self, result: PartResult, cx: &mut PartContext<'_, '_>) -> SqlResult<()> {
         let Some(step) = self.steps.pop_front() else { return Ok(()) };
         match (step, result) {
@@ -199,6 +226,8 @@ impl Pipeline {
         ]);
     }
 
+    /// Continues from the stored cursor: with the set-up if it has no row, with the backfill if
+    /// that has not committed, and otherwise with a fetch, unless the standby has been promoted.
     fn resume(&mut self, reply: &Reply) -> SqlResult<()> {
         let Some(row) = reply.rows.first() else {
             self.plan_setup();
@@ -215,6 +244,7 @@ impl Pipeline {
         Ok(())
     }
 
+    /// Queues a transaction for the next fetched changes, or a pause and a fetch if none are left.
     fn plan_next_batch(&mut self, now: Time) -> SqlResult<()> {
         let fetched = Rc::clone(&self.fetched);
         let end_of = |timestamp| fetched.partition_point(|it| it.timestamp <= timestamp);
@@ -229,6 +259,9 @@ impl Pipeline {
         self.plan_commit([&fetched[start..end_of(self.target)]], now)
     }
 
+    /// Queues the rest of a transaction that has begun: the move of the cursor, the statements for
+    /// each chunk of changes, and the COMMIT. Unless the pipeline is atomic, the cursor moves
+    /// afterwards.
     fn plan_commit<'a>(
         &mut self,
         chunks: impl IntoIterator<Item = &'a [FetchedChange]>,
@@ -254,6 +287,7 @@ impl Pipeline {
         Ok(())
     }
 
+    /// Rolls back and starts over after an error. A permanent error also raises an alert.
     fn recover(&mut self, error: &SqlError, cx: &mut PartContext<'_, '_>) {
         if error.state == SqlState::QueryCanceled {
             self.batch_limit = self.batch_limit.div_ceil(2);

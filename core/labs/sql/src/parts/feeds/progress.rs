@@ -1,12 +1,14 @@
 //! Follows the commits of a source table and of its cursor, as the shards apply them.
 //!
-//! A consumer and a standby must both reflect the source *as of the cursor*. Checksums are sums over
-//! rows, so that state is the source's latest one minus the commits beyond the cursor. A comparison
-//! at the end alone would miss an error that a later change cancels, such as a skipped delete of a row
-//! that is inserted again. Each move of the cursor is therefore recorded with the changes it passed.
+//! A consumer and a standby must both reflect the source *as of the cursor*. Checksums are sums
+//! over rows, so that state is the source's latest one minus the commits beyond the cursor. A
+//! comparison at the end alone would miss an error that a later change cancels, such as a skipped
+//! delete of a row that is inserted again. Each move of the cursor is therefore recorded with the
+//! changes it passed.
 //!
-//! A schema change that rewrites the source has no row events, so the sums mean nothing after it. The
-//! observers then compare one last time, with the rows that the tables had just before the change.
+//! A schema change that rewrites the source has no row events, so the sums mean nothing after it.
+//! The observers then compare one last time, with the rows that the tables had just before the
+//! change.
 
 use super::cursor::Cursor;
 use super::delta::Checksum;
@@ -27,7 +29,7 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 
-/// One shard's share of a commit to the source.
+/// One shard's share of a commit to the source, which the cursor has not passed yet.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct PendingCommit {
     at: Time,
@@ -44,6 +46,8 @@ pub(super) struct CursorMove {
     pub(super) changes: Checksum,
 }
 
+/// An observer's view of how far a consumer or a standby has got. It is derived from the shards'
+/// commits, and does not depend on the worker's own reports.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
     pub(super) source: String,
@@ -54,15 +58,19 @@ pub(super) struct Progress {
     /// The version of the catalog at the latest `on_schema_change`.
     schema_version: Timestamp,
     poll: Duration,
+    /// When a shard last applied a write to the cursor's row.
     advanced_at: Time,
+    /// The start of this part's alerts, by which they are told from those of other parts.
     error_prefix: String,
-    /// A batch has failed with an error that a retry cannot fix, and the cursor has not moved since.
+    /// A batch has failed with an error that a retry cannot fix, and the cursor has not moved
+    /// since.
     has_failed_batch: bool,
     pub(super) cursor: Cursor,
     /// The commit timestamp of the promotion.
     pub(super) promotion: Option<Timestamp>,
     /// The commits beyond the cursor, by timestamp and shard.
     pub(super) pending: Rc<BTreeMap<(Timestamp, usize), PendingCommit>>,
+    /// The number of row changes that the cursor has passed.
     pub(super) applied: u64,
     pub(super) moves: CowLog<CursorMove>,
     peak_lag: Duration,
@@ -110,7 +118,8 @@ impl Progress {
         }
     }
 
-    /// A change to a reference table counts only on the first shard.
+    /// Whether `change` counts as a row change of `table`. Every shard reports a change to a
+    /// reference table, so that counts only on the first shard.
     pub(super) fn is_change_of(&self, table: &str, shard: usize, change: &Change) -> bool {
         *change.table == *table
             && change.images().next().is_some()
@@ -118,7 +127,8 @@ impl Progress {
     }
 
     fn on_source_change(&mut self, at: Time, shard: usize, change: &Change) {
-        // The feed has missed a change that commits below the cursor, and the checksums must differ.
+        // A change that commits at or below the cursor has been missed by the feed. It is not
+        // recorded as pending, so the checksums will differ.
         if change.timestamp > self.cursor.position {
             let entry = Rc::make_mut(&mut self.pending).entry((change.timestamp, shard));
             let commit = entry.or_insert(PendingCommit { at, ..PendingCommit::default() });
@@ -148,7 +158,8 @@ impl Progress {
         }
     }
 
-    /// A promoted standby no longer follows its source.
+    /// The age of the oldest commit beyond the cursor. It is zero for a promoted standby, which no
+    /// longer follows its source.
     fn lag(&self, now: Time) -> Duration {
         let oldest = self.pending.values().map(|it| it.at).min();
         now.since(oldest.filter(|_| !self.cursor.is_promoted).unwrap_or(now))
@@ -163,8 +174,8 @@ impl Progress {
         core::mem::replace(&mut self.schema_version, tables.catalog().version)
     }
 
-    /// The checksum of the source as of the cursor. No row may have changed since the catalog `version`
-    /// was current.
+    /// The checksum of the source as of the cursor. No row may have changed since the catalog
+    /// `version` was current.
     pub(super) fn source_at_cursor(&self, tables: Tables<'_>, version: Timestamp) -> Checksum {
         let mut checksum = table_checksum(tables, &self.source, version);
         self.pending.values().for_each(|commit| checksum.add(commit.checksum, -1));
@@ -188,7 +199,9 @@ impl Progress {
         self.cursor.is_backfilled() && tables.is_rewritten_since(table, self.backfill_version)
     }
 
-    /// The verdict when everything up to the cursor matches, as `matched` describes it.
+    /// The verdict when everything up to the cursor matches, as `matched` describes it. A stuck
+    /// cursor would match trivially, so the invariant is untested if changes have waited for too
+    /// long.
     pub(super) fn verdict_on_match(&self, matched: String, now: Time) -> Verdict {
         let waiting = self.lag(now).min(now.since(self.advanced_at));
         let patience = if self.has_failed_batch { Duration::ZERO } else { self.poll + STALL_TIME };

@@ -1,8 +1,14 @@
 //! A standby is an asynchronous copy of a table that takes over when the table is lost.
 //!
+//! A worker follows the source's change feed and applies each batch to the copy by primary key. For
+//! example, an update of order 7 normally becomes a DELETE of that key and an INSERT of the new
+//! row. Writes to the source do not wait for the copy, so the latest of them can be lost when
+//! `failover` promotes it. This module has the settings, the SQL that copies rows, and the
+//! observer.
+//!
 //! `consistent-standby` compares checksums (see `progress`). Each transaction that moves the cursor
-//! must change the copy as the source changed over that span, and the final copy must equal the source
-//! as of the cursor, apart from the writes that it received after its promotion. Before the
+//! must change the copy as the source changed over that span, and the final copy must equal the
+//! source as of the cursor, apart from the writes that it received after its promotion. Before the
 //! promotion, any other change to the filled copy is a violation, because the copy cannot equal the
 //! source both before and after it.
 
@@ -76,11 +82,15 @@ pub(crate) const KIND: PartKind = PartKind {
     parse: parse_standby,
 };
 
+/// The settings of a `standby` command.
 #[derive(Debug)]
 pub(super) struct Standby {
     pub(super) subscription: Subscription,
+    /// The table that receives the rows, and that replaces the source after a promotion.
     pub(super) copy: String,
+    /// The query whose answer shows that the source is available.
     pub(super) probe: String,
+    /// How long the cursor must answer while the probe does not, before the copy is promoted.
     pub(super) promote_after: Duration,
 }
 
@@ -102,14 +112,18 @@ fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<d
     Ok(Rc::new(Standby { subscription, copy, probe, promote_after }))
 }
 
-/// Names keys as literals, so that the planner leaves out the source's shards.
+/// The sink that applies a batch to the copy. Its statements name keys as literals, so that the
+/// planner leaves out the source's shards.
 #[derive(Debug)]
 struct Copier {
     table: String,
+    /// The planted bug `StandbySkipsDeletes`.
     skips_deletes: bool,
 }
 
-/// IN lists let the planner use the index. Only a composite key needs the exact combinations too.
+/// The condition that selects `rows` by their primary keys. It has one IN list per key column, so
+/// that the planner can use the index. For a composite key, those lists admit other combinations of
+/// the values, so the exact ones are listed too.
 fn key_predicate(columns: &[Column], rows: &[Vec<String>]) -> String {
     let key = || columns.iter().enumerate().filter(|(_, column)| column.is_key);
     let list = |index: usize| Vec::from_iter(rows.iter().map(|row| &*row[index])).join(", ");
@@ -144,9 +158,10 @@ fn overwrite_clause(columns: &[Column]) -> String {
 }
 
 impl Sink for Copier {
-    /// An updated row is normally deleted and inserted again, so that the rows of a batch can exchange
-    /// their unique values. If a foreign key references the copy, that deletion would be rejected or
-    /// would cascade to rows that the source still has. The row is then overwritten in place.
+    /// An updated row is normally deleted and inserted again, so that the rows of a batch can
+    /// exchange their unique values. If a foreign key references the copy, that deletion would be
+    /// rejected or would cascade to rows that the source still has. The row is then overwritten in
+    /// place.
     fn statements(
         &self,
         catalog: &Catalog,
@@ -224,6 +239,7 @@ impl PartSpec for Standby {
     }
 }
 
+/// Derives the metrics of a standby from the trace, and checks `consistent-standby`.
 #[derive(Clone, Debug, Default)]
 struct StandbyObserver {
     copy: String,
@@ -242,7 +258,9 @@ struct StandbyObserver {
     is_comparable: bool,
     /// The violation that was evident when a schema change ended the comparison.
     earlier_violation: Option<Verdict>,
+    /// When the source last answered a probe before the promotion. The recovery time starts here.
     source_seen_at: Option<Time>,
+    /// When the promoted copy received its first write. The recovery time ends here.
     recovered_at: Option<Time>,
 }
 
@@ -256,6 +274,7 @@ impl StandbyObserver {
         }
     }
 
+    /// Whether `commit` made a change to the source that the cursor has not passed.
     fn is_pending(&self, commit: &CommitInfo) -> bool {
         commit.shards.iter().any(|it| self.progress.pending.contains_key(&(commit.timestamp, *it)))
     }
@@ -266,8 +285,9 @@ impl StandbyObserver {
         if self.acknowledged.first().is_some_and(is_applied) {
             Rc::make_mut(&mut self.acknowledged).retain(|it| !is_applied(it));
         }
-        // Timestamps cannot tell these writes from a late batch, because a shard that assigns its own
-        // may commit them below the promotion.
+        // The worker's own batches are skipped here, and are recognised by their trace event.
+        // Timestamps cannot tell a late batch from a write after the promotion, because a shard
+        // that assigns its own timestamps may commit such a write below the promotion.
         if self.batch_seq == Some(meta.seq) {
             return;
         }
@@ -345,6 +365,8 @@ impl StandbyObserver {
         }
     }
 
+    /// The number of acknowledged transactions that the promoted copy lacks, or zero without a
+    /// promotion.
     fn lost_writes(&self) -> Number {
         let unapplied = self.acknowledged.iter().filter(|it| self.is_pending(it));
         Number::count(self.progress.promotion.map_or(0, |_| unapplied.count() as u64))

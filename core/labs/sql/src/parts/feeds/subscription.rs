@@ -1,4 +1,7 @@
-//! The options that consumers and standbys share.
+//! The options that consumers and standbys share, with their parsing and validation.
+//!
+//! A subscription also names the database objects of its part. One called `by_author` has the
+//! change feed `by_author_feed`, and keeps its position in the table `by_author_cursor`.
 
 use super::cursor::CursorTable;
 use crate::Spec;
@@ -20,19 +23,24 @@ pub(super) const OPTIONS: &[KeywordDoc] = &[
     ("cursor-shard", "the shard that stores the cursor, by default the last: cursor-shard 0"),
 ];
 
+/// Describes which table a consumer or a standby follows, how often, and on which worker.
 #[derive(Clone, Debug)]
 pub(super) struct Subscription {
     pub(super) name: Rc<str>,
+    /// The table whose changes are applied.
     pub(super) source: String,
+    /// The pause before the next fetch, once all fetched changes have been applied.
     pub(super) poll: Duration,
+    /// The number of changes per transaction. A batch exceeds it rather than split a source commit.
     pub(super) batch: usize,
-    /// Counted from one.
+    /// The number of the home worker, counted from one. `None` leaves the choice to the default.
     worker: Option<u32>,
+    /// The shard that stores the cursor, or `None` for the last one.
     cursor_shard: Option<u32>,
 }
 
 impl Subscription {
-    /// Begins the report of an error that a retry cannot fix.
+    /// The text that begins an alert about an error that a retry cannot fix.
     pub(super) fn error_prefix(&self) -> String {
         format!("`{}` cannot apply changes: ", self.name)
     }
@@ -90,6 +98,7 @@ impl Subscription {
         other.is("salt", &self.source).then_some("the table's change feed lacks salted increments")
     }
 
+    /// Whether this worker should run the part now, as its home or in place of a silent worker.
     pub(super) fn is_on_duty(&self, cx: &PartContext<'_, '_>) -> bool {
         let home = self.worker.and_then(|number| cx.config.workers.get(number as usize - 1));
         cx.is_on_duty(home.copied())

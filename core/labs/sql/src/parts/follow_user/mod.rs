@@ -1,7 +1,16 @@
 //! Routes each user's statements to the home region of the user's row, and moves the row after a
 //! user who has settled elsewhere.
 //!
-//! The directory of homes is only a cache: a statement that matches no row there is repeated everywhere.
+//! If a table is sharded by region, a statement that names only a user must search every region.
+//! This part remembers each user's home and adds it to the condition. For example, `where id = 7`
+//! becomes `where region = 'eu' and id = 7`, which needs only the shard in `eu`.
+//!
+//! The directory of homes is only a cache, whose first guess is the region in which the user
+//! appears. A statement that matches no row there is repeated everywhere, and the home is looked up
+//! again in the background. A wrong entry therefore costs time, but does not hide the row.
+//!
+//! With `rehome-after 3`, the third consecutive request from one foreign region starts an UPDATE of
+//! the home column. That column is the shard key, so the database moves the row.
 
 mod observer;
 
@@ -19,6 +28,7 @@ use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, Value};
 
+/// The capacity of the directory. When it is full, the user with the lowest ID is forgotten.
 const MAX_USERS: usize = 10_000;
 
 pub(super) const KIND: PartKind = PartKind {
@@ -44,11 +54,14 @@ pub(super) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of a `follow-user` command.
 #[derive(Debug)]
 struct FollowSpec {
     table: Rc<str>,
     user_column: String,
     home_column: String,
+    /// The consecutive requests from one foreign region that move a row, or `None` if rows never
+    /// move.
     rehome_after: Option<u64>,
 }
 
@@ -117,31 +130,39 @@ impl PartSpec for FollowSpec {
     }
 }
 
+/// The part's state on `clients`: the cached home of each user, and the statements in flight.
 #[derive(Clone, Debug)]
 struct Directory {
     spec: Rc<FollowSpec>,
     /// The newest catalog that a gateway has sent.
     catalog: Rc<Catalog>,
     users: BTreeMap<Value, User>,
-    /// By token, each with its user.
+    /// The running statements by token, each with its user.
     pending: BTreeMap<u64, (Value, Pending)>,
     last_token: u64,
 }
 
+/// The directory's entry for one user.
 #[derive(Clone, Debug)]
 struct User {
-    /// At first, the region in which the user appeared.
+    /// The region that is believed to hold the row. At first, it is the one in which the user
+    /// appeared.
     home: Value,
+    /// The region of the user's latest request.
     location: Value,
     /// Consecutive requests from `location`.
     streak: u64,
 }
 
+/// The purpose of a statement that the part is running.
 #[derive(Clone, Debug)]
 enum Pending {
+    /// The first attempt at a request, restricted to the cached home.
     AtHome(Call),
-    /// Holds the token of the attempt at home, which identifies the request.
+    /// The second attempt, which searches all regions. It holds the token of the first attempt,
+    /// which identifies the request.
     Everywhere(Call, u64),
+    /// A background statement that looks up or changes the user's home.
     Home,
 }
 
@@ -157,6 +178,7 @@ impl Directory {
         self.last_token
     }
 
+    /// Records a request by the user `id` from `location`, and returns the updated entry.
     fn record_visit(&mut self, id: &Value, location: Value) -> User {
         if self.users.len() == MAX_USERS && !self.users.contains_key(id) {
             self.users.pop_first();

@@ -1,11 +1,12 @@
-//! Checks each "no such user" against the committed rows.
+//! Checks `reachable-users`: a statement must not come back empty while its user's row exists.
 //!
-//! The observer knows since when each row has belonged to its user. A move keeps the row's ID and does not
-//! interrupt that time. A statement that finds nothing violates the invariant if the row existed from
-//! its start to its end. The statements that did find their row are the evidence for a pass.
+//! The observer knows since when each row has belonged to its user. A move keeps the row's ID and
+//! does not interrupt that time. A statement that finds nothing violates the invariant if the row
+//! existed from its start to its end. The statements that did find their row are the evidence for a
+//! pass.
 //!
-//! A statement is left unchecked if the observer cannot see its rows, as in a view, or if its user has
-//! several rows. A statement that finds one of those at home may still miss the others.
+//! A statement is left unchecked if the observer cannot see its rows, as in a view, or if its user
+//! has several rows. A statement that finds one of those at home may still miss the others.
 
 use super::{FollowSpec, matched_no_row};
 use crate::Message;
@@ -27,10 +28,13 @@ use shardlab_sql::Value;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::value::{Row, Type};
 
+/// The trace event of a statement that was sent to its user's cached home.
 #[derive(Debug)]
 pub(super) struct Routed {
+    /// Identifies the request, and links it to a later `NotFound`.
     pub(super) request: u64,
     pub(super) user: Value,
+    /// Whether the request came from a region other than the cached home.
     pub(super) is_abroad: bool,
     /// The name of the session, if that belongs to the workload.
     pub(super) session: Option<String>,
@@ -49,7 +53,7 @@ impl Payload for Routed {
     }
 }
 
-/// The client was told that its statement matched no row.
+/// The trace event that records that a client was told that its statement matched no row.
 #[derive(Debug)]
 pub(super) struct NotFound {
     pub(super) request: u64,
@@ -69,12 +73,15 @@ impl Payload for NotFound {
     }
 }
 
+/// Follows which user each committed row belongs to, and judges empty results by that.
 #[derive(Clone, Debug)]
 pub(super) struct HomeObserver {
     spec: Rc<FollowSpec>,
+    /// The position of the user column in the table's rows.
     user_position: Option<usize>,
     user_type: Option<Type>,
-    /// By user and row ID. Two rows have the same user while a commit that swaps them is reported.
+    /// The time since which each row has belonged to its user, keyed by user and row ID. The row ID
+    /// is needed because two rows have the same user while a commit that swaps them is reported.
     exists_since: Rc<BTreeMap<(Value, i64), Time>>,
     /// The user of each row, by row ID.
     users: Rc<BTreeMap<i64, Value>>,
@@ -84,6 +91,7 @@ pub(super) struct HomeObserver {
     requests_abroad: u64,
     /// The sessions whose routed statement has yet to find its row.
     searching: BTreeSet<String>,
+    /// The number of checked statements that found their row.
     found: u64,
     unchecked: u64,
     moves: u64,

@@ -30,13 +30,16 @@ struct Original {
     row: Row,
 }
 
+/// Checks `identical-copies`, by following the committed versions of each copy and its original.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CopyChecker {
+    /// The number of row writes to the side table, summed over all shards.
     pub copy_writes: u64,
-    /// The newest version of each copy.
+    /// The newest version of each key's copy, with its commit timestamp. A deleted copy has no row.
     copies: BTreeMap<Value, (Timestamp, Option<Row>)>,
     /// The originals of the keys in `copies`.
     originals: BTreeMap<Value, Original>,
+    /// The number of changes to an original that were compared with its copy.
     commits: u64,
     pub violation: Option<Verdict>,
 }
@@ -67,12 +70,15 @@ fn is_sharded_by_key(checked: &CheckedTables) -> bool {
     checked.base.table.as_ref().is_some_and(|table| table.sharding.columns == key.as_slice())
 }
 
+/// The key of the row that `change` concerns, or `None` if it is a change to another table.
 fn changed_key<'c>(table: &FollowedTable, column: &str, change: &'c Change) -> Option<&'c Value> {
     let row = change.before.as_ref().or(change.after.row());
     table.field(row.filter(|_| table.is_target_of(change))?, column)
 }
 
 impl CopyChecker {
+    /// Checks one shard's share of a commit. The changes to copies are recorded first, so that each
+    /// changed original is compared with its copy as the same commit left it.
     pub(super) fn on_commit(
         &mut self,
         checked: &CheckedTables,
@@ -166,6 +172,7 @@ impl CopyChecker {
         side.field(stale, key_column).map(literal)
     }
 
+    /// Compares the final rows. The caller must report any earlier `violation` itself.
     pub(super) fn verdict(&self, checked: &CheckedTables, tables: Tables<'_>) -> Verdict {
         if let Some(key) = self.stale_key(checked, tables) {
             return Verdict::Violated(format!("the copies of key {key} ended up stale"), None);

@@ -9,8 +9,8 @@
 //! The transactions behind the requests must also have committed all acknowledged increments, and
 //! `check_repeats` ensures that they committed none of them twice.
 //!
-//! A schema change may destroy the rows, so the requests are also judged before each one. Its effect
-//! on a counter then counts as one more committed change.
+//! A schema change may destroy the rows, so the requests are also judged before each one. Its
+//! effect on a counter then counts as one more committed change.
 
 use super::check_repeats::{Increment, RepeatChecker};
 use super::event::{CounterRequest, whole_number};
@@ -31,9 +31,11 @@ use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::value::Row;
 
-/// Beyond this number, only hot keys are followed.
+/// Once the checker follows this many keys, it adds only hot ones.
 const MAX_COLD_KEYS: usize = 256;
 
+/// The increases and decreases of a counter, summed separately as positive numbers. Two such totals
+/// bound the values that the counter can have had between them.
 #[derive(Clone, Copy, Debug, Default)]
 struct Totals {
     added: i128,
@@ -47,14 +49,19 @@ impl Totals {
     }
 }
 
+/// The evidence that the checker has collected about one key's counter.
 #[derive(Clone, Debug, Default)]
 struct Counter {
+    /// The changes that the shards have committed to the row and its sub-keys.
     committed: Totals,
     /// The part of `committed` that the requests may have caused.
     requested: Totals,
+    /// The increments that were reported to the application as successful.
     acknowledged: Totals,
-    /// Bounds on the initial value, each with the read that implies it.
+    /// The greatest lower bound on the initial value, with the trace event of the read that implies
+    /// it.
     at_least: Option<(i128, u32)>,
+    /// The least upper bound on the initial value, in the same form.
     at_most: Option<(i128, u32)>,
     /// The count has been NULL, which ignores increments.
     was_null: bool,
@@ -65,6 +72,7 @@ struct Counter {
 }
 
 impl Counter {
+    /// A violation if more has been acknowledged than the requests' transactions have committed.
     fn lost_increments(&self, key: &Value) -> Option<Verdict> {
         let Totals { added, subtracted } = self.requested;
         let lost = (self.acknowledged.added - added).max(self.acknowledged.subtracted - subtracted);
@@ -108,13 +116,17 @@ struct Pending {
     is_hot: bool,
 }
 
+/// Checks `exact-counters`: no acknowledged increment is lost or repeated, and each read returns
+/// the whole count.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CounterChecker {
     pub repeats: RepeatChecker,
     /// A violation that was found before a schema change.
     violation: Option<Verdict>,
+    /// The name of the counter column. It is empty until the first request.
     column: String,
     counters: Rc<BTreeMap<Value, Counter>>,
+    /// Keyed by the node that runs the request, and its ID there.
     pending: BTreeMap<(NodeId, u64), Pending>,
     /// The successful statements that used the counter and were not checked.
     pub unchecked: u64,
@@ -148,6 +160,9 @@ impl CounterChecker {
         }
     }
 
+    /// Records the end of a request. `answer` is the value that was read or the number of rows that
+    /// were incremented, and `None` if there is no such result. `is_salting` tells whether any
+    /// increment has gone to a sub-key yet.
     pub(super) fn on_answer(
         &mut self,
         meta: EventMeta,
@@ -173,6 +188,9 @@ impl CounterChecker {
             return counter.acknowledged.record(i128::from(amount) * answer);
         }
         counter.reads += 1;
+        // The read may have seen any subset of the changes that committed while it ran. The initial
+        // value is lowest if it saw all increases and no decrease, and highest in the opposite
+        // case.
         let low = (answer - counter.committed.added + start.subtracted, meta.seq);
         let high = (answer - start.added + counter.committed.subtracted, meta.seq);
         counter.at_least = counter.at_least.max(Some(low));
@@ -259,7 +277,8 @@ impl CounterChecker {
         Counts(counts)
     }
 
-    /// Until all commits are settled, an increment that seems lost may only be on its way.
+    /// Finds a lost increment or a wrong read. Losses count only if `is_settled`, because until the
+    /// shards have applied all commits, an increment that seems lost may only be on its way.
     fn find_violation(&self, counts: &Counts, is_settled: bool) -> Option<Verdict> {
         self.counters.iter().find_map(|(key, counter)| {
             let last = counts.get(key).filter(|_| !counter.was_null)?;

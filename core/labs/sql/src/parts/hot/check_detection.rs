@@ -1,11 +1,11 @@
-//! Compares each window's report with exact counts.
+//! Checks the hot keys that the detector reports for each window against exact request counts.
 //!
 //! The detector's sketch may undercount a key by a sixteenth of its shard's requests. A report is
 //! wrong if it names a key that is not hot, or omits one that would be hot even with that error.
 //!
-//! A window can also differ from the exact counts without being wrong: the error may hide a hot key,
-//! the estimated number of keys may tip the balance, or resharding may divide a key's requests between
-//! two sketches. Such a window is no violation, but it has not matched either.
+//! A window can also differ from the exact counts without being wrong: the error may hide a hot
+//! key, the estimated number of keys may tip the balance, or resharding may divide a key's requests
+//! between two sketches. Such a window is no violation, but it has not matched either.
 
 use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS};
 use crate::parts::Verdict;
@@ -14,6 +14,7 @@ use alloc::format;
 use alloc::string::String;
 use shardlab_base::number::pluralize;
 
+/// Checks `accurate-detection`, by keeping the exact counts that the detector only approximates.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DetectionChecker {
     /// The requests of the current window, by shard and key.
@@ -22,7 +23,8 @@ pub(super) struct DetectionChecker {
     windows: u64,
     /// The windows that differed from the exact counts within the error bound.
     inexact_windows: u64,
-    /// The statements on the table that name no single key, or that its sharding hid from the detector.
+    /// The statements on the table that name no single key, or that its sharding hid from the
+    /// detector.
     pub uncounted: u64,
     violation: Option<Verdict>,
 }
@@ -37,7 +39,9 @@ impl DetectionChecker {
         self.counts.clear();
     }
 
-    /// Allows for the error bound of Space-Saving, and for 10 % in the number of distinct keys.
+    /// Compares the `reported` keys with the exact counts, and begins a new window. The comparison
+    /// allows for the error bound of Space-Saving, and for an error of 10 % in the number of
+    /// distinct keys.
     pub(super) fn close_window(&mut self, reported: &[HotKey], threshold: u64, seq: u32) {
         let counts = core::mem::take(&mut self.counts);
         let mut shard_totals = BTreeMap::<usize, u64>::new();
@@ -56,6 +60,7 @@ impl DetectionChecker {
             *key_totals.entry(key).or_default() += count;
         }
         let keys = key_totals.len() as u64;
+        // The detector's rule, `count / mean of the other keys >= threshold`, without a division.
         let is_hot = |count: u64, keys: u64| {
             count >= MIN_REQUESTS && count * (keys.max(2) - 1) >= threshold * (total - count).max(1)
         };
@@ -63,6 +68,8 @@ impl DetectionChecker {
             is_hot(*count, keys) == reported.iter().any(|hot| hot.key == **key)
         });
         for ((shard, key), &count) in &counts {
+            // Each error is taken in the detector's favour: more keys lower the mean and so justify
+            // a report, while fewer keys and the lowest guaranteed count justify an omission.
             let lower_bound = count.saturating_sub(shard_totals[shard] / COUNTERS_PER_SHARD as u64);
             let finding = match reported.iter().any(|it| (&it.shard, &it.key) == (shard, key)) {
                 true if !is_hot(count, keys + keys.div_ceil(10)) => "was reported",

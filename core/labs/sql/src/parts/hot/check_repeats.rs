@@ -2,7 +2,8 @@
 //!
 //! A total that is too high proves nothing, because scripts and transaction blocks may raise the
 //! counter too. Each transaction is therefore traced to the request that caused it. A session runs
-//! one request at a time, so the writes that its gateway sends in the meantime belong to that request.
+//! one request at a time, so the writes that its gateway sends in the meantime belong to that
+//! request.
 //!
 //! For example, if `likes = likes + 1` times out and the driver repeats it, two transactions belong
 //! to one request. If both commit, the request has added 2, although it asked for 1.
@@ -32,6 +33,7 @@ pub(super) struct Increment {
     pub amount: i64,
 }
 
+/// Attributes transactions to the increments that caused them, and adds up the effect of each.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RepeatChecker {
     /// The unanswered increment of each session.
@@ -48,6 +50,9 @@ pub(super) struct RepeatChecker {
 }
 
 impl RepeatChecker {
+    /// Watches the network for statements on their way to a gateway, and for the writes that a
+    /// gateway sends to a shard. Such a write links its transaction to the session's running
+    /// increment.
     pub(super) fn on_sent(&mut self, message: &Message, transmission: Transmission) {
         match message {
             Message::Statement(request) => {

@@ -1,5 +1,12 @@
 //! The SQL that keeps hot rows in a reference table, which every shard can read.
 //!
+//! A reference table is stored in full on every shard, so the reads of a copied row no longer
+//! depend on one shard. In return, each write to that row must also reach all of its copies.
+//!
+//! For example, once post 1 is copied, a point read of it selects from `posts_copies`. A point
+//! UPDATE changes `posts`, and a second statement in the same transaction assigns the new values to
+//! the copy. Most other writes delete the copy instead, and the next read restores it.
+//!
 //! **Invariant:** a copy is created or updated only under the lock on its original row.
 
 use super::statement::{Access, Route, TablePair, key_column};
@@ -10,6 +17,7 @@ use alloc::{format, vec};
 use shardlab_sql::Value;
 use shardlab_sql::catalog::{Column, Table};
 
+/// The DDL of the side table, which has the columns of `base` and its shard key as the primary key.
 pub(super) fn create_table(base: &Table, side: &str) -> String {
     let columns = base
         .columns
@@ -23,7 +31,8 @@ pub(super) fn create_table(base: &Table, side: &str) -> String {
     )
 }
 
-/// The columns of both tables, which differ after an ALTER TABLE.
+/// The columns that both tables have, as SQL identifiers. An ALTER TABLE can make the tables
+/// differ.
 fn shared_columns(tables: &TablePair) -> Vec<String> {
     let shared =
         tables.side.columns.iter().filter(|it| tables.base.column_position(&it.name).is_some());
@@ -46,7 +55,10 @@ pub(super) fn is_complete(base: &Table, side: &Table) -> bool {
     })
 }
 
-/// Locks by writing, so that a REPEATABLE READ writer that cannot see the copy fails.
+/// The two statements that lock the row of `key` and copy it, to be run in one transaction.
+///
+/// The lock is taken by an UPDATE that changes no value. A REPEATABLE READ writer whose snapshot
+/// cannot see the copy then fails with a write conflict, instead of leaving the copy stale.
 pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
     let ([base, side, id], filter, columns) =
         (tables.names(), tables.filter(Some(key)), shared_columns(tables));
@@ -62,7 +74,9 @@ pub(super) fn prepare(tables: &TablePair, key: &Value) -> Vec<String> {
     ]
 }
 
-/// Routes a statement that may touch a copied row.
+/// Routes a statement that may touch a copied row. A point read goes to the copy if `is_copied`
+/// says that there is one. A write other than a plain insert gets a second statement, which updates
+/// or deletes the copy.
 pub(super) fn route(tables: &TablePair, access: &Access<'_>, is_copied: bool) -> Route {
     let ([base, side, id], filter, columns) =
         (tables.names(), tables.filter(access.key.as_ref()), shared_columns(tables));

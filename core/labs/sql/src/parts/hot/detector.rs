@@ -1,4 +1,12 @@
-//! Finds the heavy hitters of one window in constant memory per shard.
+//! Finds the hot keys of one time window, in constant memory per shard.
+//!
+//! Exact counts would need a counter for every key. The detector instead keeps a Space-Saving
+//! sketch of 16 counters per shard, which overestimates a key's count by at most a known error.
+//! Subtracting that error gives a guaranteed count. A key is hot if this count is at least 10, and
+//! at least `threshold` times the mean of the other keys, whose number HyperLogLog estimates.
+//!
+//! For example, if one key is guaranteed 100 of 300 requests and 50 other keys share the rest,
+//! their mean is 4, and the key is at 25 times the mean.
 
 use crate::parts::keyed::normalize;
 use alloc::collections::BTreeMap;
@@ -10,7 +18,8 @@ use shardlab_base::sketch::{HyperLogLog, SpaceSaving};
 use shardlab_sql::{Dialect, Value};
 
 pub(super) const COUNTERS_PER_SHARD: usize = 16;
-/// Fewer requests in a window may be chance, however low the mean is.
+/// The fewest requests in a window that make a key hot. Fewer may be chance, however low the mean
+/// is.
 pub(super) const MIN_REQUESTS: u64 = 10;
 const DISTINCT_PRECISION: u32 = 12;
 
@@ -19,10 +28,12 @@ pub(super) fn key_text(key: &Value) -> String {
     normalize(key.clone()).to_text(Dialect::Postgres)
 }
 
+/// A key that the detector has found to be hot in one window.
 #[derive(Clone, Debug)]
 pub(super) struct HotKey {
     pub key: String,
     pub shard: usize,
+    /// The key's guaranteed request count, as a multiple of the other keys' mean.
     pub times_mean: u64,
 }
 
@@ -32,9 +43,12 @@ impl HotKey {
     }
 }
 
+/// The approximate request counts of the current window.
 #[derive(Clone, Debug)]
 pub(super) struct Detector {
+    /// The most frequent keys of each shard.
     shards: BTreeMap<usize, SpaceSaving>,
+    /// Estimates the number of distinct keys over all shards.
     distinct: HyperLogLog,
 }
 
@@ -53,7 +67,9 @@ impl Detector {
         self.distinct.add(hash);
     }
 
-    /// Hottest first. The mean excludes the key itself, which could otherwise hide by raising it.
+    /// The keys that reach `threshold` times the mean, hottest first. The mean excludes the key
+    /// itself, which could otherwise hide by raising it. `ignores_error` is a planted bug that
+    /// trusts the sketch's overestimates.
     pub(super) fn hot_keys(&self, threshold: u64, ignores_error: bool) -> Vec<HotKey> {
         let total: u64 = self.shards.values().map(SpaceSaving::total).sum();
         let other_keys = self.distinct.count().max(2) - 1;

@@ -1,4 +1,8 @@
 //! The trace events and messages of the hot key parts.
+//!
+//! The parts record a `HotEvent` for each request that they count and each step of a switch, from
+//! which the observer derives its metrics and verdicts. Their only messages between nodes are the
+//! `Handshake` that precedes the first switch.
 
 use super::detector::HotKey;
 use super::statement::{Access, row_count};
@@ -16,7 +20,7 @@ use shardlab_sql::{Dialect, Reply, Value};
 pub(super) struct CounterRequest {
     pub key: Value,
     pub column: String,
-    /// `None` for a read.
+    /// The amount to add, or `None` for a read.
     pub increment: Option<i64>,
     /// The name of the session, if that belongs to the workload.
     pub session: Option<String>,
@@ -52,24 +56,34 @@ pub(super) fn whole_number(value: &Value) -> Option<i64> {
     }
 }
 
+/// A step of a hot key part, recorded for the observer.
 #[derive(Debug)]
 pub(super) enum HotEvent {
+    /// The detector has counted a request for `key`, which is stored on `shard`.
     Counted {
         shard: usize,
         key: Value,
     },
     /// A statement may have used any key, so the detector has not counted it.
     Uncounted,
+    /// A detection window has ended with these hot keys, hottest first.
     WindowClosed(Vec<HotKey>),
+    /// A key has newly become hot.
     Detected(HotKey),
+    /// The switch of this key to the side table has begun.
     Switching(Value),
+    /// The key now uses its sub-keys or copies.
     Switched(Value),
+    /// A request about a counter has begun. Its ID returns in `Answered`.
     Requested(u64, CounterRequest),
-    /// The value that was read or the number of rows updated; `None` after an error.
+    /// A request has ended with the value read or the number of rows updated, or `None` after an
+    /// error.
     Answered(u64, Option<i64>),
     /// A statement has used the counter in a way that the checker cannot follow.
     Unchecked,
+    /// An increment has gone to a sub-key, or a read has been served from a copy.
     Redirected,
+    /// A read has added up a row and its sub-keys.
     Merged,
 }
 
@@ -115,10 +129,14 @@ impl Payload for HotEvent {
     }
 }
 
-/// No key switches before every application node uses the side table.
+/// The exchange by which `clients` learns that the other application nodes use the side table. No
+/// key switches before that, because a node that ignored the table would miss sub-keys or leave
+/// copies stale.
 #[derive(Debug)]
 pub(super) enum Handshake {
+    /// Sent by `clients` until the node is ready.
     Ask,
+    /// The node knows the side table, and its writes that bypassed that table have ended.
     Ready,
 }
 

@@ -1,4 +1,9 @@
 //! Runs a few statements in order, optionally as one transaction.
+//!
+//! The hot key parts often need several statements for one purpose, such as a write to a row and
+//! then to its copy. A `Job` only decides which statement comes next; the router sends it and
+//! passes the result back. After an error, the remaining statements are dropped and the transaction
+//! is rolled back.
 
 use super::router::Owner;
 use super::statement::row_count;
@@ -6,16 +11,21 @@ use crate::parts::{PartResult, Sql};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+/// A sequence of statements in progress, and the result that its owner will get.
 #[derive(Clone, Debug)]
 pub(super) struct Job {
+    /// The purpose of the job, which decides what the router does with its result.
     pub owner: Owner,
-    /// The first step is running.
+    /// The remaining statements, of which the first is running. The job has ended when none is
+    /// left.
     pub steps: VecDeque<Sql>,
     /// The first error, or else the reply to the first statement.
     pub result: Option<PartResult>,
     /// Whether the job is abandoned if its first statement finds no row.
     pub stops_without_rows: bool,
+    /// Whether the job has put its own BEGIN and COMMIT around the statements.
     is_transaction: bool,
+    /// Whether the running step is that BEGIN, whose reply is not the job's result.
     is_beginning: bool,
 }
 
@@ -49,9 +59,12 @@ impl Job {
         self.steps.pop_front();
         let was_begin = core::mem::take(&mut self.is_beginning);
         match (&self.result, &result) {
+            // An earlier error stands, and a later success does not replace the first reply.
             (Some(Err(_)), _) | (Some(_), Ok(_)) => return,
             (None, Ok(_)) if was_begin => return,
+            // The first statement has succeeded, and the job goes on.
             (None, Ok(reply)) if row_count(reply) > 0 || !self.stops_without_rows => {}
+            // A step has failed, or the first statement found no row.
             _ => self.steps = self.is_transaction.then(|| "rollback".into()).into_iter().collect(),
         }
         self.result = Some(result);

@@ -1,4 +1,7 @@
-//! The vocabulary of the hot key parts.
+//! The commands `detect`, `salt` and `copy`, with their options, metrics, invariants and events.
+//!
+//! Completion, the reference and the forms in the Build panel are generated from these
+//! descriptions. All three commands are parsed into a `HotSpec`, each with its own `Mode`.
 
 use super::{HotSpec, Mode};
 use crate::parts::PartKind;

@@ -1,6 +1,20 @@
 //! Hot keys: detecting them, salting their counters, and copying their rows to every shard.
 //!
-//! Both cures keep their data in a side table, and move a live key to it in `switch`.
+//! Sharding spreads keys, but all requests for one key still reach one shard. A key is *hot* if it
+//! gets many times the requests of the others, as a viral post does. `detect` reports such keys.
+//! `salt` spreads a key's increments over several rows, its *sub-keys*, which reads add up. `copy`
+//! spreads its reads by keeping a copy of the row on every shard.
+//!
+//! Both cures keep their data in a *side table*, such as `posts_salts` or `posts_copies`, next to
+//! the *base table* `posts`. To *switch* a key is to start using the side table for it under
+//! traffic.
+//!
+//! - `router` intercepts the statements on a node, and `statement` classifies them. `unrecognized`
+//!   handles those that the node's catalog does not connect with the table.
+//! - `detector` finds the hot keys, and `switch` moves them to the side table.
+//! - `salt` and `copy` generate the SQL of the two cures, and a `job` runs it.
+//! - `observer` passes each `event` and commit to the checkers in the `check_` modules.
+//! - `keywords` describes the three commands.
 
 mod check_copies;
 mod check_counters;
@@ -32,13 +46,18 @@ use shardlab_base::Duration;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::catalog::Table;
 
+/// The largest number of sub-keys per salted key.
 const MAX_WAYS: u64 = 256;
 const MAX_HOT_KEYS: usize = 32;
 
+/// The three hot key parts, which share one implementation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
+    /// Only reports the hot keys.
     Detect,
+    /// Spreads the increments of a hot key over sub-keys.
     Salt,
+    /// Serves the reads of a hot key from a copy on every shard.
     Copy,
 }
 
@@ -51,6 +70,7 @@ impl Mode {
         }
     }
 
+    /// The name of the table that holds the sub-keys or copies of `table`. Detection needs none.
     pub(crate) fn side_table(self, table: &str) -> Option<String> {
         match self {
             Self::Detect => None,
@@ -76,16 +96,20 @@ impl Mode {
     }
 }
 
+/// The settings of a `detect`, `salt` or `copy` command.
 #[derive(Debug)]
 struct HotSpec {
     mode: Mode,
     table: Rc<str>,
-    /// Empty if the detector chooses the keys.
+    /// The keys that the scenario declares hot. Empty if the detector chooses the keys.
     keys: Vec<String>,
-    /// A multiple of the mean request count of the other keys.
+    /// A key is hot at this multiple of the other keys' mean request count.
     threshold: u64,
+    /// The period over which the detector counts requests.
     window: Duration,
+    /// The number of sub-keys per salted key.
     ways: u64,
+    /// The column to salt, or `None` for the first one to be incremented.
     counter: Option<String>,
 }
 

@@ -1,4 +1,9 @@
-//! Metrics, verdicts and status of the hot key parts.
+//! The observer of the hot key parts, which derives their metrics, status and verdicts.
+//!
+//! It passes trace events and commits to one checker per invariant: `check_detection` for the
+//! detector, `check_counters` for salting, and `check_copies` for copies. It also follows the base
+//! table and the side table through schema changes, so that the checkers find their columns after a
+//! rename.
 
 use super::check_copies::CopyChecker;
 use super::check_counters::CounterChecker;
@@ -31,6 +36,7 @@ const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was dr
 /// The two tables that a checker compares.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CheckedTables {
+    /// The table that the part was deployed on.
     pub base: FollowedTable,
     /// Holds the sub-keys or the copies.
     pub side: FollowedTable,
@@ -38,6 +44,7 @@ pub(super) struct CheckedTables {
     pub key_column: String,
 }
 
+/// Observes one `detect`, `salt` or `copy` part.
 #[derive(Clone, Debug)]
 pub(super) struct HotObserver {
     spec: Rc<HotSpec>,
@@ -52,13 +59,17 @@ pub(super) struct HotObserver {
     copies: CopyChecker,
 }
 
+/// The counts behind the metrics and the status.
 #[derive(Clone, Debug, Default)]
 struct Stats {
+    /// The hottest key of the latest window.
     hottest: Option<HotKey>,
+    /// Every key that has ever been reported as hot.
     detected: BTreeSet<String>,
     /// The chosen keys, each with the start of its switch unless that has ended.
     keys: BTreeMap<Value, Option<Time>>,
     longest_switch: Option<Duration>,
+    /// The increments that went to a sub-key, or the reads that a copy served.
     redirected: u64,
     merged: u64,
 }
@@ -114,6 +125,8 @@ impl HotObserver {
         }
     }
 
+    /// Updates `checked` after a schema change, and notes whether a table or a checked column is
+    /// gone.
     fn follow_schema(&mut self, tables: Tables<'_>) {
         let before = self.checked.clone();
         let CheckedTables { base, side, key_column: key } = &mut self.checked;

@@ -1,6 +1,16 @@
-//! Intercepts the statements about one table on an application node.
+//! The state machine that `detect`, `salt` and `copy` run on each application node.
 //!
-//! Caches and workers do not know which keys are hot, so they treat every key as in transition.
+//! Salting and copying keep some data of a hot key in a side table, but the workload's statements
+//! name only the base table. The router therefore intercepts each statement on the base table, asks
+//! `salt` or `copy` for a `Route`, and runs the resulting statements as a `Job`. Under `detect`, it
+//! only counts the keys and lets every statement pass.
+//!
+//! For example, once post 1 is salted, an increment of its likes is redirected to a random sub-key
+//! in `posts_salts`. If that updates no row, the sub-keys have been deleted, and the router runs
+//! the original statement instead.
+//!
+//! Only `clients` knows which keys are hot, so caches and workers treat every key as in transition.
+//! `switch` and `unrecognized` hold the router's other methods.
 
 use super::detector::{Detector, HotKey};
 use super::event::{CounterRequest, Handshake, HotEvent};
@@ -24,43 +34,57 @@ use shardlab_sql::{SqlError, SqlState, Value};
 pub(super) const TICK_TIMER: u64 = 0;
 pub(super) const WINDOW_TIMER: u64 = 1;
 
+/// The volatile state of one hot-key part on one application node.
 #[derive(Clone, Debug)]
 pub(super) struct Router {
     pub spec: Rc<HotSpec>,
     pub catalog: Option<Rc<Catalog>>,
+    /// The table that the scenario named.
     pub base: FollowedTable,
+    /// The table that holds the sub-keys or the copies.
     pub side: FollowedTable,
+    /// Both tables, once the side table exists and its key matches a column of the base table.
     pub tables: Option<TablePair>,
+    /// The salted column. Unless the scenario names it, the first increment determines it.
     pub counter: Option<String>,
     pub detector: Detector,
     /// The hot keys of the last window.
     pub hot: Vec<HotKey>,
+    /// The keys that have moved to the side table or are moving there.
     pub keys: BTreeMap<Value, Phase>,
-    /// The nodes that have yet to complete the handshake.
+    /// The other application nodes that have yet to confirm that they use the side table.
     pub unready: BTreeSet<NodeId>,
     /// A direct write with an unknown outcome is assumed to have ended by this time.
     pub in_doubt_until: Time,
+    /// The running jobs by ID, which is also the token of their statements.
     pub jobs: BTreeMap<u64, Job>,
+    /// Whether `report` has raised its alert, which it does only once.
     pub has_reported: bool,
     /// The calls that wait for the first catalog.
     held: Vec<Call>,
     pub last_job: u64,
 }
 
+/// The purpose of a job, which decides what happens to its result.
 #[derive(Clone, Debug)]
 pub(super) enum Owner {
+    /// Runs an intercepted statement and answers its caller.
     Request(Request),
     /// Looks up the relations of a call that the catalog lacks.
     Probe(Call),
     /// A call that the catalog did not connect with the table.
     Unrecognized(Call),
+    /// Fetches the catalog or creates the side table.
     Setup,
+    /// Creates the side rows of a key, which then becomes active.
     Prepare(Value),
 }
 
+/// An intercepted statement whose caller is waiting for the result.
 #[derive(Clone, Debug)]
 pub(super) struct Request {
     call: Call,
+    /// The only key that the statement touches, or `None` if it may touch any.
     key: Option<Value>,
     path: Path,
     uses_counter: bool,
@@ -68,12 +92,16 @@ pub(super) struct Request {
     traced: Option<CounterRequest>,
 }
 
+/// The way in which a request was routed, as far as that matters after it has been sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Path {
+    /// The statement runs as written, possibly followed by a write to the side table.
     Original,
     /// A write that would leave a copy stale, or sub-keys without their row.
     DirectWrite,
+    /// The statement was replaced by one on the side table.
     Redirected,
+    /// The statement was rewritten to add the sub-keys to the counter.
     Merged,
 }
 
@@ -83,6 +111,7 @@ impl Request {
         Self { call, key: None, path: Path::Original, uses_counter: false, traced: None }
     }
 
+    /// Whether this is a direct write that may touch `key`. `None` stands for any key.
     pub(super) fn bypasses_side_rows(&self, key: Option<&Value>) -> bool {
         self.path == Path::DirectWrite && self.key.as_ref().zip(key).is_none_or(|(a, b)| a == b)
     }
@@ -147,6 +176,7 @@ impl Router {
         }
     }
 
+    /// Decides how to run a statement, given the phase of its key.
     fn route(&self, access: &Access<'_>, cx: &mut PartContext<'_, '_>) -> Route {
         // Without the side table, a read would miss sub-keys, and a write would leave copies stale.
         let needs_side_table = self.spec.mode == Mode::Salt || access.is_write();
@@ -157,6 +187,7 @@ impl Router {
             return Route::Refuse(problem);
         }
         let phase = access.key.as_ref().and_then(|key| self.keys.get(key));
+        // A statement without a single key may touch any of the hot ones.
         let may_be_hot =
             !cx.is_client() || phase.is_some() || access.key.is_none() && !self.keys.is_empty();
         let Some(tables) = self.tables.as_ref().filter(|_| may_be_hot) else {
@@ -183,6 +214,7 @@ impl Router {
         (self.spec.mode == Mode::Salt && is_used).then_some(counter)
     }
 
+    /// Starts the job that answers a call on the base table, or refuses the call.
     pub(super) fn intercept(
         &mut self,
         call: Call,
@@ -234,6 +266,7 @@ impl Router {
         self.run(self.last_job, Job::new(owner, steps, is_transaction), cx);
     }
 
+    /// Sends the job's next statement, or finishes the job if none is left.
     pub(super) fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_, '_>) {
         match (job.steps.front(), &job.owner) {
             (Some(sql), Owner::Request(request)) => cx.forward(&request.call, sql.clone(), id),
@@ -281,6 +314,7 @@ impl Router {
         }
     }
 
+    /// Routes the calls that waited for the first catalog, or fails them if fetching it failed.
     fn release_held(&mut self, probe: &PartResult, cx: &mut PartContext<'_, '_>) {
         for call in core::mem::take(&mut self.held) {
             if probe.is_err() {
@@ -347,6 +381,8 @@ impl Router {
         );
     }
 
+    /// Puts the keys that a write with an unknown outcome may touch back into transition. The write
+    /// could still commit until `until`, and would then miss any side rows created before.
     fn postpone_switches(&mut self, in_doubt: &Request, until: Time) {
         self.in_doubt_until = until;
         for (key, phase) in &mut self.keys {

@@ -1,7 +1,14 @@
-//! The SQL of key salting.
+//! Key salting: spreads the increments of a hot counter over several rows.
 //!
-//! **Invariant:** a counter is the value in its original row plus those of its sub-keys. An increment
-//! is therefore correct in either place, and a switch moves no data.
+//! All increments of one row go to one shard and wait for one lock. Salting gives the key `ways`
+//! extra rows, its sub-keys, in a side table that is sharded by the key and a number called the
+//! salt. An increment updates a random sub-key, and a read adds them all up. For example, a post
+//! with 10 likes in its own row and sub-keys of 3 and 2 has 15 likes.
+//!
+//! This module generates the SQL for those tables, increments and merged reads.
+//!
+//! **Invariant:** a counter is the value in its original row plus those of its sub-keys. An
+//! increment is therefore correct in either place, and a switch moves no data.
 
 use super::statement::{Access, Route, TablePair, key_column};
 use crate::parts::shape::{Operation, identifier, literal};
@@ -12,6 +19,7 @@ use shardlab_sql::Value;
 use shardlab_sql::catalog::{Column, Table};
 use shardlab_sql::parse::{find_identifier, prepend_ctes};
 
+/// The reason why the column `counter` cannot be salted, if there is one.
 pub(super) fn counter_obstacle(table: &Table, counter: &str) -> Option<String> {
     let position = table.column_position(counter);
     let Some(position) = position.filter(|it| table.columns[*it].data_type.is_integer()) else {
@@ -38,12 +46,16 @@ pub(super) fn create_table(base: &Table, side: &str, counter: &str) -> String {
     )
 }
 
+/// The name of the salted column, which is the last column of the side table.
 pub(super) fn counter(tables: &TablePair) -> &str {
     tables.side.columns.last().map_or("", |it| &it.name)
 }
 
-/// Locks the original row until its sub-keys exist. Otherwise, a concurrent DELETE would miss them,
-/// and they would go on to accept increments for a row that is gone. The lock admits increments.
+/// The statements of the transaction that creates the sub-keys of `key` as zeros.
+///
+/// The first locks the original row until the sub-keys exist. Otherwise, a concurrent DELETE would
+/// miss them, and they would go on to accept increments for a row that is gone. The lock admits
+/// increments.
 pub(super) fn prepare(tables: &TablePair, key: &Value, ways: u64) -> Vec<String> {
     let [base, side, _] = tables.names();
     vec![
@@ -95,7 +107,8 @@ pub(super) fn route(
     }
 }
 
-/// A CTE that shadows the table. One statement reads one snapshot, so the sums are consistent.
+/// A CTE that shadows the table, and in which the counter includes its sub-keys. One statement
+/// reads one snapshot, so the sums are consistent.
 fn merged_table(tables: &TablePair, key: Option<&Value>, ways: u64) -> String {
     let ([base, side, id], filter, counter) = (tables.names(), tables.filter(key), counter(tables));
     // Listing the salts lets the planner skip the shards that hold none.

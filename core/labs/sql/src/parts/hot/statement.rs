@@ -1,4 +1,8 @@
 //! Classifies a statement by how it can affect the hot keys of one table.
+//!
+//! An `Access` combines the statement's shape and usage, and finds the single key that it touches,
+//! if there is one. `salt` and `copy` turn an `Access` into a `Route`, which the router carries
+//! out.
 
 use crate::parts::Sql;
 use crate::parts::keyed::{compared_value, normalize};
@@ -12,15 +16,17 @@ use shardlab_sql::parse::statement::{ReferentialAction, Statement};
 use shardlab_sql::value::cast;
 use shardlab_sql::{Dialect, Reply, Value};
 
-/// How to run a statement.
+/// The way to run an intercepted statement.
 pub(super) enum Route {
+    /// Runs the statement unchanged.
     Direct,
-    /// Runs this instead.
+    /// Runs this rewritten statement instead, which reads the counter with its sub-keys.
     Merge(String),
-    /// Runs this instead, and then the original if the side table lacks the row.
+    /// Runs this statement on the side table instead, and then the original if it finds no row.
     Redirect(String),
-    /// Runs the original and then this, in one transaction.
+    /// Runs the original and then this write to the side table, in one transaction.
     DualWrite(String),
+    /// Fails with this message, because the statement could not be run correctly.
     Refuse(String),
 }
 
@@ -37,7 +43,7 @@ impl TablePair {
         [&self.base.name, &self.side.name, &key_column(&self.base).name].map(|it| identifier(it))
     }
 
-    /// Selects one key, or all.
+    /// The SQL condition that selects `key` in either table, or all rows for `None`.
     pub(super) fn filter(&self, key: Option<&Value>) -> String {
         let column = identifier(&key_column(&self.base).name);
         key.map_or("true".into(), |key| format!("{column} = {}", literal(key)))
@@ -56,6 +62,7 @@ pub(super) struct Access<'a> {
 }
 
 impl<'a> Access<'a> {
+    /// Returns `None` if the statement is invalid or does not use the table.
     pub(super) fn of(sql: &'a Sql, table: &Table, catalog: &'a Catalog) -> Option<Self> {
         let statement = sql.statement()?;
         let usage = Usage::of(statement, &table.name, catalog);
@@ -116,6 +123,7 @@ pub(super) fn key_column(table: &Table) -> &Column {
     &table.columns[table.sharding.columns[0]]
 }
 
+/// Casts a value to the type of the table's key column.
 pub(super) fn to_key(value: &Value, table: &Table) -> Option<Value> {
     cast(value, key_column(table).data_type, Dialect::Postgres).ok()
 }
@@ -137,6 +145,7 @@ pub(crate) fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
     }
 }
 
+/// Whether the foreign key changes the referencing rows when their parent is deleted or updated.
 pub(super) fn cascades(key: &ForeignKeyConstraint) -> bool {
     [key.on_delete, key.on_update]
         .iter()

@@ -1,4 +1,13 @@
-//! Chooses hot keys and moves them to the side table under traffic. Only `clients` switches keys.
+//! Moves hot keys to the side table while the workload keeps running. Only `clients` does this.
+//!
+//! If a key's side rows were simply created, a write that was already in flight would miss them.
+//! For example, an UPDATE of the original row could commit just after the row was copied, and leave
+//! the copy stale. A switch therefore has three steps:
+//!
+//! 1. The key enters `Phase::Transition`, in which new statements take the side table into account.
+//! 2. The router waits until the earlier writes that bypass the side table have ended. The other
+//!    application nodes confirm this for their own writes in a handshake.
+//! 3. One transaction creates the side rows, and the key becomes `Phase::Active`.
 
 use super::event::{Handshake, HotEvent};
 use super::router::{Owner, Router, TICK_TIMER, WINDOW_TIMER};
@@ -14,9 +23,11 @@ use shardlab_base::Time;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::{Column, Table};
 
+/// The progress of one hot key's move to the side table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Reads merge, or writes go to both tables. Earlier writes may commit until `not_before`.
+    /// Reads merge, or writes go to both tables. The side rows are not created before `not_before`,
+    /// because an earlier write may commit until then, or because an attempt has just been made.
     Transition { not_before: Time },
     /// The side table has the key's rows.
     Active,
@@ -41,6 +52,7 @@ impl Router {
         })
     }
 
+    /// Pairs the base table with the side table, if both exist and their keys still match.
     pub(super) fn find_tables(&self) -> Option<TablePair> {
         let side = self.side.table.as_ref().filter(|_| self.key_mismatch().is_none())?;
         // A new shard key must not change how the existing side rows are matched.
@@ -58,17 +70,19 @@ impl Router {
         self.advance(cx);
     }
 
-    /// Every result carries the gateway's catalog.
+    /// Fetches the catalog with a trivial query, since every successful result carries it.
     pub(super) fn refresh_catalog(&mut self, cx: &mut PartContext<'_, '_>) {
         if !self.is_busy() {
             self.start_job(Owner::Setup, vec!["select 1".into()], false, cx);
         }
     }
 
+    /// Whether a job of the router's own is running. It runs only one of those at a time.
     fn is_busy(&self) -> bool {
         self.jobs.values().any(|job| matches!(job.owner, Owner::Setup | Owner::Prepare(_)))
     }
 
+    /// Ends a detection window: takes its hot keys, and starts the next with an empty detector.
     pub(super) fn close_window(&mut self, cx: &mut PartContext<'_, '_>) {
         cx.set_timer(WINDOW_TIMER, self.spec.window);
         let hot = core::mem::take(&mut self.detector)
@@ -98,6 +112,7 @@ impl Router {
         }
     }
 
+    /// Raises an alert for the first problem that keeps the part from working.
     pub(super) fn report(&mut self, problem: &str, cx: &mut PartContext<'_, '_>) {
         if !core::mem::replace(&mut self.has_reported, true) {
             let keyword = self.spec.mode.kind().command.0;
@@ -105,6 +120,7 @@ impl Router {
         }
     }
 
+    /// Begins the transition of each new key that the scenario named or the detector found.
     fn choose_keys(&mut self, base: &Table, cx: &mut PartContext<'_, '_>) {
         let chosen = self.spec.keys.iter().chain(self.hot.iter().map(|it| &it.key));
         for text in chosen.cloned().collect::<Vec<String>>() {
@@ -141,6 +157,7 @@ impl Router {
             .any(|job| matches!(&job.owner, Owner::Request(it) if it.bypasses_side_rows(key)))
     }
 
+    /// Creates the side rows of one key in transition that no earlier write can still touch.
     fn prepare_next_key(&mut self, tables: &TablePair, cx: &mut PartContext<'_, '_>) {
         let is_salt = self.spec.mode == Mode::Salt;
         if !is_salt && !copy::is_complete(&tables.base, &tables.side) {
@@ -157,6 +174,7 @@ impl Router {
         } else {
             copy::prepare(tables, &key)
         };
+        // If the job fails, the key is tried again a tick later, after the others that are due.
         self.keys
             .insert(key.clone(), Phase::Transition { not_before: cx.now() + cx.config.tick() });
         self.start_job(

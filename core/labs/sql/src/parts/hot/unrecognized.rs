@@ -1,13 +1,15 @@
 //! Handles the statements that the part's catalog does not connect with its table.
 //!
 //! The part learns of a schema change only from a later result. After `alter table t rename to u`,
-//! it would therefore let `insert into seen select v from u` pass, and that would miss the sub-keys.
+//! it would therefore let `insert into seen select v from u` pass, and that would miss the
+//! sub-keys.
 //!
 //! So the part first probes each relation that it does not know. If the probe fails, the statement
 //! fails with the same error. Otherwise, the probe has brought a catalog that explains the name.
 //!
 //! A known name can change its meaning too, as with CREATE OR REPLACE VIEW. That shows only in the
-//! statement's own result. A query is then repeated, but for a write the part can only raise an alert.
+//! statement's own result. A query is then repeated, but for a write the part can only raise an
+//! alert.
 
 use super::Mode;
 use super::event::HotEvent;
@@ -69,7 +71,8 @@ impl<'s> Relations<'s> {
 }
 
 impl Router {
-    /// Keeps the call, unless it uses no relation at all.
+    /// Runs the call as a job, after probing its unknown relations. A call that uses no relation at
+    /// all is returned instead.
     pub(super) fn on_unrecognized(
         &mut self,
         call: Call,
@@ -93,6 +96,7 @@ impl Router {
         None
     }
 
+    /// Routes the call under the catalog that its probes have brought.
     pub(super) fn finish_probe(
         &mut self,
         call: Call,

@@ -1,4 +1,11 @@
-//! Row expiry: a worker selects expired rows and deletes them in batches, like CockroachDB's TTL job.
+//! Row expiry: a worker deletes the rows that have outlived their TTL, like CockroachDB's TTL job.
+//!
+//! At each poll, the worker selects a batch of expired rows and deletes them by row ID. After a
+//! full batch, it continues at once, because more rows may be waiting.
+//!
+//! The two statements are separate transactions, so the application can refresh a row in between.
+//! For example, a session may be selected as expired just before its user returns and renews it.
+//! The DELETE therefore also requires the time to be one of those that were selected.
 
 use super::expiry_observer::ExpiryObserver;
 use super::{Cutoff, parse_age};
@@ -41,9 +48,11 @@ const SELECT: u64 = 0;
 const DELETE_FULL_BATCH: u64 = 1;
 const DELETE_LAST_BATCH: u64 = 2;
 
+/// The settings of an `expire` command.
 #[derive(Debug)]
 pub(super) struct ExpirySpec {
     pub(super) table: Rc<str>,
+    /// The time column from which a row's age counts.
     pub(super) column: String,
     pub(super) ttl: Duration,
     batch: usize,
@@ -83,6 +92,7 @@ impl PartSpec for ExpirySpec {
     }
 }
 
+/// The expiry job on one worker. It stores no progress, so any worker can take over.
 #[derive(Clone, Debug)]
 struct Expiry {
     spec: Rc<ExpirySpec>,
@@ -101,7 +111,8 @@ impl Expiry {
         cx.execute(0, sql, SELECT);
     }
 
-    /// Matching the time as well spares a row that was refreshed since the SELECT.
+    /// Deletes the selected rows, each of which is a row ID and a time. Matching the time as well
+    /// spares a row that was refreshed since the SELECT.
     fn delete(&self, rows: &[Row], cx: &mut PartContext<'_, '_>) {
         let list = |index: usize| {
             Vec::from_iter(rows.iter().filter_map(|row| row.get(index)).map(literal)).join(", ")

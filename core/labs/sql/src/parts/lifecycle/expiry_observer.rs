@@ -17,11 +17,13 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
 
+/// Checks `safe-expiry`, and measures how many rows expired and how late.
 #[derive(Clone, Debug)]
 pub(super) struct ExpiryObserver {
     spec: Rc<ExpirySpec>,
     /// The table that stores the rows, which differs if the part names one of its partitions.
     table: Rc<str>,
+    /// The position of the time column in the current schema.
     column: Option<usize>,
     deleted: u64,
     /// The deleted rows whose age is unknown.
@@ -44,6 +46,7 @@ impl ExpiryObserver {
         }
     }
 
+    /// The longest time for which a deleted row had outlived its TTL.
     fn lag(&self) -> Option<Number> {
         (self.deleted > 0).then(|| Number::time(self.max_age.0.saturating_sub(self.spec.ttl.0)))
     }

@@ -1,5 +1,10 @@
 //! Removes or archives old data: row by row (`expiry`), or by time partition (`retention`).
 //!
+//! Expiry works on any table, but pays for an ordinary DELETE of each row. Retention needs a table
+//! that is partitioned by time, and drops whole partitions without reading their rows. Each part
+//! has an observer that checks the age of the removed rows, and `sizes` tracks the partitions for
+//! that of retention. This module holds the arithmetic on ages that they share.
+//!
 //! A time column is a date, a timestamp, or a number that counts simulated milliseconds.
 
 mod expiry;
@@ -77,6 +82,7 @@ struct Cutoff {
 }
 
 impl Cutoff {
+    /// The SQL literal for the time that lies `age` before `now`.
     fn literal(self, age: Duration, now: Time) -> String {
         literal(&if self.is_integer {
             Value::Integer((now.0 as i64 - age.0 as i64).div_euclid(1_000))
@@ -85,6 +91,7 @@ impl Cutoff {
         })
     }
 
+    /// Switches to integer bounds if the column rejected a timestamp, and reports permanent errors.
     fn on_error(&mut self, part: &str, error: &SqlError, cx: &mut PartContext<'_, '_>) {
         match error.state {
             SqlState::InvalidTextRepresentation if !self.is_integer => self.is_integer = true,

@@ -1,4 +1,9 @@
 //! A retention policy: a worker archives and drops the time partitions of a table as they age.
+//!
+//! Deleting old rows one by one costs a write for each. A table that is partitioned by time can
+//! instead give up a whole partition in one schema change. For example, under
+//! `cold-after 90 days, drop-after 365 days`, each poll first drops the partitions before the date
+//! a year ago, and then moves those before the date 90 days ago to the cheaper, slower cold tier.
 
 use super::retention_observer::RetentionObserver;
 use super::{Cutoff, parse_age};
@@ -42,12 +47,13 @@ pub(crate) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of a `retention` command. At least one of the two ages is set.
 #[derive(Debug)]
 pub(super) struct RetentionSpec {
     pub(super) table: Rc<str>,
     pub(super) drop_after: Option<Duration>,
     cold_after: Option<Duration>,
-    /// In millionths.
+    /// The price of a cold byte relative to a local one, in millionths.
     pub(super) cold_price: u32,
     poll: Duration,
 }
@@ -109,7 +115,8 @@ struct Retention {
 }
 
 impl Retention {
-    /// Both statements are idempotent, so the worker needs no state.
+    /// Runs the configured rule at `index`, or waits for the next poll after the last rule. Both
+    /// statements are idempotent, so the worker needs no state.
     fn apply_rule(&self, index: u64, cx: &mut PartContext<'_, '_>) {
         let rules = [("drop", self.spec.drop_after), ("archive", self.spec.cold_after)];
         let rule =

@@ -23,6 +23,7 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::Timestamp;
 
+/// Checks `safe-retention`, and measures the size and cost of the local and cold tiers.
 #[derive(Clone, Debug)]
 pub(super) struct RetentionObserver {
     spec: Rc<RetentionSpec>,
@@ -44,6 +45,7 @@ impl RetentionObserver {
         }
     }
 
+    /// Checks the partitions that `catalog` drops. `sizes` still describes the table before it.
     fn check_drop(&mut self, meta: EventMeta, catalog: &Catalog) {
         let name = &self.spec.table;
         let old = self.sizes.table.as_ref().and_then(|table| table.time_partitions);

@@ -17,6 +17,7 @@ pub(super) struct PartitionSize {
     /// Signed, because a row that changes shards is reported by both in either order.
     pub(super) rows: i64,
     pub(super) bytes: i64,
+    /// The number of rows with each value of the time column.
     rows_by_time: BTreeMap<Value, i64>,
 }
 
@@ -31,7 +32,7 @@ impl PartitionSize {
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartitionSizes {
     pub(super) table: Option<Rc<Table>>,
-    /// By the partition's start. Checkpoints share the partitions that no longer change.
+    /// The partitions by their start. Checkpoints share those that no longer change.
     sizes: BTreeMap<i64, Rc<PartitionSize>>,
 }
 
@@ -52,6 +53,7 @@ impl PartitionSizes {
         }
     }
 
+    /// Adds a row to its partition's counts if `sign` is 1, or removes it if `sign` is -1.
     fn add(&mut self, row: Option<&Row>, sign: i64) {
         if let Some((_, values)) = row.and_then(|row| row.split_last())
             && let Some(partitions) = self.table.as_ref().and_then(|table| table.time_partitions)

@@ -1,6 +1,11 @@
-//! Limits on traffic: throttles, connection pools and retry budgets.
+//! Limits on traffic, which decide how a cluster behaves under overload.
 //!
-//! Gateways enforce the first two. They store no settings, so each statement carries its [`Limits`].
+//! `throttle` rejects the requests beyond a shard's capacity, and `pool` makes statements wait for
+//! one of a fixed number of connections. Gateways enforce both. They store no settings, so each
+//! statement carries its `Limits`. `retry` runs on the application nodes, and bounds the extra load
+//! from repeating failed statements.
+//!
+//! A round is a set of shard requests that a gateway sends together on behalf of a statement.
 
 pub(crate) mod pool;
 pub(crate) mod retry;
@@ -19,6 +24,7 @@ use shardlab_sql::shard::ShardRequest;
 
 const MILLION: u64 = 1_000_000;
 
+/// The pool and the throttle that a gateway must apply to a statement.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Limits {
     pub(crate) pool: Option<(PartId, pool::PoolSpec)>,
@@ -33,7 +39,8 @@ pub(crate) struct Access {
 }
 
 impl Access {
-    /// Commits, rollbacks and resharding are never limited.
+    /// Returns `None` for requests that are never limited, such as commits, rollbacks and
+    /// resharding.
     pub(crate) fn of(shard: u16, request: &ShardRequest) -> Option<Self> {
         use ShardRequest::{Modify, Probe, Run, Write};
         matches!(request, Run { .. } | Probe { .. } | Write { .. } | Modify(_))
@@ -41,6 +48,7 @@ impl Access {
     }
 }
 
+/// A trace event that a gateway emits for the observer of its pool or throttle.
 #[derive(Debug)]
 pub(crate) enum LimitEvent {
     /// A round that has been answered or has timed out, timed by the gateway's clock.
@@ -48,12 +56,14 @@ pub(crate) enum LimitEvent {
         accesses: BTreeSet<Access>,
         period: Range<Time>,
     },
+    /// A statement was rejected because its request to this shard exceeded a limit.
     Throttled(u16),
     /// The gateway now has `count` connections to the shard.
     Connected {
         shard: u16,
         count: u64,
     },
+    /// A statement has left the pool's queue after waiting this long.
     Waited(Duration),
 }
 

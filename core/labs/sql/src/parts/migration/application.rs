@@ -1,4 +1,10 @@
-//! Runs the workload's statements under the current release. A transaction keeps its release.
+//! The application's side of a migration: runs the workload's statements under the current release.
+//!
+//! A transaction keeps the release under which it began, so two releases overlap for a while. The
+//! worker must not move on until the older one has drained. For example, a transaction that writes
+//! only the old column could otherwise commit after the backfill has passed its row. The
+//! application therefore acknowledges a release only when no transaction of an earlier one can
+//! still commit.
 
 use super::rewrite::rewrite;
 use super::{Event, Migration, Release, Released};
@@ -14,12 +20,17 @@ use shardlab_sql::{SqlError, SqlState};
 /// A write with an unknown outcome counts as running for this long: twice a gateway's lease.
 const IN_DOUBT_TICKS: u64 = 20;
 
+/// The migration's part on `clients`, which rewrites statements and tracks their releases.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Application {
     spec: Rc<Migration>,
+    /// The release under which new transactions run.
     release: Release,
+    /// The release of each session's running statement or open transaction block.
     transactions: BTreeMap<ClientId, Release>,
+    /// For each release, the time until which a write with an unknown outcome may still commit.
     in_doubt_until: BTreeMap<Release, Time>,
+    /// The forwarded calls that await their results, by token.
     calls: BTreeMap<u64, Call>,
     last_token: u64,
     catalog: Rc<Catalog>,
@@ -30,6 +41,7 @@ impl Application {
         Self { spec, ..Self::default() }
     }
 
+    /// Whether a transaction of a release before `release` may still be running.
     fn runs_before(&self, release: Release, now: Time) -> bool {
         self.transactions.values().any(|it| *it < release)
             || self.in_doubt_until.range(..release).any(|(_, until)| now < *until)

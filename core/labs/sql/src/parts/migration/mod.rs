@@ -1,7 +1,15 @@
 //! Replaces a column under traffic, a few shards at a time, by the expand and contract pattern.
 //!
-//! A worker runs the steps (`runner`), and tells the clients when to change their statements
-//! (`application`).
+//! The shards and the application cannot all change at the same instant. A migration therefore
+//! takes small steps, each of which is compatible with the one before. For example, to replace
+//! `likes` with `like_count`, it adds `like_count` to every shard, has the application write both
+//! columns, and copies the existing values (the backfill). It then switches reads to `like_count`,
+//! stops writing `likes`, and finally drops `likes` from every shard.
+//!
+//! A release is a version of the application's statements, and a wave is a group of shards that
+//! take a step at the same time. A worker runs the steps (`runner`) and tells `clients` when to
+//! change its release (`application`). `rewrite` derives the statements of each release, and
+//! `observer` checks that the two columns agree.
 
 mod application;
 mod observer;
@@ -95,11 +103,15 @@ impl Release {
 enum Step {
     /// Adds the new column to the catalog, but to no shard.
     Reserve,
+    /// Adds the new column to each shard.
     Expand,
+    /// Switches the application to a release, and waits for the earlier releases to drain.
     Deploy(Release),
+    /// Copies the old column to the new one on each shard, in batches.
     Backfill,
     /// Looks for rows that the backfill missed because they changed shards.
     Verify,
+    /// Drops the old column from each shard.
     Contract,
     /// Removes the old column from the catalog and from the stored rows.
     Reclaim,
@@ -133,7 +145,8 @@ impl Step {
     }
 }
 
-/// The names are lowercase identifiers that need no quotes.
+/// The settings of a `migrate-column` command. The names are lowercase identifiers that need no
+/// quotes.
 #[derive(Debug, Default)]
 struct Migration {
     table: String,
@@ -141,7 +154,9 @@ struct Migration {
     new: String,
     new_type: String,
     steps: Vec<Step>,
+    /// The number of shards in a wave.
     wave: u64,
+    /// The most rows that one transaction of the backfill copies.
     batch: u64,
 }
 
@@ -150,8 +165,8 @@ impl Migration {
         format!("alter table {} reserve column {} {}", self.table, self.new, self.new_type)
     }
 
-    /// The reason why the migration would lose data in `table`, or could never finish. The new column
-    /// inherits nothing, so whatever the old one enforces or supplies would vanish with it.
+    /// The reason why the migration would lose data in `table`, or could never finish. The new
+    /// column inherits nothing, so whatever the old one enforces or supplies would vanish with it.
     fn obstacle(&self, table: &Table) -> Option<String> {
         let Self { old, new, .. } = self;
         if table.column_position(new).is_some() {
@@ -235,6 +250,7 @@ fn parse_steps(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<Step>> {
     Ok(steps)
 }
 
+/// Adds the steps that a scenario cannot list: `Reserve`, `Verify` and `Reclaim`.
 fn with_implicit_steps(listed: &[Step]) -> Vec<Step> {
     let mut steps = vec![Step::Reserve];
     for step in listed {
@@ -317,9 +333,11 @@ impl Payload for Released {
     }
 }
 
+/// A trace event from which the observer follows the migration's progress.
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Started(Step),
+    /// A restarted worker continues this step from its checkpoint, beginning at this shard.
     Resumed(Step, u64),
     Backfilled { shard: u64, rows: u64 },
     Retried,

@@ -1,16 +1,18 @@
-//! Takes the shards' versions from their Raft logs, and compares the columns in the committed rows.
+//! Checks that a migration's two columns agree, and follows each shard's columns in its Raft log.
 //!
-//! The old column is gone by the end of a migration, so the observer notes the latest commit at each
-//! release that relies on the new column. `columns-agree` later reads the table at those snapshots,
-//! and requires the new column to hold the old value, converted to the new type. A new column starts
-//! out as NULL, so only a row with a value is evidence that anything was copied. The verdict mentions
-//! the values that do not survive a conversion back to the old type, such as 1.49 in an integer column.
+//! The old column is gone by the end of a migration, so the observer notes the latest commit at
+//! each release that relies on the new column. `columns-agree` later reads the table at those
+//! snapshots, and requires the new column to hold the old value, converted to the new type. A new
+//! column starts out as NULL, so only a row with a value is evidence that anything was copied. The
+//! verdict mentions the values that do not survive a conversion back to the old type, such as 1.49
+//! in an integer column.
 //!
-//! Once reads have switched to a more precise type, a dual write of 1.49 stores 1 in the old column and
-//! 1.49 in the new one. The columns therefore also agree if the new value converts to the old one.
+//! Once reads have switched to a more precise type, a dual write of 1.49 stores 1 in the old column
+//! and 1.49 in the new one. The columns therefore also agree if the new value converts to the old
+//! one.
 //!
-//! A shard that assigns its own timestamps can commit a later write below such a snapshot. The observer
-//! then keeps the row that this write replaced, and compares that instead.
+//! A shard that assigns its own timestamps can commit a later write below such a snapshot. The
+//! observer then keeps the row that this write replaced, and compares that instead.
 
 use super::{Event, INVARIANT, Migration, Release, Released, Step};
 use crate::SqlEvent;
@@ -45,6 +47,7 @@ struct Switch {
     overwritten: BTreeMap<i64, Option<Row>>,
 }
 
+/// Checks `columns-agree`, and measures the progress of one migration.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MigrationObserver {
     spec: Rc<Migration>,
@@ -53,7 +56,9 @@ pub(super) struct MigrationObserver {
     started_at: Option<Time>,
     finished_at: Option<Time>,
     shard_count: usize,
+    /// The shards that have added the new column.
     expanded: BTreeSet<usize>,
+    /// The shards that have dropped the old column.
     contracted: BTreeSet<usize>,
     backfilled_rows: u64,
     missing_column_errors: u64,
@@ -93,7 +98,8 @@ impl MigrationObserver {
         if *change.table != *self.spec.table {
             return;
         }
-        // A two-phase commit below a snapshot took its timestamp from the oracle before the release.
+        // A two-phase commit below a snapshot took its timestamp from the oracle before the
+        // release.
         let is_later_write = change.timestamp.logical > 0;
         for switch in &mut self.switches {
             if is_later_write && change.timestamp <= switch.snapshot {
@@ -117,7 +123,8 @@ impl MigrationObserver {
         }
     }
 
-    /// `None` if no row has a value to compare.
+    /// Compares the two columns in the rows as they were at `switch`. Returns `None` if no row has
+    /// a value to compare.
     fn compare(&self, tables: Tables<'_>, switch: &Switch) -> Option<Verdict> {
         let Migration { table, old, new, .. } = &*self.spec;
         let missing = Verdict::Untested("the table or a column was renamed or dropped meanwhile");

@@ -1,10 +1,15 @@
 //! Derives each release's statements from the original ones, as a developer would edit them.
 //!
+//! The edits work on tokens. For example, the dual-write release turns `set likes = likes + 1` into
+//! `set likes = likes + 1, like_count = likes + 1`. The next release renames the column, and writes
+//! `set like_count = like_count + 1, likes = like_count + 1`. The last one only renames it.
+//!
 //! If each column rounded a dual write by itself, neither value might follow from the other. For
-//! example, 1.496 is 1 as an integer but 1.50 as a NUMERIC(10,2), which rounds to 2. The backfill would
-//! take such rows for stale ones, and never finish under traffic. A dual write therefore first converts
-//! its copy to the type of the column that the application reads. If the other column does not accept
-//! that type in an assignment, as an integer column does not accept text, the copy needs a second cast.
+//! example, 1.496 is 1 as an integer but 1.50 as a NUMERIC(10,2), which rounds to 2. The backfill
+//! would take such rows for stale ones, and never finish under traffic. A dual write therefore
+//! first converts its copy to the type of the column that the application reads. If the other
+//! column does not accept that type in an assignment, as an integer column does not accept text,
+//! the copy needs a second cast.
 
 use super::{Migration, Release};
 use alloc::string::String;
@@ -70,7 +75,8 @@ fn type_with_precision(column: &Column) -> String {
 
 /// Whether a value of `source` can be stored in `target` only by an explicit cast.
 ///
-/// No other copy is cast to its target, because a cast truncates a string that an assignment rejects.
+/// No other copy is cast to its target, because a cast truncates a string that an assignment
+/// rejects.
 pub(super) fn needs_cast(source: &Column, target: &Column) -> bool {
     !source.data_type.can_cast_to(target.data_type, CastContext::Assignment)
 }
@@ -92,7 +98,8 @@ fn copy_types(spec: &Migration, table: &Table, release: Release) -> Option<Vec<S
     })
 }
 
-/// `None` if the statement does not concern the migration. `table` is the migrated table, if known.
+/// Returns the statement as `release` would send it, or `None` if it needs no change. `table` is
+/// the migrated table, if known.
 pub(super) fn rewrite(
     sql: &str,
     spec: &Migration,
@@ -124,11 +131,13 @@ pub(super) fn rewrite(
     Ok((editor.output != editor.tokens).then(|| editor.output.join(" ")))
 }
 
+/// Adds the second write of a dual write to a statement. Positions are indexes into `tokens`.
 struct Editor<'a> {
     spec: &'a Migration,
     tokens: Vec<&'a str>,
     /// The replacement of each token.
     output: Vec<String>,
+    /// The casts to wrap around each copied value, innermost first.
     copy_types: Vec<String>,
 }
 
@@ -144,8 +153,8 @@ impl Editor<'_> {
         self.is(position, &self.spec.table) && name_start > 0 && self.is(name_start - 1, keyword)
     }
 
-    /// The assignments of the write whose target is at `target`. A write in a WITH clause ends at its
-    /// closing parenthesis, so a later SET belongs to another write.
+    /// The assignments of the write whose target is at `target`. A write in a WITH clause ends at
+    /// its closing parenthesis, so a later SET belongs to another write.
     fn assignments(&self, target: usize) -> Vec<Range<usize>> {
         let mut depth = 0;
         for (position, token) in self.tokens.iter().enumerate().skip(target) {
@@ -214,6 +223,7 @@ impl Editor<'_> {
         Ok(())
     }
 
+    /// Follows each assignment of the migrated column with the same assignment of `other`.
     fn assign_both(&mut self, target: usize, other: &str) -> Result<(), UnsupportedWrite> {
         let spec = self.spec;
         for item in self.assignments(target) {
@@ -230,6 +240,7 @@ impl Editor<'_> {
         Ok(())
     }
 
+    /// Adds `other` to the column list that opens at `open`, and its value to each row of VALUES.
     fn insert_both(&mut self, open: usize, other: &str) -> Result<(), UnsupportedWrite> {
         let columns = self.list(open + 1);
         let close =

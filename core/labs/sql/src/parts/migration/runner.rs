@@ -1,6 +1,11 @@
-//! Runs the steps in waves of shards, and stores a checkpoint after each wave.
+//! The worker's side of a migration: runs the steps, and survives errors and crashes.
 //!
-//! Every statement is idempotent, so errors are retried and a restarted worker repeats its last wave.
+//! A per-shard step runs in waves. For example, with 16 shards and `wave 4`, the worker alters s0
+//! to s3 at the same time, saves a checkpoint in the table `schema_migrations`, and goes on to s4
+//! to s7. The step ends with the wave that names a shard that does not exist.
+//!
+//! Every statement is idempotent, so errors are retried, and a restarted worker repeats the wave at
+//! its last checkpoint.
 
 use super::rewrite::needs_cast;
 use super::{Event, Migration, Release, Step};
@@ -17,26 +22,31 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::value::Row;
 use shardlab_sql::{Reply, SqlError, SqlState, Value};
 
-/// Other tokens are shard numbers.
+/// The token of a statement on the whole cluster. A per-shard statement uses its shard's number.
 const CLUSTER_TOKEN: u64 = u64::MAX;
+/// Repeats the request for a release until `clients` acknowledges it.
 const DEPLOY_TIMER: u64 = u64::MAX - 1;
 const MAX_BACKOFF_TICKS: u64 = 5;
 
 const CREATE_CHECKPOINTS: &str = "create table if not exists schema_migrations (name text primary key, step int, next_shard int)";
 
+/// The reason for a statement, which decides what follows its reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Purpose {
     CreateCheckpoints,
     LoadCheckpoint,
     SaveCheckpoint,
+    /// Retried until the table and its old column exist.
     AwaitTable,
     /// The first or only statement of the current step.
     Step,
+    /// The UPDATE of one backfill batch. A batch that is not full is the shard's last.
     WriteBatch {
         is_last: bool,
     },
 }
 
+/// A statement that is running or waiting to be retried.
 #[derive(Clone, Debug)]
 struct Task {
     purpose: Purpose,
@@ -44,6 +54,7 @@ struct Task {
     failures: u64,
 }
 
+/// The state machine that drives a migration on its home worker.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Runner {
     spec: Rc<Migration>,
@@ -52,6 +63,7 @@ pub(super) struct Runner {
     next_shard: u64,
     /// The wave has gone past the last shard. Resharding can add shards at any time.
     is_last_wave: bool,
+    /// The unfinished statements by token.
     tasks: BTreeMap<u64, Task>,
     has_reported: bool,
     catalog: Rc<Catalog>,
@@ -77,9 +89,10 @@ impl Runner {
 
     /// The condition that selects the rows that the backfill has yet to copy.
     ///
-    /// While dual writes are rolled out, a transaction of the original release can overwrite the old
-    /// column after a dual write has set both. The new column is then stale instead of NULL. Without
-    /// dual writes the columns keep diverging, so a comparison would never let the backfill end.
+    /// While dual writes are rolled out, a transaction of the original release can overwrite the
+    /// old column after a dual write has set both. The new column is then stale instead of NULL.
+    /// Without dual writes the columns keep diverging, so a comparison would never let the backfill
+    /// end.
     fn needs_copy(&self, cx: &PartContext<'_, '_>) -> String {
         let Migration { old, new, new_type, steps, .. } = &*self.spec;
         let release = steps.iter().take(self.step_index).filter_map(|step| match step {
@@ -132,6 +145,7 @@ impl Runner {
         self.save_checkpoint(cx);
     }
 
+    /// Moves on to the next wave or step, once every shard of the current wave has finished.
     fn finish_shard(&mut self, cx: &mut PartContext<'_, '_>) {
         if self.tasks.is_empty() && self.is_last_wave {
             self.enter_step(self.step_index + 1, cx);
@@ -141,7 +155,8 @@ impl Runner {
         }
     }
 
-    /// The checkpoint never moves back, because a statement from before a crash can arrive late.
+    /// Stores the current step and wave, which begins when the reply arrives. The checkpoint never
+    /// moves back, because a statement from before a crash can arrive late.
     fn save_checkpoint(&mut self, cx: &mut PartContext<'_, '_>) {
         let (table, step, shard) = (&self.spec.table, self.step_index, self.next_shard);
         let sql = format!(
@@ -152,7 +167,7 @@ impl Runner {
         self.run(CLUSTER_TOKEN, Purpose::SaveCheckpoint, sql, cx);
     }
 
-    /// FOR UPDATE rules out a stale follower read.
+    /// Reads the checkpoint of an earlier run. FOR UPDATE rules out a stale follower read.
     fn load_checkpoint(&mut self, cx: &mut PartContext<'_, '_>) {
         let table = &self.spec.table;
         let sql = format!(
@@ -161,6 +176,7 @@ impl Runner {
         self.run(CLUSTER_TOKEN, Purpose::LoadCheckpoint, sql, cx);
     }
 
+    /// Continues from the checkpoint. Without one, the migration is new and waits for its table.
     fn resume(&mut self, checkpoint: Option<&Row>, cx: &mut PartContext<'_, '_>) {
         if let Some(&[Value::Integer(step @ 0..), Value::Integer(shard @ 0..)]) =
             checkpoint.map(|row| &row[..])
@@ -197,7 +213,8 @@ impl Runner {
         }
     }
 
-    /// The UPDATE rereads each row under its lock, so it cannot undo a concurrent dual write.
+    /// Copies the selected rows to the new column. The UPDATE rereads each row under its lock, so
+    /// it cannot undo a concurrent dual write.
     fn write_batch(&mut self, shard: u64, rows: &[Row], cx: &mut PartContext<'_, '_>) {
         let Migration { table, old, new, batch, .. } = &*self.spec;
         let ids = Vec::from_iter(rows.iter().map(|row| literal(&row[0]))).join(", ");
@@ -258,6 +275,7 @@ impl Runner {
             | (Purpose::Step, Step::Reclaim, SqlState::UndefinedColumn) => {
                 return self.enter_step(self.step_index + 1, cx);
             }
+            // The shard does not exist, so this wave has passed the last one.
             (.., SqlState::UndefinedObject) if token != CLUSTER_TOKEN => {
                 self.is_last_wave = true;
                 return self.finish_shard(cx);

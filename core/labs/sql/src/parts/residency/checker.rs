@@ -3,11 +3,13 @@
 //! A value often travels before any row has it, as a literal of an UPDATE or as a column default.
 //! `sightings` therefore remembers where each text has been, and judges it once its home is known.
 //!
-//! A row does not say which columns it has, and logs and transfers hold rows from before and after a
-//! schema change. Values are therefore learned only from the writes and commits of the current schema.
+//! A row does not say which columns it has, and logs and transfers hold rows from before and after
+//! a schema change. Values are therefore learned only from the writes and commits of the current
+//! schema.
 //!
 //! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
-//! count or a key. A rule that names a column of another type is therefore untested, and never holds.
+//! count or a key. A rule that names a column of another type is therefore untested, and never
+//! holds.
 
 use super::Rule;
 use super::contents::{catalog_in, visit_disk, visit_message};
@@ -66,6 +68,7 @@ fn unpadded_text(value: &Value) -> Option<Rc<str>> {
     }
 }
 
+/// The observer of a `residency` rule, which checks `resident-data`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Checker {
     rule: Rc<Rule>,
@@ -88,6 +91,7 @@ pub(super) struct Checker {
     has_other_type: bool,
     /// The personal values of rows that name no region.
     homeless: Rc<BTreeSet<Rc<str>>>,
+    /// The statements whose text could not be scanned completely, which count as unchecked.
     unreadable_statements: u64,
     sightings: Sightings,
     /// The last entry seen of each log.
@@ -102,6 +106,7 @@ impl Checker {
         Self { followed: FollowedTable::new(&rule.table), rule, ..Self::default() }
     }
 
+    /// Finds the rule's columns after a schema change, and notes anything that leaves it untested.
     fn follow_schema(&mut self, tables: Tables<'_>) {
         let old = self.followed.table.clone();
         let is_same_table = self.followed.follow_columns(tables);
@@ -122,7 +127,8 @@ impl Checker {
         }
     }
 
-    /// After `rename name to old, add name`, the rule may mean either column, and so with tables.
+    /// Whether a name in the rule has become ambiguous. After `rename name to old, add name`, the
+    /// rule may mean either column, and the same can happen to the table.
     fn is_name_reused(&self, tables: Tables<'_>) -> bool {
         let Self { followed, rule, .. } = self;
         let is_reused = |name: &String| {
@@ -152,7 +158,8 @@ impl Checker {
         }
     }
 
-    /// A transaction can read the rows of its UPDATE before it commits them, or roll them back.
+    /// Learns the values that an UPDATE has written but not committed. Its transaction can already
+    /// read them, and may yet roll them back.
     fn learn_uncommitted(&mut self, applied: &AppliedCall) {
         if let ShardRequest::Modify(modification) = &applied.call.request
             && applied.call.context.schema_version >= self.columns_version
@@ -175,6 +182,7 @@ impl Checker {
         }
     }
 
+    /// Records that the texts in `values` have appeared on `node`.
     fn check(&mut self, node: NodeId, medium: Medium, table: Option<&str>, values: &[Value]) {
         let region = self.geography.region_of(node);
         // Without a region, `clients` stands for users everywhere.
@@ -203,6 +211,7 @@ impl Checker {
         format!("'{value}' {place} of {} ({region}){source}", self.nodes.name(leak.node))
     }
 
+    /// The reason why the absence of leaks would prove nothing, if there is one.
     fn untested_reason(&self) -> Option<&'static str> {
         Some(if self.has_other_type {
             "a personal column is not text, and only text can be recognized in other places"

@@ -1,4 +1,7 @@
 //! Enumerates the user data in messages and on disks.
+//!
+//! The checker passes a visitor to these functions, and receives the values together with the name
+//! of their table where that is known. `texts` then takes each value apart.
 
 use super::texts::{visit_delimited, visit_statement};
 use crate::Message;
@@ -12,8 +15,8 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::metadata::{MetadataRequest, MetadataResponse};
 use shardlab_sql::shard::ValueVisitor;
 
-/// Raft's messages are left to `visit_disk`, since their receivers store them. Returns false if a
-/// part of the message could not be read.
+/// Visits the values in a message, and returns false if a part of it could not be read. Raft's
+/// messages are left to `visit_disk`, since their receivers store them.
 pub(super) fn visit_message(message: &Message, visit: ValueVisitor<'_>) -> bool {
     match message {
         Message::Statement(request) => {
@@ -46,7 +49,8 @@ pub(super) fn visit_message(message: &Message, visit: ValueVisitor<'_>) -> bool 
     true
 }
 
-/// The catalog that a message carries. Most messages repeat an old one, so `visit_message` skips it.
+/// The catalog that a message carries. Most messages repeat an old one, so `visit_message` skips
+/// it.
 pub(super) fn catalog_in(message: &Message) -> Option<&Catalog> {
     match message {
         Message::Result { outcome, .. } => outcome.catalog.as_deref(),

@@ -1,6 +1,12 @@
 //! A data residency rule: the personal values of a row stay in the region that the row names.
 //!
-//! The part enforces nothing. Its observer searches messages and disks for those values.
+//! That region is the value's home, and any other place is abroad. For example, under
+//! `residency people, personal email`, the address in a row with `region = 'eu'` must not reach a
+//! node in `us`, whether in a row, an index entry or the text of a statement.
+//!
+//! The part enforces nothing. Its observer (`checker`) learns the personal values from the table,
+//! and searches for them. `contents` lists the values in messages and on disks, `texts` extracts
+//! their pieces of text, and `sightings` remembers where each piece has been.
 
 mod checker;
 mod contents;
@@ -39,6 +45,7 @@ pub(super) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of a `residency` command.
 #[derive(Debug, Default)]
 struct Rule {
     table: Rc<str>,

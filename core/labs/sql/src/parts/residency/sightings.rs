@@ -1,7 +1,7 @@
 //! Remembers where each text has been seen, and which of those places were abroad.
 //!
-//! A text becomes personal when a row has it, which may be long after it was first sent. Its earlier
-//! sightings are judged at that moment, and later ones as they happen.
+//! A text becomes personal when a row has it, which may be long after it was first sent. Its
+//! earlier sightings are judged at that moment, and later ones as they happen.
 //!
 //! Two people can share a value, and it may then be in the home of either. If an American is also
 //! called Kim, the INSERT of her row looks like a leak of the European Kim until that row exists. A
@@ -15,11 +15,13 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_sql::Value;
 
+/// The kind of place in which a text was seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Medium {
     /// A statement, a request to a shard, or the receipt for a write. A shard sends the receipt
     /// before it reports the rows that it wrote.
     Request,
+    /// Any other message, such as the result of a query.
     OtherMessage,
     Disk,
 }
@@ -27,6 +29,7 @@ pub(super) enum Medium {
 /// One appearance of a text on a node.
 #[derive(Clone, Debug)]
 pub(super) struct Sighting {
+    /// The sequence number of the trace event at which the text was seen.
     pub seq: u32,
     pub node: NodeId,
     pub region: Option<RegionId>,
@@ -69,9 +72,12 @@ impl Owners {
     }
 }
 
+/// The places where each text has been seen, and the homes of the texts that are personal.
+///
 /// Checkpoints share the maps, so each method avoids writing to them if nothing is new.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sightings {
+    /// The texts that are known to be personal.
     owners: Rc<BTreeMap<Rc<str>, Owners>>,
     /// The sightings of the texts that are not personal so far.
     unjudged: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
@@ -80,6 +86,8 @@ pub(super) struct Sightings {
 }
 
 impl Sightings {
+    /// Files a sighting as a leak if the text is personal and abroad, or for later judgement if the
+    /// text is not known to be personal.
     pub(super) fn record(&mut self, text: &str, sighting: &Sighting) {
         let lists = match self.owners.get(text) {
             Some(owners) if owners.is_abroad(sighting) => &mut self.leaks,

@@ -1,5 +1,20 @@
 //! Runs one saga until it ends or a statement fails. A later poll resumes it from its row.
 //!
+//! A crash or a second worker must not make a step take effect twice. Each step is therefore one
+//! transaction that first claims the step, by a compare-and-set of the progress in the saga's row:
+//!
+//! ```text
+//! begin
+//! update trips set step = 1, state = 'running'
+//!   where id = 7 and step = 0 and state = 'running' returning *
+//! update drivers set trips = trips + 1 where id = 1
+//! commit
+//! ```
+//!
+//! If the step has already committed, the first UPDATE matches no row and the transaction rolls
+//! back. If a constraint violation or a data error rejects the step, a separate transaction records
+//! that, and the compensations then run in the same way.
+//!
 //! **Invariant:** a step commits only together with a successful compare-and-set of the progress.
 
 use super::{Progress, SagaSpec, State};
@@ -14,12 +29,18 @@ use shardlab_base::Duration;
 use shardlab_sql::{Reply, SqlError, Value};
 use shardlab_workload::{parameter_names, substitute};
 
+/// The event that an execution is waiting for, usually the result of its last statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
+    /// The step's `wait` has yet to pass.
     Waiting,
+    /// BEGIN has been sent.
     Beginning,
+    /// The compare-and-set of the progress has been sent.
     Claiming,
+    /// A statement of the step or compensation, or the final COMMIT, has been sent.
     Executing,
+    /// Rolls back after an error or a failed claim. The execution then ends.
     RollingBack,
     /// Rolls back a rejected step, before the rejection is recorded.
     Rejecting,
@@ -42,12 +63,14 @@ impl Payload for SagaEvent {
     }
 }
 
+/// The state machine that advances one saga, on a database session of its own.
 #[derive(Clone, Debug)]
 pub(super) struct Execution {
     spec: Rc<SagaSpec>,
     session: u32,
     /// The condition that selects the saga's row.
     pub(super) key: String,
+    /// The progress that the saga's row is expected to have.
     progress: Progress,
     /// The progress that the current transaction records.
     target: Progress,
@@ -61,6 +84,7 @@ fn by_name(columns: &[String], row: &[Value]) -> Equalities {
 }
 
 impl Execution {
+    /// Resumes a saga from its polled row. Fails if a column is missing or the progress is invalid.
     pub(super) fn new(
         spec: &Rc<SagaSpec>,
         session: u32,
@@ -157,7 +181,8 @@ impl Execution {
         }
     }
 
-    /// Binds the parameters to the row, which is now locked.
+    /// Binds the step's parameters to the saga's row, which the claim has locked, and starts the
+    /// step. Rolls back unless the claim matched exactly one row.
     fn on_claimed(&mut self, reply: &Reply, cx: &mut PartContext<'_, '_>) {
         if reply.rows.len() > 1 {
             cx.report_error(format!("saga {}: several rows have {}", self.spec.table, self.key));
@@ -177,6 +202,7 @@ impl Execution {
         self.execute_next(cx);
     }
 
+    /// Sends the transaction's next statement. If none is left, the transaction has committed.
     fn execute_next(&mut self, cx: &mut PartContext<'_, '_>) {
         if let Some(sql) = self.statements.pop_front() {
             return self.send(Phase::Executing, &sql, cx);

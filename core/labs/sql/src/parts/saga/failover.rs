@@ -16,13 +16,15 @@ use shardlab_sql::txn::Timestamp;
 /// The redirection of a saga's statements to a standby.
 #[derive(Clone, Debug)]
 pub(super) struct Failover {
+    /// The name of the standby's table.
     pub(super) copy: Rc<str>,
     /// The latest commit before the redirection.
     pub(super) snapshot: Timestamp,
 }
 
 impl Failover {
-    /// Whether the copy took over with the last progress of every saga that had begun on the source.
+    /// Whether the copy took over with the last progress of every saga that had begun on the
+    /// source.
     pub(super) fn kept_progress(&self, spec: &SagaSpec, tables: Tables<'_>) -> bool {
         let source = sagas_at(spec, tables, &spec.table, Timestamp::MAX);
         let copy = sagas_at(spec, tables, &self.copy, self.snapshot);

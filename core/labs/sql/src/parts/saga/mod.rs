@@ -1,4 +1,14 @@
-//! Sagas: named SQL steps with compensations. Each row of a table is one saga, and holds its progress.
+//! Sagas: sequences of transactions with compensations (Garcia-Molina and Salem, 1987).
+//!
+//! One long transaction would hold its locks from start to end. A saga commits each step by itself
+//! instead. If a step is rejected, the earlier ones are undone in reverse order by their
+//! compensations. For example, a trip first books a driver and then charges the rider. If the
+//! rider's balance is too low, the booking is undone. Other transactions can see the states in
+//! between.
+//!
+//! Each row of a table is one saga, and its columns `step` and `state` hold the saga's progress.
+//! `worker` polls for unfinished rows, and `execution` advances one of them. `observer` checks the
+//! committed progress, with the help of `failover` if a standby has been promoted.
 
 mod execution;
 mod failover;
@@ -59,6 +69,7 @@ pub(super) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// One step of a saga. `action` and `undo` are SQL statements with parameters such as `:id`.
 #[derive(Debug, Default)]
 struct Step {
     name: String,
@@ -67,6 +78,7 @@ struct Step {
     wait: Duration,
 }
 
+/// The settings of a `saga` command.
 #[derive(Debug)]
 struct SagaSpec {
     table: Rc<str>,
@@ -78,6 +90,7 @@ struct SagaSpec {
     concurrency: u32,
 }
 
+/// The value of a saga's `state` column. `Running` ends in `Done`, and `Undoing` in `Undone`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Running,
@@ -97,6 +110,7 @@ impl State {
     }
 }
 
+/// The position of a saga, as its row stores it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Progress {
     /// The number of steps that are in effect.
@@ -127,13 +141,14 @@ impl Progress {
         self.is_open() && self.step > 0
     }
 
-    /// Whether a change to `to` skips or repeats no step, because the worker then undoes exactly the
-    /// steps that are in effect.
+    /// Whether a change to `to` skips or repeats no step, because the worker then undoes exactly
+    /// the steps that are in effect.
     fn is_cancelled_by(self, to: Self) -> bool {
         to.step == self.step
             && (to.state == State::Undoing || to.state == State::Undone && to.step == 0)
     }
 
+    /// The progress of a saga that has `step` steps left to undo.
     fn undoing(step: usize) -> Self {
         Self { step, state: if step == 0 { State::Undone } else { State::Undoing } }
     }

@@ -1,14 +1,15 @@
 //! Follows the sagas through the rows that the shards commit.
 //!
 //! A saga's row records its progress, so `atomic-sagas` needs two checks. Every transaction of the
-//! worker must change that progress, or a crash could repeat its step. Every such change must move by
-//! one step, forward while the saga runs and backward while it is undone.
+//! worker must change that progress, or a crash could repeat its step. Every such change must move
+//! by one step, forward while the saga runs and backward while it is undone.
 //!
-//! These checks say nothing about a step that never commits. The invariant is therefore untested if a
-//! saga is stuck, for example on a compensation that always fails, even while other sagas finish. It
-//! is also untested if anything but the saga's own step edits the progress, which skips or repeats
-//! steps: a script, another saga's step, a schema change, or a `failover`. The same goes for a saga
-//! that is deleted or given an unknown state when it is half done, or whose table is dropped.
+//! These checks say nothing about a step that never commits. The invariant is therefore untested if
+//! a saga is stuck, for example on a compensation that always fails, even while other sagas finish.
+//! It is also untested if anything but the saga's own step edits the progress, which skips or
+//! repeats steps: a script, another saga's step, a schema change, or a `failover`. The same goes
+//! for a saga that is deleted or given an unknown state when it is half done, or whose table is
+//! dropped.
 
 use super::failover::Failover;
 use super::{Progress, ProgressColumns, SagaSpec, State};
@@ -38,18 +39,19 @@ struct Commit {
     timestamp: Timestamp,
     seq: u32,
     has_progress: bool,
-    /// It wrote to another table, as only a step or a compensation does.
+    /// Whether the commit wrote to another table, as only a step or a compensation does.
     has_effects: bool,
-    /// The number of sagas whose step it changed.
+    /// The number of sagas whose step the commit changed.
     advances: usize,
 }
 
-/// What a change by the worker did to the progress of a saga.
+/// The effect of a change by the worker on the progress of a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Transition {
     Unchanged,
     /// The progress changed, but no step is known to have been run or undone.
     Restated,
+    /// A step was run or undone.
     Advanced,
 }
 
@@ -64,6 +66,7 @@ struct OpenSaga {
     table_created_at: Option<Timestamp>,
 }
 
+/// Checks `atomic-sagas` for one saga table, and counts its open and finished sagas.
 #[derive(Clone, Debug)]
 pub(super) struct SagaObserver {
     spec: Rc<SagaSpec>,
@@ -80,13 +83,16 @@ pub(super) struct SagaObserver {
     commits: CowLog<Commit>,
     completed: u64,
     compensated: u64,
+    /// Whether a half-done saga was deleted or given an unknown state.
     has_abandoned_saga: bool,
+    /// Whether something other than the worker changed a saga's progress, except to cancel it.
     has_foreign_progress: bool,
     /// The sagas that claimed to have run some steps when they were first seen.
     begun_midway: u64,
     /// The latest error of a step or compensation that a retry cannot fix.
     failed_at: Option<Time>,
     slowest: Option<Duration>,
+    /// The time of the worker's latest commit for any saga.
     advanced_at: Time,
     violation: Option<Verdict>,
 }
@@ -116,7 +122,8 @@ impl SagaObserver {
         }
     }
 
-    /// A row that moves to another shard is judged where it arrives.
+    /// Whether the change concerns the saga table or its promoted standby. A row that moves to
+    /// another shard is judged only where it arrives.
     fn is_saga_row(&self, change: &Change) -> bool {
         let is_source = self.table.as_ref().is_some_and(|table| *table.name == *change.table);
         let is_copy = self.failover.as_ref().is_some_and(|failover| failover.copy == change.table);
@@ -127,7 +134,8 @@ impl SagaObserver {
         self.columns?.progress(row?)
     }
 
-    /// A row that arrives from another shard has no earlier image, but keeps its row ID.
+    /// The progress of a saga before the change. A row that arrives from another shard has no
+    /// earlier image, so it is looked up by its row ID, which it keeps.
     fn progress_before(&self, change: &Change) -> Option<Progress> {
         match &change.before {
             Some(row) => self.progress(Some(row)),
@@ -176,13 +184,15 @@ impl SagaObserver {
         self.has_foreign_progress |= steps.is_some_and(|(old, new)| old != new);
     }
 
-    /// Counts a saga that ends with `progress`. Its row need not show that progress, because the last
-    /// step or compensation may delete the row or give it a state of its own.
+    /// Counts a saga that ends with `progress`. Its row need not show that progress, because the
+    /// last step or compensation may delete the row or give it a state of its own.
     fn count_outcome(&mut self, progress: Progress) {
         self.completed += u64::from(progress.state == State::Done);
         self.compensated += u64::from(progress.state == State::Undone);
     }
 
+    /// Classifies a change that the worker made to a saga's row, and records a violation if it is
+    /// illegal.
     fn check_transition(&mut self, change: &Change, seq: u32) -> Transition {
         let (from, to) = (self.progress_before(change), self.progress(change.after.row()));
         let Some(to) = to else {
@@ -194,7 +204,8 @@ impl SagaObserver {
             self.count_outcome(next);
             return Transition::Advanced;
         };
-        // A new saga records no step. After a failover, though, the row may be an unseen one that moved.
+        // A new saga records no step. After a failover, though, the row may be an unseen one that
+        // moved.
         if from == Some(to) || from.is_none() && self.failover.is_none() {
             return Transition::Unchanged;
         }
@@ -207,8 +218,8 @@ impl SagaObserver {
         if from.step == to.step { Transition::Restated } else { Transition::Advanced }
     }
 
-    /// Whether a half-done saga has vanished with its table, which no row event shows. A table that was
-    /// created since then has other sagas, even if it has the same name.
+    /// Whether a half-done saga has vanished with its table, which no row event shows. A table that
+    /// was created since then has other sagas, even if it has the same name.
     fn has_dropped_saga(&self) -> bool {
         let created_at = self.table.as_ref().map(|table| table.created_at);
         let is_dropped = |saga: &OpenSaga| saga.table_created_at != created_at;
@@ -237,6 +248,9 @@ impl SagaObserver {
         })
     }
 
+    /// Requires every transaction of the worker to have recorded its progress, and then looks for
+    /// reasons why the run proves nothing. A transaction's shares on all shards are judged
+    /// together.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
         let settled_before = tables.settled_before();
         let settled = || self.commits.iter_from(0).filter(move |it| it.timestamp < settled_before);
@@ -380,8 +394,8 @@ impl Observer for SagaObserver {
         self.commits.push(commit);
     }
 
-    /// Finds the sagas that were started before the deployment, and the progress that a schema change
-    /// has rewritten.
+    /// Finds the sagas that were started before the deployment, and the progress that a schema
+    /// change has rewritten.
     fn reload_rows(&mut self, tables: Tables<'_>) {
         let Some(table) = self.table.clone().filter(|_| self.failover.is_none()) else { return };
         let has_begun = self.commits.last().is_some();

@@ -1,4 +1,7 @@
-//! Polls for unfinished sagas, and runs each on a session of its own.
+//! Polls the saga table for unfinished sagas, and runs each on a session of its own.
+//!
+//! The worker keeps nothing durable, because each saga's row holds its progress. After a crash, an
+//! error or a takeover by another worker, a later poll finds the row and starts a new `Execution`.
 
 use super::SagaSpec;
 use super::execution::Execution;
@@ -10,12 +13,14 @@ use alloc::format;
 use alloc::rc::Rc;
 use shardlab_sql::{Reply, SqlState};
 
-/// All other tokens are session numbers.
+/// The token of the poll and its timer. All other tokens are session numbers.
 const POLL: u64 = u64::MAX;
 
+/// The saga part on one worker node.
 #[derive(Clone, Debug)]
 pub(super) struct Worker {
     spec: Rc<SagaSpec>,
+    /// The sagas in progress, by session number.
     executions: BTreeMap<u64, Execution>,
 }
 
@@ -25,7 +30,8 @@ impl Worker {
         Self { spec, executions: BTreeMap::new() }
     }
 
-    /// The rows may be outdated. Their executions then fail to claim a step, and end.
+    /// Starts an execution for each polled saga that has none, while sessions are free. The rows
+    /// may be outdated, in which case their executions fail to claim a step and end.
     fn admit(&mut self, reply: &Reply, cx: &mut PartContext<'_, '_>) {
         for row in &stored_rows(reply) {
             let mut sessions = 0..self.spec.concurrency;

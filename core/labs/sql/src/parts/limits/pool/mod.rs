@@ -1,4 +1,11 @@
 //! Transaction pooling, as in PgBouncer: each gateway keeps a pool of connections to each shard.
+//!
+//! A shard accepts only so many connections, so the sessions of a gateway share a few. A
+//! transaction holds one connection to each shard that it has used until it ends, and other
+//! statements wait. For example, 3 gateways with `size 10` open at most 30 connections to a shard,
+//! however many clients they serve.
+//!
+//! This module defines the command. `pools` is the gateway's side, and `observer` checks it.
 
 mod observer;
 mod pools;
@@ -36,9 +43,12 @@ pub(crate) const KIND: PartKind = PartKind {
     parse,
 };
 
+/// The settings of a `pool` command.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct PoolSpec {
+    /// The most connections from one gateway to one shard.
     size: u64,
+    /// The connections that a shard accepts in total. This is only checked before the run.
     max_connections: u64,
 }
 

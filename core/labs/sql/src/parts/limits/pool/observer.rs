@@ -15,12 +15,14 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 
+/// Checks `bounded-connections`, and measures the open connections and the waits for them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PoolObserver {
     size: u64,
-    /// By shard, then gateway.
+    /// The number of open connections, by shard and then by gateway.
     open: BTreeMap<u16, BTreeMap<NodeId, u64>>,
-    /// When each connection of an optimal schedule became free.
+    /// For each gateway and shard, the time at which each connection of an optimal schedule became
+    /// free.
     schedules: BTreeMap<(NodeId, u16), Vec<Time>>,
     served: u64,
     waits: u64,
@@ -33,7 +35,9 @@ impl PoolObserver {
         Self { size, ..Self::default() }
     }
 
-    /// Rounds arrive in the order of their ends, for which best fit needs the fewest connections.
+    /// Assigns a round to the connection that became free last before its start, or to a new one.
+    /// Rounds arrive in the order of their ends, for which this best fit needs the fewest
+    /// connections.
     fn on_served(&mut self, meta: EventMeta, shard: u16, period: &Range<Time>) {
         self.served += 1;
         let free_at = self.schedules.entry((meta.node, shard)).or_default();

@@ -1,4 +1,10 @@
-//! One gateway's pools. Connections open on demand and stay open.
+//! One gateway's connection pools, one for each shard. Connections open on demand and stay open.
+//!
+//! A statement may need connections to several shards at once. It takes those that are free, and
+//! keeps them while it queues for the rest. For example, a query of s0 and s1 holds its connection
+//! to s0 while it waits for s1. If it had to find both free at the same moment, a stream of point
+//! queries could starve it. Transactions that each hold a connection that the other needs deadlock
+//! until one times out.
 
 use super::PoolSpec;
 use crate::machine::ProcessContext;
@@ -15,6 +21,7 @@ struct Pool {
     holders: BTreeSet<u32>,
 }
 
+/// A gateway task that still lacks a connection to some shards.
 #[derive(Clone, Debug)]
 struct Waiter {
     task: u64,
@@ -23,12 +30,13 @@ struct Waiter {
     since: Time,
 }
 
+/// The pools of one gateway, and the tasks that wait for their connections.
 #[derive(Clone, Debug)]
 pub(crate) struct Pools {
     part: PartId,
     size: u64,
     by_shard: BTreeMap<u16, Pool>,
-    /// Oldest first. A waiter keeps what it gets, so point queries cannot starve a scatter.
+    /// The waiting tasks, oldest first.
     queue: Vec<Waiter>,
 }
 
@@ -51,6 +59,7 @@ impl Pools {
         is_ready
     }
 
+    /// Gives the waiter each missing connection that is free, and returns whether it now has all.
     fn check_out(&mut self, waiter: &mut Waiter, ctx: &mut ProcessContext<'_>) -> bool {
         waiter.missing_shards.retain(|&shard| {
             let pool = self.by_shard.entry(shard).or_default();
@@ -66,6 +75,7 @@ impl Pools {
         waiter.missing_shards.is_empty()
     }
 
+    /// Takes back the connections of every session for which `is_busy` is false.
     pub(crate) fn release_unless(&mut self, is_busy: impl Fn(u32) -> bool) {
         self.by_shard
             .values_mut()

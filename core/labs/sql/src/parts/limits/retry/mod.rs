@@ -1,4 +1,11 @@
 //! Retries autocommit statements that were throttled or timed out, within an optional budget.
+//!
+//! Retries add load just when the database has too much, and can keep it overloaded. Each retry
+//! therefore waits for a random pause, whose upper bound doubles every time (exponential backoff
+//! with full jitter). A budget also caps their number: with `budget 10%`, each new statement earns
+//! a tenth of a retry, so a node sends at most one retry for every ten statements.
+//!
+//! A statement with an unknown outcome is never retried, because it may have committed.
 
 mod observer;
 
@@ -45,7 +52,7 @@ pub(crate) const KIND: PartKind = PartKind {
 struct RetrySpec {
     attempts: u64,
     backoff: Duration,
-    /// In millionths.
+    /// The share of a retry that each new statement earns, in millionths.
     budget: Option<u64>,
 }
 
@@ -115,6 +122,7 @@ impl Retrier {
         cx.forward(call, call.sql.clone(), token);
     }
 
+    /// Takes one retry from the budget. Returns false if the budget is spent.
     fn pay_for_retry(&mut self, cx: &mut PartContext<'_, '_>) -> bool {
         if self.spec.budget.is_some() && self.balance < MILLION {
             cx.trace(RetryEvent::Denied);

@@ -1,4 +1,7 @@
-//! Counts the attempts that were sent, without looking at the budget's balance.
+//! Checks that retries stay within their budget and the attempt limit.
+//!
+//! The observer counts the attempts that were sent, without looking at the budget's balance. A
+//! mistake in the part's own accounting therefore cannot hide a violation.
 
 use super::{INVARIANT, MILLION, RetrySpec};
 use crate::invariants::Tables;
@@ -9,10 +12,12 @@ use shardlab_base::Time;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_runtime::lab::EventMeta;
 
+/// A trace event of the retry policy.
 #[derive(Debug)]
 pub(super) enum RetryEvent {
-    /// Numbered from 1.
+    /// A statement is sent. Its attempts are numbered from 1.
     Attempt(u64),
+    /// A statement is not retried, because the budget is spent.
     Denied,
 }
 
@@ -32,6 +37,7 @@ impl Payload for RetryEvent {
     }
 }
 
+/// Checks `bounded-retries` over the statements of all application nodes together.
 #[derive(Clone, Debug)]
 pub(super) struct RetryObserver {
     spec: RetrySpec,

@@ -1,14 +1,26 @@
-//! One gateway's token buckets. They start empty, so a restart creates no capacity.
+//! The token buckets with which one gateway enforces its share of a throttle.
+//!
+//! A bucket fills at a steady rate up to its depth, and each request takes tokens out. A request
+//! that finds too few is rejected. The rate thus bounds the long-run throughput, and the depth
+//! bounds a burst. For example, a bucket of 150 requests per second that has been idle for its
+//! `burst` of 300 s holds 45,000 requests, which sustain 200 per second for 15 minutes.
+//!
+//! Buckets are refilled only when they are used. They start empty, so a restart creates no
+//! capacity.
 
 use super::{MIN_BURST, Throttle};
 use crate::parts::limits::{Access, MILLION};
 use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_base::{Duration, Time};
 
+/// Identifies a bucket. Reads and writes always have separate ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Limit {
+    /// The most that one shard serves, whatever capacity is provisioned.
     Hard(Access),
+    /// One shard's equal share of the provisioned capacity.
     Share(Access),
+    /// The whole provisioned capacity, on which all shards draw under `adaptive`.
     Total { is_write: bool },
 }
 
@@ -22,7 +34,10 @@ impl Limit {
     }
 }
 
-/// A bucket gains `per_second` tokens each microsecond, and a request costs `price`.
+/// The parameters of a bucket, scaled so that all arithmetic is in integers.
+///
+/// A bucket gains `per_second` tokens each microsecond, so a request costs a million tokens. To
+/// divide a rate among gateways or shards, `price` is multiplied by their number.
 struct Rate {
     per_second: u64,
     burst: Duration,
@@ -30,6 +45,7 @@ struct Rate {
 }
 
 impl Throttle {
+    /// The buckets that an access pays into: the hard limit, and any provisioned capacity.
     fn rates(&self, access: Access, shards: u64) -> impl Iterator<Item = (Limit, Rate)> {
         let (spec, price) = (self.spec, self.gateways * MILLION);
         let hard = Rate { per_second: spec.hard_limit(access.is_write), burst: MIN_BURST, price };
@@ -44,6 +60,7 @@ impl Throttle {
     }
 }
 
+/// The levels of all token buckets of one gateway.
 #[derive(Clone, Debug)]
 pub(crate) struct Buckets {
     /// The tokens in each bucket, and when they were counted.
@@ -75,6 +92,7 @@ impl Buckets {
             for (limit, Rate { per_second, burst, price }) in throttle.rates(*access, shards) {
                 let (tokens, at) =
                     *updated.get(&limit).or(self.levels.get(&limit)).unwrap_or(&unused);
+                // However low the rate, a bucket can save up for one request.
                 let depth = if throttle.has_unbounded_burst {
                     u64::MAX
                 } else {

@@ -1,4 +1,11 @@
-//! Per-partition throttling with burst and adaptive capacity, after DynamoDB (Elhemali et al., 2022).
+//! Per-shard throttling with burst and adaptive capacity, after DynamoDB (Elhemali et al., 2022).
+//!
+//! Each shard has a hard limit on its reads and writes. A scenario can also provision a total rate,
+//! which is divided equally among the shards. For example, `provisioned 400/s` gives each of four
+//! shards 100/s, so a hot shard is throttled while the others idle. `burst` lets a shard save up
+//! its unused capacity, and `adaptive` lets it use that of the others.
+//!
+//! This module defines the command. Gateways enforce it with `buckets`, and `observer` checks them.
 
 mod buckets;
 mod observer;
@@ -40,7 +47,7 @@ pub(crate) const KIND: PartKind = PartKind {
     parse,
 };
 
-/// Rates are per second.
+/// The settings of a `throttle` command. Rates are per second.
 #[derive(Clone, Copy, Debug, Hash)]
 struct ThrottleSpec {
     reads: u64,

@@ -58,15 +58,18 @@ impl BusyPeriod {
     }
 }
 
+/// Records the answered requests, and checks them for `within-capacity` when a verdict is due.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ThrottleObserver {
     throttle: Option<Throttle>,
-    /// In the order of the answers.
+    /// The answered requests, in the order of their answers.
     served: CowLog<Served>,
+    /// The number of rejected statements, by the shard whose request exceeded a limit.
     throttled: BTreeMap<u16, u64>,
 }
 
 impl ThrottleObserver {
+    /// Replays the requests in the order in which they were sent, and finds the first over a limit.
     fn violation(&self) -> Option<Verdict> {
         let Throttle { spec, gateways, .. } = self.throttle?;
         let mut requests = Vec::from_iter(self.served.iter_from(0).copied());
@@ -101,6 +104,7 @@ impl Observer for ThrottleObserver {
         self.throttle = self.throttle.or(event.get().copied());
         match event.get() {
             Some(LimitEvent::Served { accesses, period }) => {
+                // `period` is on the gateway's clock, so only its length is used.
                 let sent_at = Time(meta.at.0.saturating_sub(period.end.since(period.start).0));
                 for &access in accesses {
                     self.served.push(Served { sent_at, access, seq: meta.seq });
