@@ -1,4 +1,8 @@
-//! ANALYZE: samples tables for the planner's histograms and most common values.
+//! ANALYZE, which samples tables for the planner's histograms and most common values.
+//!
+//! Each table in turn is scanned with a filter that keeps about `SAMPLE_ROWS` rows. In a table of
+//! 300,000 rows, for example, each row is kept with a probability of about 1%. The gateway
+//! summarizes the sample, and its heartbeats share the result with the other gateways.
 
 use super::Gateway;
 use super::ddl::command_complete;
@@ -15,7 +19,8 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Estimates any fraction of a table with a standard error below one percentage point.
+/// The expected sample size, which is enough to estimate any fraction of a table with a standard
+/// error below one percentage point.
 const SAMPLE_ROWS: i64 = 3_000;
 
 /// Bernoulli sampling seeded by the row ID, so that the sample does not depend on sharding.
@@ -40,6 +45,7 @@ impl Gateway {
         })
     }
 
+    /// Starts the scan of the next table, or completes the statement if none remains.
     fn sample_next(&self, mut remaining: Vec<Rc<Table>>) -> SqlResult<JobState> {
         let Some(table) = remaining.pop() else { return Ok(command_complete("ANALYZE")) };
         let mut binder = Binder::new(&self.catalog, &self.settings);
@@ -54,6 +60,7 @@ impl Gateway {
         Ok(JobState::Read(read.into(), Continuation::Analyze { table, remaining }))
     }
 
+    /// Stores the statistics of `sample`, and goes on to the `remaining` tables.
     pub(super) fn accept_sample(
         &mut self,
         table: &Table,

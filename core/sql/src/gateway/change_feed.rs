@@ -1,9 +1,16 @@
 //! Change feeds, and the asynchronous indexes that consume them.
 //!
-//! A shard's feed is its version history in commit timestamp order. Reading it up to a snapshot
-//! waits for prepared transactions like any read, so no earlier change can appear later. A cursor
-//! is therefore one timestamp, which stays valid across failovers, moves and resharding. The
-//! metadata service stores it, and holds back garbage collection of the table accordingly.
+//! A consumer must see every committed change to a table in order, although the changes happen on
+//! many shards. A shard's feed is simply its version history in commit timestamp order. The gateway
+//! asks all shards for the changes between the consumer's *cursor* and a snapshot, and merges them
+//! by timestamp. Like any read, this waits for prepared transactions, so no earlier change can
+//! appear later.
+//!
+//! For example, take a cursor of 10 and a snapshot of 20. If s0 reports commits at 12 and 18, and
+//! s1 one at 15, the consumer gets 12, 15 and 18. Acknowledging them moves the cursor to 20.
+//!
+//! A cursor is therefore one timestamp, which stays valid across failovers, moves and resharding.
+//! The metadata service stores it, and holds back garbage collection of the table accordingly.
 
 use super::ddl::command_complete;
 use super::global_index::WriteSet;
@@ -27,8 +34,10 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
 
+/// The result columns of FETCH CHANGES.
 pub(super) const FETCH_COLUMNS: [&str; 5] = ["commit_ts", "shard", "operation", "before", "after"];
 
+/// A running FETCH CHANGES or REFRESH INDEX, which reads one feed from its cursor onwards.
 #[derive(Clone, Debug)]
 pub(super) struct FeedRead {
     name: String,
@@ -46,6 +55,7 @@ enum Consumer {
     Index { relocation: Box<Relocation>, is_locked: bool },
 }
 
+/// The responses that a `FeedRead` is waiting for.
 #[derive(Clone, Debug)]
 enum Phase {
     ReadingCursor,
@@ -53,11 +63,13 @@ enum Phase {
     Locking(LockBatch<()>),
 }
 
+/// Asks every shard for the table's changes after `after`, up to the transaction's snapshot.
 pub(super) fn change_requests(table: &Table, shards: usize, after: Timestamp) -> ShardRequests {
     to_all_shards(shards, &ShardRequest::Changes { table: table.name.clone(), after })
 }
 
-/// Merges the feeds of all shards. A row that moves leaves one shard before it enters the next.
+/// Merges the feeds of all shards by timestamp, and pairs each change with its shard. Within a
+/// commit, deletions come first, so a row that moves leaves one shard before it enters the next.
 fn merge_feeds(responses: impl IntoIterator<Item = ShardResponse>) -> Vec<(usize, Rc<Change>)> {
     let mut merged = Vec::new();
     for (shard, response) in responses.into_iter().enumerate() {
@@ -93,6 +105,7 @@ pub(super) fn replay_changes(
     changes.len() as u64
 }
 
+/// Formats a change as a row of `FETCH_COLUMNS`.
 fn change_row((shard, change): &(usize, Rc<Change>)) -> Row {
     let image = |row: Option<&Row>| match row.and_then(|row| row.split_last()) {
         Some((_row_id, values)) => Value::text(&format!(
@@ -152,6 +165,8 @@ impl Gateway {
             .request_cursor(after.unwrap_or_default()))
     }
 
+    /// Plans REFRESH INDEX, which applies pending changes to an asynchronous index. Any other index
+    /// is always up to date.
     pub(super) fn refresh_index(&self, name: &Ident) -> SqlResult<JobState> {
         let Some((table, index)) =
             self.catalog.table_of_index(&name.text).zip(self.catalog.index(&name.text))
@@ -198,6 +213,8 @@ impl FeedRead {
         MetadataRequest::AdvanceFeed { name: self.name.clone(), acknowledged }
     }
 
+    /// Advances the stored cursor to at least `acknowledged`, and asks for its value. With
+    /// `Timestamp::ZERO`, the request only reads the cursor.
     fn request_cursor(mut self: Box<Self>, acknowledged: Timestamp) -> JobState {
         self.phase = Phase::ReadingCursor;
         JobState::ask(self.acknowledge(acknowledged), JobState::Feed(self))
@@ -244,6 +261,7 @@ impl FeedRead {
         })
     }
 
+    /// Returns the changes to the client, or writes them to the index.
     fn consume(
         mut self: Box<Self>,
         gateway: &mut Gateway,
@@ -271,6 +289,8 @@ impl FeedRead {
                     claim_keys: false,
                     commit: false,
                 });
+                // The cursor advances only after the commit. A crash in between is harmless,
+                // because the next refresh replays the same changes.
                 JobState::send(requests, JobState::commit(JobState::ask(acknowledge, done)))
             }
         }

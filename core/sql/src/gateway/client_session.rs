@@ -1,4 +1,6 @@
-//! The session interface of `Cluster`, for drivers that serve clients.
+//! The session interface of `Cluster`, for drivers that serve clients. A server needs more than
+//! running statements: it describes prepared statements, reports the transaction status, and drops
+//! the temporary relations of a client that has disconnected.
 
 use super::transaction::{Session, TxnStatus};
 use super::{Cluster, Footprint, PreparedStatement, PreparedStatements};
@@ -15,11 +17,13 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The internal session that drops the temporary relations of closed sessions.
 const CLEANUP_SESSION: u32 = u32::MAX;
 
 /// The state of an open transaction block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlockStatus {
+    /// A statement has failed, so the block rejects further ones until a rollback.
     pub has_failed: bool,
     pub has_savepoints: bool,
     pub modes: TransactionModes,
@@ -57,10 +61,12 @@ impl Cluster {
         &mut session.variables
     }
 
+    /// The shards that the session's latest statement and its transaction have touched.
     pub fn footprint(&mut self, session: u32) -> &Footprint {
         &self.session(session).footprint
     }
 
+    /// Returns `None` if the session is not in a transaction block.
     #[must_use]
     pub fn block_status(&self, session: u32) -> Option<BlockStatus> {
         let txn = &self.gateway.sessions.get(&session)?.txn;
@@ -87,7 +93,8 @@ impl Cluster {
         self.drop_orphaned_tables();
     }
 
-    /// Does nothing while a transaction is open, because DDL would have to wait for it.
+    /// Drops the temporary relations of closed sessions. Does nothing while a transaction is open,
+    /// because DDL would have to wait for it.
     pub(super) fn drop_orphaned_tables(&mut self) {
         if self.orphaned_tables.is_empty()
             || self.gateway.sessions.values().any(|it| it.txn.id.is_some())
@@ -121,6 +128,7 @@ impl Cluster {
 }
 
 impl Session {
+    /// Discards the values of SET LOCAL once their transaction has ended.
     pub(super) fn expire_local_variables(&mut self) {
         if !self.txn.in_block && self.variables.has_local_values() {
             Rc::make_mut(&mut self.variables).end_transaction();

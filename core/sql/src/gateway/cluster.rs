@@ -1,4 +1,8 @@
 //! Runs a gateway, the metadata service and the shards in one process, without a network.
+//!
+//! `Cluster` is the simplest driver of a `Job`: it delivers each round by calling the receivers
+//! directly. No other session can run in the meantime, so a statement that must wait for one is set
+//! aside as *blocked*. The caller runs other statements and then calls `resume_next_blocked`.
 
 use super::{Gateway, Job, JobStep, Reply, Responses, Round, Settings};
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
@@ -21,7 +25,7 @@ pub struct Cluster {
     pub(super) gateway: Gateway,
     service: MetadataService,
     pub(super) shards: Vec<ShardStore>,
-    /// Oldest first.
+    /// The blocked statements with their sessions, oldest first.
     blocked: Vec<(u32, Task)>,
     /// The creation times of closed sessions' temporary relations.
     pub(super) orphaned_tables: Vec<Timestamp>,
@@ -197,6 +201,7 @@ impl Cluster {
         }
     }
 
+    /// Steps a job and delivers its rounds until it finishes or has to wait.
     fn drive(&mut self, task: &mut Task) -> Progress {
         loop {
             let responses = match &task.round {
@@ -222,6 +227,7 @@ impl Cluster {
         }
     }
 
+    /// Whether any shard cannot answer its request yet. The whole round is then held back.
     fn must_wait(&self, round: &Round) -> bool {
         round.shards.iter().any(|(shard, request)| {
             self.shards.get(*shard).is_some_and(|it| it.must_wait(&round.context, request))
@@ -249,6 +255,8 @@ impl Cluster {
         Responses { shards, metadata }
     }
 
+    /// Removes the row versions that are no longer needed. No timer sends heartbeats in process, so
+    /// this first reports the running transactions to the metadata service.
     fn collect_garbage(&mut self) {
         if !core::mem::take(&mut self.may_have_garbage) {
             return;

@@ -1,4 +1,7 @@
 //! Replaces the DEFAULT keyword with the column's default value before binding.
+//!
+//! This module also enforces GENERATED ALWAYS, and applies the OVERRIDING clause of an INSERT to
+//! identity columns.
 
 use crate::catalog::{Column, Table};
 use crate::parse::ast::{Expr, ExprKind, Query, QueryTerm};
@@ -17,6 +20,7 @@ fn is_discarded(column: &Column, overriding: Option<Overriding>) -> bool {
 }
 
 impl Table {
+    /// The columns whose default in the root table does not apply to the target partition.
     pub(super) fn columns_without_default(&self) -> &[String] {
         let name = self.target_partition.as_ref();
         let partition = name.and_then(|name| self.partitions.partitions.get(name));
@@ -70,6 +74,8 @@ pub(super) fn check_targets(
     Ok(())
 }
 
+/// The replacement for one DEFAULT keyword. A default that differs in each row, such as
+/// `nextval()`, stays an expression. Any other is evaluated now.
 fn default_expr(keyword: &Expr, column: &Column, settings: &Settings) -> SqlResult<Expr> {
     match &column.default_source {
         Some(source) if column.is_identity => {

@@ -1,12 +1,22 @@
 //! Atomic commit, after Percolator (Peng and Dabek, 2010).
 //!
-//! A transaction commits when its primary shard applies `Commit`. If it wrote to other shards too,
-//! all prepare first, and the oracle issues the commit timestamp afterwards. The other participants
-//! learn the outcome in the background, from this gateway or from any that reads the record.
+//! A transaction must commit on all of its shards or on none, even if the gateway crashes halfway.
+//! The outcome is therefore decided in one place: the transaction commits when its primary shard
+//! applies `Commit`. If it wrote to other shards too, all that it wrote to prepare first, and the
+//! oracle issues the commit timestamp afterwards. The other participants learn the outcome in the
+//! background, from this gateway or from any that reads the primary's record.
+//!
+//! For example, a transfer writes to s0, its primary, and to s1. Both prepare, s0 commits, and the
+//! gateway crashes before it tells s1. Later s1 reports the transaction as abandoned. Another
+//! gateway tries to abort it at s0, learns that it has committed, and commits it on s1 too. Had the
+//! crash come before the commit, the abort would have succeeded, and s1 would have rolled back.
 //!
 //! A participant that has write intents but has not prepared them needs no record to abort, because
-//! the transaction cannot commit without its vote. One that holds only locks is never asked to vote,
-//! so it must keep them until it learns the outcome.
+//! the transaction cannot commit without its vote. One that holds only locks is never asked to
+//! vote, so it must keep them until it learns the outcome.
+//!
+//! The SQL statement PREPARE TRANSACTION is not the prepare phase above. It registers the
+//! transaction with the metadata service, and COMMIT PREPARED later runs the ordinary commit.
 
 use super::state::{JobState, ShardRequests};
 use super::transaction::{Transaction, TxnStatus};
@@ -21,10 +31,15 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 
+/// The next step of a commit, or of a statement that prepares or finishes a named transaction.
 #[derive(Clone, Debug)]
 pub(super) enum CommitPhase {
+    /// Chooses between one and two phases. The job also returns here with the primary's answer to
+    /// `Commit`, and then finds the transaction committed.
     Start,
+    /// Every shard that was written to has prepared, so the commit timestamp can be requested.
     Prepared,
+    /// Awaits the timestamp with which to send `Commit` to the primary.
     AwaitTimestamp {
         one_phase: bool,
     },
@@ -38,6 +53,7 @@ pub(super) enum CommitPhase {
     Finish(DecidedTxn),
 }
 
+/// The state of a background job that tells the participants how a transaction has ended.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Cleanup {
     /// Awaiting the result of `ShardRequest::AbortUnprepared`.
@@ -67,6 +83,7 @@ impl Transaction {
 }
 
 impl Gateway {
+    /// Takes one step of the commit protocol. The job enters `next` once the protocol is complete.
     pub(super) fn advance_commit(
         &mut self,
         phase: CommitPhase,
@@ -80,6 +97,8 @@ impl Gateway {
         }
         let then = |phase, next| JobState::Commit(phase, Box::new(next));
         Ok(match (phase, txn.primary) {
+            // A transaction without a primary has neither locked nor written anything. At most the
+            // certifier needs to hear of its commit.
             (CommitPhase::Start, None) if txn.is_certified => JobState::ask(
                 MetadataRequest::CommitSerializable(id),
                 then(CommitPhase::Detach, next),
@@ -141,6 +160,8 @@ impl Gateway {
         })
     }
 
+    /// Adopts a prepared transaction into this session, commits or aborts it as decided, and
+    /// removes its registration.
     fn finish_prepared(&mut self, decided: &DecidedTxn, next: JobState) -> JobState {
         let (prepared, commit) = (&decided.txn, decided.commit);
         let context = &prepared.context;
@@ -165,6 +186,8 @@ impl Gateway {
         forget
     }
 
+    /// Ends the session's transaction, which has committed at `timestamp`. The other participants
+    /// are told in the background, so the client does not wait for them.
     pub(super) fn finish_commit(&mut self, timestamp: Timestamp) {
         let session = &mut *self.session;
         let mut txn = core::mem::take(&mut session.txn);
@@ -191,6 +214,7 @@ impl Gateway {
         let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
         txn.notifications =
             is_known_to_service.then_some(MetadataRequest::Abort(id)).into_iter().collect();
+        // If a commit request may have arrived, the participants must follow the record.
         if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
             let state = resolve(&txn);
             self.spawn(txn, state);
@@ -220,8 +244,8 @@ impl Gateway {
         Job::background(Rc::clone(&txn.client), state, stub)
     }
 
-    /// A background job that finishes a prepared transaction in place of the gateway that decided it.
-    /// The job does not use the transaction's name, which may belong to another one by now.
+    /// A background job that finishes a prepared transaction in place of the gateway that decided
+    /// it. The job does not use the transaction's name, which may belong to another one by now.
     #[must_use]
     pub fn finisher(&self, decided: &DecidedTxn) -> Job {
         let state =

@@ -1,4 +1,6 @@
-//! Transaction control statements.
+//! Transaction control statements: BEGIN, COMMIT, ROLLBACK, SET TRANSACTION, savepoints and
+//! prepared transactions. This module decides which statements the state of a transaction allows,
+//! and leaves the commit protocol to `commit`.
 
 use super::Gateway;
 use super::commit::CommitPhase;
@@ -47,6 +49,7 @@ impl Gateway {
                     "PREPARE TRANSACTION",
                 )));
             }
+            // As in PostgreSQL, committing a failed transaction rolls it back.
             Control::Commit | Control::Rollback | Control::Prepare(_) => {
                 self.session.trace.txn = txn.id;
                 self.abort_txn();
@@ -137,6 +140,8 @@ impl Gateway {
     }
 }
 
+/// Applies SET TRANSACTION. Once the transaction has run a query, it can no longer set its
+/// isolation level or DEFERRABLE, or leave read-only mode.
 fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
     let enables_writes = modes.read_only == Some(false) && txn.modes.read_only == Some(true);
     let restricted = [

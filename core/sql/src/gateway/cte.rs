@@ -1,4 +1,5 @@
-//! WITH clauses on INSERT, UPDATE and DELETE.
+//! WITH clauses on INSERT, UPDATE and DELETE. While such a statement is planned, its CTEs are
+//! stored in the gateway's working copy of the catalog, so that every part of it can refer to them.
 
 use super::Gateway;
 use super::state::JobState;

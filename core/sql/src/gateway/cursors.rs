@@ -1,4 +1,6 @@
-//! Cursors. DECLARE runs its query to completion, and the transaction holds the rows.
+//! SQL cursors: DECLARE, FETCH, MOVE and CLOSE. DECLARE runs its query to completion, and the
+//! transaction holds the rows at the gateway. FETCH and MOVE only change a position in those rows,
+//! so the shards keep no state for a cursor.
 
 use super::Reply;
 use super::control::no_transaction_error;
@@ -16,6 +18,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The cursors of one transaction, by name.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cursors {
     open: BTreeMap<String, Cursor>,
@@ -28,7 +31,8 @@ struct Cursor {
     result: Rc<Reply>,
     /// The memory of `result`.
     bytes: u64,
-    /// Counts from 1. The cursor can also be just before the first row or just after the last.
+    /// The current row, counting from 1. The cursor can also be just before the first row or just
+    /// after the last.
     position: i64,
     can_scroll: bool,
     /// The number of savepoints that precede the declaration.
@@ -40,6 +44,8 @@ fn tagged(command_tag: &str) -> Reply {
 }
 
 impl Cursor {
+    /// Moves the cursor. Returns all rows passed for `Forward`, whose count is negative when going
+    /// backward, and only the row at the new position otherwise.
     fn fetch(&mut self, direction: FetchDirection) -> SqlResult<Vec<Row>> {
         let (start, end) = (self.position, self.result.rows.len() as i64 + 1);
         let target = match direction {
@@ -88,7 +94,8 @@ impl Transaction {
 }
 
 impl Cursors {
-    /// Returns the client's reply to a statement that has produced `result`.
+    /// Returns the client's reply to a statement that has produced `result`. If the statement was a
+    /// DECLARE, the rows go into the new cursor instead of the reply.
     pub(super) fn capture(&mut self, result: Reply) -> Reply {
         let Some((name, cursor)) = self.pending.take() else { return result };
         let reply = Reply { traffic: result.traffic, ..tagged("DECLARE CURSOR") };
@@ -109,6 +116,7 @@ impl Cursors {
         self.open.values_mut().for_each(|it| it.savepoint_count = it.savepoint_count.min(position));
     }
 
+    /// The names and types of a cursor's columns; empty if no such cursor is open.
     pub(super) fn columns(&self, name: &Ident) -> Vec<(String, Type)> {
         let Some(Cursor { result, .. }) = self.open.get(&name.text) else { return Vec::new() };
         result.columns.iter().cloned().zip(result.column_types.iter().copied()).collect()
@@ -124,6 +132,7 @@ impl Cursors {
         })
     }
 
+    /// Runs FETCH, MOVE or CLOSE. DECLARE goes through `declare_cursor` and `capture` instead.
     pub(super) fn run(&mut self, command: &CursorCommand) -> SqlResult<Reply> {
         Ok(match command {
             CursorCommand::Declare { .. } => return Err(protocol_error()),

@@ -28,10 +28,12 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The final state of a statement that returns only a command tag, such as `CREATE VIEW`.
 pub(super) fn command_complete(tag: &str) -> JobState {
     JobState::Done(Reply { command_tag: tag.into(), ..Reply::default() })
 }
 
+/// Returns the value that `choices` gives for `keyword`, or an error that lists the choices.
 pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
     let chosen = choices.iter().find(|(name, _)| *name == keyword.text);
     chosen.map(|(_, value)| *value).ok_or_else(|| {
@@ -137,6 +139,8 @@ impl Gateway {
         Ok(())
     }
 
+    /// Builds an index definition, as yet without a backing table. Its key is either a list of
+    /// columns or a list of expressions, never both.
     fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
         let keys = create
             .keys
@@ -198,6 +202,8 @@ impl Gateway {
         Ok(())
     }
 
+    /// Plans CREATE INDEX. If the existing rows must be checked or copied, a query reads them first
+    /// and passes its result to `finish_create_index`.
     pub(super) fn create_index(&mut self, create: &CreateIndex) -> SqlResult<JobState> {
         let table = self.resolve_target(&create.table)?;
         if let Some(name) = &create.name
@@ -265,8 +271,8 @@ impl Gateway {
 
     /// Installs and backfills a new index, unless `rows` reveal a unique violation.
     ///
-    /// For a global or partial index, `rows` is the whole table. For any other, it holds the
-    /// duplicate keys found.
+    /// If `is_built_from_rows` holds for the index, `rows` is the whole table. Otherwise it holds
+    /// the duplicate keys found.
     pub(super) fn finish_create_index(
         &mut self,
         table: Rc<Table>,

@@ -1,4 +1,8 @@
 //! Finds the parameter and result types of a statement by planning it without arguments.
+//!
+//! A client that prepares a statement needs these types before it sends any values. Planning
+//! records in each parameter the type that its context requires, and the plan is then discarded. In
+//! `UPDATE t SET balance = $1`, for example, `$1` takes the type of `balance`.
 
 use super::change_feed::FETCH_COLUMNS;
 use super::dml::Continuation;
@@ -52,6 +56,8 @@ impl JobState {
 }
 
 impl Gateway {
+    /// Parses one statement and infers its types. `declared` gives the types of any leading
+    /// parameters.
     pub(super) fn describe(
         &mut self,
         text: &str,
@@ -108,6 +114,8 @@ impl Gateway {
         }
     }
 
+    /// Plans the data-modifying CTEs, which may determine parameter types too, and then the
+    /// statement. Returns the statement's result columns.
     fn describe_by_planning(&mut self, statement: &Statement) -> SqlResult<Vec<(String, Type)>> {
         let ctes = statement.ctes();
         let writes: Vec<_> = (0..ctes.len()).filter_map(|it| writing_cte(ctes, it)).collect();
@@ -120,7 +128,8 @@ impl Gateway {
         Ok(names.iter().cloned().zip(types.iter().copied()).collect())
     }
 
-    /// Undoes any `set_config`, and ignores requests for substatements.
+    /// Plans a statement that will not run. Undoes any `set_config`, and ignores requests for
+    /// substatements.
     fn plan_without_effects(&mut self, statement: &Statement) -> SqlResult<JobState> {
         let saved = (Rc::clone(&self.session.variables), self.session.options);
         self.session.txn.compound.get_or_insert_default();

@@ -1,9 +1,9 @@
-//! Planning of SELECT and INSERT, row construction and validation, and the step that follows a
-//! statement's read phase.
+//! Planning of SELECT and INSERT, and the step that follows a statement's read phase.
 //!
-//! The gateway, the node that coordinates statements, first runs a query for the rows that a
-//! statement needs (the *read phase*) and then hands them to a `Continuation`. The returned
-//! `JobState` is the statement's next phase. A stored row ends with a hidden row ID.
+//! The gateway first runs a query for the rows that a statement needs (the *read phase*) and then
+//! hands them to a `Continuation`, which returns the statement's next state. For a SELECT, the
+//! continuation sends the rows to the client. For `UPDATE t SET n = n + 1`, the query yields each
+//! old row with its new value of `n`, and the continuation turns those into writes.
 
 use super::schema_edit::PendingEdit;
 use super::sequence_calls::SequenceCalls;
@@ -40,6 +40,7 @@ use alloc::vec::Vec;
 pub(super) enum Continuation {
     /// Return the rows to the client under these column names.
     Return(Vec<String>),
+    /// Discard the rows, and return the plan with its measurements.
     ExplainAnalyze(ExplainOptions),
     /// Check all rows of a table against an altered domain.
     ValidateType(Box<PendingTypeChange>),
@@ -69,21 +70,26 @@ pub(super) enum Continuation {
         positions: Vec<usize>,
         options: WriteOptions,
     },
-    /// Each row holds the shard key and row ID, or the whole row if `WriteOptions::reads_full_rows`.
+    /// Each row holds the shard key and row ID, or the whole row if
+    /// `WriteOptions::reads_full_rows`.
     Delete(Rc<Table>, WriteOptions),
     /// Resume a write that was evaluating ON CONFLICT or RETURNING.
     Write(Box<WriteExecution>),
-    /// Finish building the index. For a global or partial index, the rows are the whole table.
-    /// For other indexes they are the duplicate keys found, and any such row fails the statement.
+    /// Finish building the index. For a global, partial or expression index, the rows are the whole
+    /// table. For other indexes they are the duplicate keys found, and any such row fails the
+    /// statement.
     CreateIndex {
         table: Rc<Table>,
         index_name: String,
     },
 }
 
+/// The purpose of a read, which limits the plans that the distributed planner may choose.
 #[derive(Clone, Copy)]
 pub(super) enum ReadMode<'s> {
+    /// The rows must be exactly those of the transaction's snapshot.
     Snapshot,
+    /// The plan may use asynchronous indexes, which can lag behind their tables.
     AllowStaleIndexes,
     /// The rows of the scans that start with these columns will be locked.
     Locking(&'s [ColumnId]),
@@ -112,6 +118,7 @@ impl Gateway {
         Ok(JobState::Read(read.into(), Continuation::LockingSelect(locking.into())))
     }
 
+    /// Like `plan_read`, but for any `ReadMode`.
     pub(super) fn plan_read_with(
         &self,
         plan: LogicalPlan,
@@ -145,6 +152,7 @@ impl Gateway {
         Ok(read)
     }
 
+    /// Plans a SELECT, or its EXPLAIN if `explain` is set.
     pub(super) fn plan_query(
         &mut self,
         query: &Query,
@@ -221,6 +229,8 @@ impl Gateway {
         )))
     }
 
+    /// Plans INSERT or COPY. A source query, which may be a VALUES list, becomes the read phase,
+    /// and `PendingInsert` then completes its rows.
     pub(super) fn plan_insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
         let table = self.resolve_target(&insert.table)?.with_partition_defaults();
         let on_conflict = insert.on_conflict.as_ref();
@@ -317,6 +327,7 @@ impl Gateway {
         ))
     }
 
+    /// Hands the result of a read phase to its consumer, and returns the statement's next state.
     pub(super) fn continue_with_rows(
         &mut self,
         continuation: Continuation,
@@ -402,7 +413,8 @@ impl Gateway {
                         &self.settings,
                         &self.session.memory,
                     )?;
-                    // A row that changes shards locks its keys, or a concurrent probe could miss it.
+                    // A row that changes shards locks its keys, or a concurrent probe could miss
+                    // it.
                     change.writes_unique_keys |=
                         self.shard_of(&table, &new) != self.shard_of(&table, row);
                     if needs_old_rows {
@@ -446,6 +458,7 @@ pub(super) fn with_filter(plan: LogicalPlan, condition: PlanExpr) -> LogicalPlan
     LogicalPlan { operation: LogicalOp::Filter(plan.into(), terms), columns }
 }
 
+/// Reads a row ID, which is always an integer. Any other value yields 0.
 pub(super) fn as_row_id(value: &Value) -> i64 {
     if let Value::Integer(number) = value { *number } else { 0 }
 }
@@ -464,6 +477,7 @@ pub(super) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {
     })
 }
 
+/// Builds the result of EXPLAIN, with one row for each line.
 pub(super) fn explain_reply(lines: Vec<String>) -> Reply {
     let rows = lines.into_iter().map(|line| Row::from([Value::Text(line.into())])).collect();
     Reply { columns: vec!["plan".into()], rows, command_tag: "EXPLAIN".into(), ..Reply::default() }

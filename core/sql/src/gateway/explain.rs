@@ -1,4 +1,6 @@
-//! EXPLAIN output as text or JSON. ANALYZE adds actual per-shard counts to the estimates.
+//! EXPLAIN output as text or JSON. The distributed planner builds the tree with its estimates. For
+//! EXPLAIN ANALYZE, the query runs first, and this module adds the rows that each shard actually
+//! returned for each stage.
 
 use super::dml::explain_reply;
 use super::read::QueryExecution;

@@ -1,4 +1,5 @@
-//! The shards that a session's statements and transactions touch.
+//! The shards that a session's statements and transactions touch. A job records every round that it
+//! sends, so that a driver can tell whether a statement stayed on one shard.
 
 use crate::shard::ShardRequest;
 use alloc::vec::Vec;
@@ -9,6 +10,7 @@ use alloc::vec::Vec;
 pub struct Footprint {
     /// Includes constraint checks and index maintenance, but not the commit.
     pub statement: Vec<usize>,
+    /// The shards of all statements of the transaction so far.
     pub transaction: Vec<usize>,
     /// The shards that the transaction sent writes to. More than one requires two-phase commit.
     pub written: Vec<usize>,

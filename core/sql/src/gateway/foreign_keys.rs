@@ -35,22 +35,26 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug)]
 pub(super) struct ForeignKeyAction {
     pub(super) statement: Statement,
+    /// The result that the statement must have; `None` if it is not a check.
     pub(super) check: Option<ForeignKeyCheck>,
+    /// The check waits until the transaction commits.
     pub(super) is_deferred: bool,
 }
 
 impl ForeignKeyAction {
+    /// An action that runs `statement` without deferring it or checking its result.
     pub(super) fn run(statement: Statement) -> Self {
         Self { statement, check: None, is_deferred: false }
     }
 }
 
-/// What the rows of a generated query must show.
+/// The required result of a generated query, and the error to raise if the result differs.
 #[derive(Clone, Debug)]
 pub(super) struct ForeignKeyCheck {
     /// The keys that must each have a row. If there are none, the query must return no row.
     keys: Vec<Vec<Value>>,
-    /// `None` if the keys are certain to be still in use.
+    /// The table to search for references to a missing key. `None` if the keys are certain to be
+    /// still in use, so that a missing one is an error at once.
     children: Option<Children>,
     error: SqlError,
 }
@@ -69,7 +73,8 @@ impl ForeignKeyCheck {
         self.keys.len()
     }
 
-    /// Judges the query's `rows`. If parents are missing, returns the search for their children.
+    /// Checks the query's `rows`. If parents are missing but may no longer be needed, returns a
+    /// further check that they have no children.
     pub(super) fn verify(mut self, rows: &[Row]) -> SqlResult<Option<ForeignKeyAction>> {
         if rows.len() == self.keys.len() {
             return Ok(None);
@@ -84,6 +89,7 @@ impl ForeignKeyCheck {
     }
 }
 
+/// A check that fails with `error` if any child row refers to one of `keys`.
 fn forbid_children(children: Children, keys: &[Vec<Value>], error: SqlError) -> ForeignKeyAction {
     let Children { table, columns, operands } = children;
     let filter = key_predicate(operands, keys);
@@ -134,6 +140,7 @@ fn key_predicate(operands: Vec<Expr>, keys: &[Vec<Value>]) -> Expr {
     expr(ExprKind::InKeys(operands, keys.concat().into()))
 }
 
+/// Builds `SELECT columns FROM table WHERE filter LIMIT limit FOR KEY SHARE`.
 fn select_for_key_share(
     table: &Table,
     columns: &[usize],
@@ -264,6 +271,7 @@ impl Link<'_> {
         }
     }
 
+    /// The check that the keys newly written to the child table have parents.
     fn after_child_write(&self, change: &RowChanges) -> Vec<ForeignKeyAction> {
         // A key that the old rows also had has been checked already.
         let (_, old_keys) = distinct_keys(change.before_update.iter(), &self.key.columns);
@@ -301,6 +309,7 @@ impl Link<'_> {
         forbid_children(self.children(), keys, self.still_referenced_error())
     }
 
+    /// The predicate that selects the child rows which refer to `keys`.
     fn children_of(&self, keys: &[Vec<Value>]) -> Expr {
         key_predicate(self.children().operands, keys)
     }
@@ -309,6 +318,7 @@ impl Link<'_> {
         self.key.referenced_columns.iter().map(|it| row[*it].clone()).collect()
     }
 
+    /// The ON DELETE or ON UPDATE actions for the parent keys that `change` removes or alters.
     fn after_parent_write(&self, change: &RowChanges, is_delete: bool) -> Vec<ForeignKeyAction> {
         let images = change.before_update.iter().zip(&change.after_update);
         let rekeyed: Vec<_> = images
@@ -348,6 +358,8 @@ impl Link<'_> {
         }
     }
 
+    /// The check for NO ACTION. Unlike RESTRICT, it accepts the removal of a key if another parent
+    /// row has that key by the time of the check.
     fn check_no_action(
         &self,
         change: &RowChanges,
@@ -402,6 +414,8 @@ impl Link<'_> {
         ForeignKeyAction::run(update(self.child, assignments.collect(), self.children_of(keys)))
     }
 
+    /// One UPDATE that moves the children of these parents, each given as its old and new row, to
+    /// the new keys. With several parents, a CASE expression chooses each child's new key.
     fn cascade_update(&self, images: &[(&Row, &Row)]) -> ForeignKeyAction {
         let keys: Vec<_> = images.iter().map(|(old, _)| self.parent_key(old)).collect();
         self.update_children(&keys, |i| {
@@ -432,7 +446,8 @@ impl Gateway {
                 .unwrap_or(key.deferral == Deferral::InitiallyDeferred)
     }
 
-    /// The checks also stay queued, since ROLLBACK TO may undo the writes that satisfied them.
+    /// Runs SET CONSTRAINTS ALL. IMMEDIATE runs the deferred checks now. They also stay queued,
+    /// since ROLLBACK TO may undo the writes that satisfied them.
     pub(super) fn set_constraints(&mut self, deferred: bool) -> JobState {
         let txn = &mut self.session.txn;
         txn.defers_constraints = Some(deferred);

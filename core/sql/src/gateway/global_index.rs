@@ -1,5 +1,10 @@
 //! Global secondary indexes, stored as tables sharded by the first indexed column.
 //!
+//! If `users` is sharded by `id`, a search by `email` must ask every shard's local index. A global
+//! index on `email` keeps its entries in a *backing table* that is sharded by `email`, so one shard
+//! has all entries for an address. Writes pay for this: changing an address deletes an entry on one
+//! shard and inserts one on what may be another.
+//!
 //! An entry has its row's layout and row ID (see `Index::global_entry`), so transactions, snapshots
 //! and storage treat it like any row. A synchronous index is written in the same transaction as its
 //! table. An asynchronous one follows the table's change feed.
@@ -34,10 +39,12 @@ impl WriteSet {
         }
     }
 
+    /// Adds a write of `row`, whose last value must be its row ID.
     pub(super) fn put(&mut self, shard: usize, table: &Table, row: Row) {
         self.push(shard, table, row.last().map_or(0, as_row_id), RowWrite::Put(row));
     }
 
+    /// The shard that receives all the writes, if there is exactly one.
     pub(super) fn only_shard(&self) -> Option<usize> {
         self.0.keys().next().copied().filter(|_| self.0.len() == 1)
     }
@@ -89,6 +96,7 @@ impl Gateway {
             let entry = |row: &Row| {
                 Some((as_row_id(&row[table.columns.len()]), index.global_entry(table, row)?))
             };
+            // Comparing the entries before and after the write avoids rewriting unchanged ones.
             let old_rows =
                 changes.before_update.iter().chain(&changes.deleted_rows).chain(&changes.replaced);
             let old: BTreeMap<i64, Row> = old_rows.filter_map(entry).collect();

@@ -1,4 +1,8 @@
-//! Builds the rows of an INSERT, with defaults and row IDs. Gateways reserve row IDs in blocks.
+//! Builds the rows of an INSERT, with defaults and row IDs.
+//!
+//! Row IDs must be unique across gateways, but asking the metadata service for each one would cost
+//! every INSERT a round trip. A gateway therefore reserves them in blocks. An INSERT of 3 rows that
+//! finds no block reserves 1,003 IDs, and later statements use the remaining 1,000.
 
 use super::sequence_calls::{CallStep, SequenceRequest};
 use super::state::JobState;
@@ -16,15 +20,18 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// Values reserved beyond those that the current statement needs.
+/// The number of row IDs reserved beyond those that the current statement needs.
 const BLOCK_SIZE: i64 = 1_000;
 
+/// The values that a statement supplies: the rows of a query, or the data of a COPY.
 #[derive(Clone, Debug)]
 pub(super) enum InsertSource {
     Rows(Vec<Row>),
     Csv(CopyData),
 }
 
+/// An INSERT that has its source values, but may still need row IDs or sequence values from the
+/// metadata service.
 #[derive(Clone, Debug)]
 pub(super) struct PendingInsert {
     table: Rc<Table>,
@@ -44,6 +51,8 @@ impl PendingInsert {
         JobState::Insert(Box::new(Self { table, positions, source, options }))
     }
 
+    /// Requests any row IDs or sequence values that are missing, and is called again with the
+    /// answer. Once it has them all, builds the rows and starts the write.
     pub(super) fn advance(
         self: Box<Self>,
         gateway: &mut Gateway,
@@ -53,9 +62,11 @@ impl PendingInsert {
         if let Some(MetadataResponse::Block(new)) = input.answer()
             && new.end > block.end
         {
+            // A block that adjoins the current one extends it. Any other replaces it.
             *block = (if new.start == block.end { block.start } else { new.start })..new.end;
         }
         let (mut next_id, end) = (block.start.max(self.table.min_row_id), block.end);
+        // For CSV, the number of lines is an upper bound on the number of rows.
         let count = match &self.source {
             InsertSource::Rows(rows) => rows.len(),
             InsertSource::Csv(data) => data.text.split(['\n', '\r']).count(),
@@ -79,6 +90,7 @@ impl PendingInsert {
         Ok(JobState::Write(WriteExecution::new(self.table, changes, self.options, "INSERT").into()))
     }
 
+    /// Requests a block that has room for `count` rows from the ID `min_end` on.
     fn allocate(self: Box<Self>, min_end: i64, count: i64) -> JobState {
         let request = MetadataRequest::Allocate {
             table: self.table.created_at,
@@ -94,6 +106,8 @@ impl PendingInsert {
             .filter(|it| self.table.columns[*it].is_identity && !self.positions.contains(it))
     }
 
+    /// The request for the first sequence of which the gateway has too few values for the defaults
+    /// of `row_count` rows.
     fn missing_reservation(&self, gateway: &Gateway, row_count: i64) -> Option<SequenceRequest> {
         let names: Vec<_> =
             self.volatile_columns().flat_map(|it| self.table.columns[it].sequences()).collect();
@@ -145,7 +159,8 @@ impl PendingInsert {
                 *slot = value.clone();
             }
         }
-        // As in PostgreSQL, a value that does not fit its column fails before any sequence advances.
+        // As in PostgreSQL, a value that does not fit its column fails before any sequence
+        // advances.
         if self.volatile_columns().next().is_some() {
             for &position in
                 self.positions.iter().filter(|it| row.get(**it).is_some_and(|it| !it.is_null()))

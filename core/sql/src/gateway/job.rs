@@ -1,4 +1,16 @@
 //! Runs a statement or a background task as a state machine without I/O.
+//!
+//! A statement may need many round trips, and the same code must work in process and over the
+//! simulated network. A `Job` therefore never sends or waits by itself. `Job::step` passes through
+//! `JobState`s until one needs another node, and returns the requests as a `Round`. The driver
+//! delivers them and calls `step` again with the `Responses`.
+//!
+//! For example, a simple SELECT takes three steps. The first asks the oracle for a snapshot. The
+//! second plans the query and returns the requests for the shards. The third combines their rows
+//! and returns the reply.
+//!
+//! When a statement has its result, the same job runs its foreign key checks and cascades. Outside
+//! a transaction block, it then commits, and only afterwards replies.
 
 use super::ddl::command_complete;
 use super::dml::Continuation;
@@ -21,6 +33,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
 
+/// A running statement, or a background task such as releasing a transaction's locks.
 #[derive(Clone, Debug)]
 pub struct Job {
     state: JobState,
@@ -31,9 +44,9 @@ pub struct Job {
     awaited_shards: SmallVec<[usize; 2]>,
     /// The outstanding round is CANCEL RESHARDING, which takes effect without a transaction.
     awaits_cancellation: bool,
-    /// Checks and cascades still to run.
+    /// Checks and cascades still to run, with the next one last.
     foreign_key_actions: Vec<ForeignKeyAction>,
-    /// What the running foreign key check must find.
+    /// The required result of the running foreign key check.
     foreign_key_check: Option<ForeignKeyCheck>,
     /// The statement's own reply, saved while foreign key actions run.
     pending_reply: Option<Reply>,
@@ -47,8 +60,10 @@ pub struct Job {
     trace: TxnTrace,
 }
 
+/// The session in which a job runs.
 #[derive(Clone, Debug)]
 pub(super) enum Owner {
+    /// The client session with this number.
     Client(u32),
     /// A background job has a private copy of the transaction.
     Background(Box<Session>),
@@ -68,8 +83,9 @@ pub enum JobStep {
 pub struct Round {
     /// Applies to all shard requests.
     pub context: TxnContext,
+    /// The shard requests, each with its destination.
     pub shards: Vec<(usize, ShardRequest)>,
-    /// To be handled in order.
+    /// The requests to the metadata service, which must handle them in order.
     pub metadata: Vec<MetadataRequest>,
     /// The latest timestamp that the gateway has received.
     pub sent_after: Timestamp,
@@ -88,6 +104,7 @@ impl Responses {
         self.metadata.last()?.response.as_ref().ok()
     }
 
+    /// Whether the metadata service has asked for the request to be repeated later.
     pub(super) fn must_retry(&self) -> bool {
         matches!(self.answer(), Some(MetadataResponse::RetryLater))
     }
@@ -143,7 +160,8 @@ impl Job {
         self.plan.as_ref()
     }
 
-    /// Complete once the statement has ended.
+    /// The statement's transaction and timestamps, for checkers. The trace is complete once the
+    /// statement has ended.
     #[must_use]
     pub fn trace(&self) -> &TxnTrace {
         &self.trace
@@ -212,6 +230,8 @@ impl Job {
         }
     }
 
+    /// Steps a client's statement, and rolls it back on an error. A statement that failed as a
+    /// stale read or as a local transaction is restarted once, with a snapshot from the oracle.
     fn step_statement(
         &mut self,
         gateway: &mut Gateway,
@@ -238,7 +258,8 @@ impl Job {
         step
     }
 
-    /// Handles what all responses have in common, and fails on the first error among them.
+    /// Learns the time, the catalog, row counts and the transaction's outcome from the responses,
+    /// whatever the job's state. Fails on the first error among them.
     fn absorb(&mut self, gateway: &mut Gateway, responses: &Responses) -> SqlResult<()> {
         self.traffic.record_responses(&responses.shards);
         for reply in &responses.metadata {
@@ -263,6 +284,8 @@ impl Job {
         Ok(())
     }
 
+    /// Passes from state to state until the job must send, sleep or reply. Only the first state
+    /// receives `responses`.
     fn advance(&mut self, gateway: &mut Gateway, mut responses: Responses) -> SqlResult<JobStep> {
         loop {
             if matches!(self.owner, Owner::Client(_)) {
@@ -331,6 +354,8 @@ impl Job {
         }
     }
 
+    /// Builds a round from the shard requests and any queued metadata requests, and records the
+    /// transaction's new participants. The state `next` will receive the responses.
     fn send(
         &mut self,
         gateway: &mut Gateway,
@@ -417,13 +442,16 @@ impl Job {
         }
     }
 
+    /// Takes the next generated statement: first from the script, then an immediate foreign key
+    /// action, and finally, if the transaction is about to commit, a deferred check.
     fn next_action(&mut self, txn: &mut Transaction) -> Option<ForeignKeyAction> {
         txn.deferred_checks.extend(self.foreign_key_actions.extract_if(.., |it| it.is_deferred));
         let immediate = self.script.pop().or_else(|| self.foreign_key_actions.pop());
         immediate.or_else(|| txn.deferred_checks.pop_if(|_| !txn.in_block))
     }
 
-    /// Follows the statement, or one of its foreign key actions, with the next action or the commit.
+    /// Follows the statement, or one of its foreign key actions, with the next action or the
+    /// commit.
     fn after_result(&mut self, gateway: &mut Gateway, mut reply: Reply) -> SqlResult<JobState> {
         match self.foreign_key_check.take() {
             Some(check) => self.script.extend(check.verify(&reply.rows)?),
@@ -458,7 +486,8 @@ impl Gateway {
         ));
     }
 
-    /// A schema change waits for open transactions, unless their gateway's lease has expired.
+    /// Fails if the catalog has changed under the running transaction. This is rare, because a
+    /// schema change waits for open transactions unless their gateway's lease has expired.
     fn check_schema_version(&self) -> SqlResult<()> {
         let txn = &self.session.txn;
         let is_running =

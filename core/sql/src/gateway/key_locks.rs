@@ -1,9 +1,16 @@
-//! Unique-key locks. A write waits for transactions that insert the same key or modify a row that
-//! has it.
+//! Locks on unique keys, which keep concurrent writes from creating duplicates.
 //!
-//! The write locks its new keys, then probes the indexes for them. New rows are checked in order,
-//! index by index, as if inserted one at a time, so a row that would be rejected or skipped anyway
-//! does not wait. After acquiring any further lock, the write probes again.
+//! Looking a key up is not enough, because two transactions could both find it absent and both
+//! insert it. A write therefore locks its new keys, and then *probes* the indexes for them. It
+//! waits for transactions that insert the same key or modify a row that has it. After acquiring any
+//! further lock, the write probes again.
+//!
+//! For example, T1 has inserted the key 7 and is still open when T2 inserts 7 too. T2 waits for the
+//! lock on that key. If T1 commits, T2's next probe finds the row, which is a conflict. If T1 rolls
+//! back, the probe finds nothing and T2 proceeds.
+//!
+//! New rows are checked in order, index by index, as if inserted one at a time, so a row that would
+//! be rejected or skipped anyway does not wait.
 
 use super::Gateway;
 use super::dml::as_row_id;
@@ -33,9 +40,11 @@ pub(super) struct KeyPosition {
     index: usize,
 }
 
-/// The locks that a write may still give back, by their sequence numbers.
+/// The locks that a write has taken but may still release, because it may have to wait or may skip
+/// a row.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TentativeLocks {
+    /// The sequence number of each granted lock. Rolling back that number releases the lock.
     held: BTreeMap<LockAddress, u32>,
     /// An entry in a wait queue, which keeps later writers from overtaking the retry.
     queued: Option<u32>,
@@ -77,12 +86,14 @@ impl WriteExecution {
         }
     }
 
+    /// Whether the statement can handle a duplicate key by skipping, updating or replacing a row.
     pub(super) fn tolerates_conflict(&self) -> bool {
         self.options.on_conflict.is_some()
             || self.options.default_resolution != ConflictResolution::Fail
     }
 
-    /// `None` for a key with NULLs, which never conflicts.
+    /// The lock that guards a new row's key. Equal keys map to the same shard, even if their rows
+    /// do not. `None` for a key with NULLs, which never conflicts.
     fn key_lock(&self, gateway: &Gateway, position: KeyPosition) -> Option<LockAddress> {
         let (row, index) =
             (&self.changes.inserted[position.row], &self.table.indexes[position.index]);
@@ -103,6 +114,7 @@ impl WriteExecution {
             .flat_map(|row| self.unique_indexes().map(move |index| KeyPosition { row, index }))
     }
 
+    /// The requests for the locks on those new keys that the write does not hold yet.
     pub(super) fn missing_key_locks(&self, gateway: &mut Gateway) -> LockBatch<KeyPosition> {
         let mut batch = LockBatch::default();
         for position in self.key_positions() {
@@ -115,6 +127,8 @@ impl WriteExecution {
         batch
     }
 
+    /// Records the key locks that were granted. `locks_after_probes` later decides whether the
+    /// write must wait for any of the others.
     pub(super) fn accept_key_locks(
         &mut self,
         batch: LockBatch<KeyPosition>,
@@ -135,8 +149,8 @@ impl WriteExecution {
         }
     }
 
-    /// Probes the table for the rows that were found through global indexes. An index entry does not
-    /// show writes to its row's other columns.
+    /// Probes the table for the rows that were found through global indexes. An index entry does
+    /// not show writes to its row's other columns.
     pub(super) fn base_row_probes(
         &self,
         gateway: &Gateway,
@@ -196,6 +210,8 @@ impl WriteExecution {
                 if (modifies_row || old.has_writer) && !self.locks.held.contains_key(&address) {
                     batch.push(gateway, position, address, self.conflict_lock_mode(gateway));
                 }
+                // Above READ COMMITTED, a conflict may not be resolved against a row version that
+                // the snapshot cannot see.
                 let fails_serialization = old.is_changed
                     && self.tolerates_conflict()
                     && !gateway.session.txn.is_read_committed();

@@ -1,11 +1,17 @@
 //! Local transactions: autocommit statements that need one request to one shard, and no oracle.
 //!
-//! Each heartbeat begins a transaction in advance, the *grant*. Local transactions take their IDs
-//! from the logical part of its timestamp, and their snapshot from the shard. A statement that turns
-//! out to need more has had no effect yet, and restarts at a timestamp from the oracle.
+//! Asking the oracle for a timestamp would double the round trips of such a statement. With
+//! `Settings::local_timestamps`, each heartbeat therefore begins a transaction in advance, the
+//! *grant*. Local transactions take their IDs from the logical part of its timestamp, and their
+//! snapshot from the shard. A statement that turns out to need more has had no effect yet, and
+//! restarts at a timestamp from the oracle.
 //!
-//! **Invariant:** the gateway reports a grant as live while it is in use. Schema changes and garbage
-//! collection therefore wait for local transactions like for any other.
+//! For example, a READ COMMITTED query for one value of the shard key goes straight to its shard. A
+//! query that scans all shards fails `check_local` before it sends anything, and restarts without
+//! the client noticing.
+//!
+//! **Invariant:** the gateway reports a grant as live while it is in use. Schema changes and
+//! garbage collection therefore wait for local transactions like for any other.
 
 use super::Gateway;
 use super::dml::Continuation;
@@ -15,6 +21,7 @@ use crate::SqlResult;
 use crate::parse::statement::Statement;
 use crate::txn::{Timestamp, TxnId, restart_error};
 
+/// The timestamp from which the gateway currently derives the IDs of local transactions.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Grant {
     /// The grant, or the last ID taken from it.
@@ -24,6 +31,8 @@ pub(super) struct Grant {
 }
 
 impl Grant {
+    /// Applies the reply to a heartbeat, which replaces or withdraws the grant. A reply from before
+    /// `valid_from` has arrived too late, and is ignored.
     pub(super) fn renew(&mut self, now: Timestamp, is_granted: bool) {
         if now >= self.valid_from {
             *self = Self { last_id: is_granted.then_some(now), valid_from: now.successor() };
@@ -39,6 +48,8 @@ impl Transaction {
 }
 
 impl Gateway {
+    /// Begins a local transaction if the statement is eligible and the gateway has a grant that is
+    /// newer than the catalog. Returns whether it did.
     pub(super) fn begin_local(&mut self, statement: &Statement) -> bool {
         use Statement::{Delete, Insert, Query, Update};
         let txn = &mut self.session.txn;

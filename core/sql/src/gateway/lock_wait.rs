@@ -1,7 +1,12 @@
 //! Acquiring locks on several shards at once, and waiting for one of them.
 //!
-//! A statement locks in a fixed order, as it would on one node. To save round trips it requests all
-//! locks in parallel, and gives back those that come after the first conflict.
+//! A statement locks in a fixed order, as it would on one node. Requesting the locks one by one
+//! would cost a round trip each, so it requests all in parallel, and releases those that come after
+//! the first conflict.
+//!
+//! For example, a statement needs the rows a, b and c on three shards, and another transaction
+//! holds b. The statement keeps a, releases c and waits for b. If it kept c, the holder of b might
+//! request c next, and cause a deadlock that locking in order would have avoided.
 
 use super::Gateway;
 use super::state::{JobState, ShardRequests};
@@ -18,6 +23,7 @@ use shardlab_mvcc::LockMode;
 #[derive(Clone, Debug)]
 pub(super) struct LockBatch<T>(Vec<BatchedLock<T>>);
 
+/// One request of a `LockBatch`, with the shard that it goes to.
 #[derive(Clone, Debug)]
 pub(super) struct BatchedLock<T> {
     pub(super) purpose: T,
@@ -32,6 +38,7 @@ impl<T> Default for LockBatch<T> {
 }
 
 impl<T> LockBatch<T> {
+    /// Appends a lock under its own sequence number, so that it can be released alone.
     pub(super) fn push(
         &mut self,
         gateway: &mut Gateway,
@@ -53,6 +60,8 @@ impl<T> LockBatch<T> {
         self.0.is_empty()
     }
 
+    /// Groups the locks into one request per shard. With `wait`, a shard stops at its first
+    /// conflict and puts the transaction in that lock's queue.
     pub(super) fn requests(&self, wait: bool) -> ShardRequests {
         let mut by_shard: BTreeMap<usize, Vec<LockRequest>> = BTreeMap::new();
         for lock in &self.0 {
@@ -88,6 +97,8 @@ pub(super) struct LockWait {
 }
 
 impl LockWait {
+    /// Handles the shard's answer. If other transactions now block this one, reports them and waits
+    /// again. Otherwise the wait is over, and the job enters `retry`.
     pub(super) fn advance(
         self,
         gateway: &mut Gateway,

@@ -1,4 +1,4 @@
-//! TRUNCATE, and the maintenance statements that have nothing to do here.
+//! TRUNCATE, and maintenance statements such as VACUUM, which are accepted but have no effect.
 //!
 //! TRUNCATE runs as DELETE statements, so that it is transactional and reaches change feeds. Their
 //! foreign key actions run last, and find only the rows that were inserted concurrently.
@@ -16,6 +16,7 @@ use crate::{SqlError, SqlResult, SqlState};
 use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
 
 impl Gateway {
+    /// Checks that the named tables and columns exist, and does nothing else.
     pub(super) fn plan_maintenance(&self, statement: &Maintenance) -> SqlResult<JobState> {
         for (name, columns) in &statement.targets {
             if self.catalog.relation_kind(&name.text).is_none_or(|kind| kind == "table") {
@@ -54,6 +55,8 @@ impl Gateway {
         Ok(JobState::Script(statements.collect(), "TRUNCATE TABLE"))
     }
 
+    /// The named tables and, with CASCADE, all that reference them directly or indirectly. Without
+    /// CASCADE, a reference from a table that is not named is an error.
     fn truncated_tables(&self, truncate: &Truncate) -> SqlResult<BTreeMap<String, Rc<Table>>> {
         let mut tables = BTreeMap::new();
         for name in &truncate.tables {

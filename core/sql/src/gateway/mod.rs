@@ -1,7 +1,35 @@
-//! The gateway: plans statements and coordinates transactions, in rounds of requests to the shards
-//! and the metadata service. It does no I/O, and has no state that must survive a crash.
+//! The gateway, which plans statements and coordinates transactions. It does no I/O, and has no
+//! state that must survive a crash.
 //!
-//! `Cluster` drives one gateway in process. The SQL lab drives many over the simulated network.
+//! A *driver* runs each statement as a `Job`. Every step of the job returns a *round*, a set of
+//! requests to the shards and the metadata service, and the driver passes the responses to the next
+//! step. `Cluster` drives one gateway in process. The SQL lab drives many over the simulated
+//! network.
+//!
+//! `job` and `state` hold that state machine. A typical write passes through these modules:
+//!
+//! 1. `snapshot` obtains a timestamp from the *oracle*, the clock of the metadata service.
+//! 2. `dml` or `update_delete` plans a query for the rows that the statement needs.
+//! 3. `read` runs the query, and `row_locks` locks the rows that will change. If the shards can do
+//!    all the work alone, `pushdown` sends them the statement instead.
+//! 4. `write` sends the new rows, with `key_locks`, `on_conflict` and `global_index`.
+//! 5. `foreign_keys` generates the checks and cascades, which run as further statements.
+//! 6. `commit` commits the transaction in one or two phases.
+//!
+//! DDL is planned in `ddl` and `schema_edit`, and takes effect through `schema_change`. `reshard`
+//! copies rows between shards, and `transaction` holds the state of each session.
+//!
+//! The modules share these terms:
+//!
+//! - A *write intent* is an uncommitted write that is stored on a shard.
+//! - A transaction's *participants* are the shards that it has asked to lock or write. The first is
+//!   its *primary*, whose *transaction record* decides whether it commits.
+//! - A transaction numbers its locks and writes with *sequence numbers*, so that it can roll back
+//!   some of them and keep the rest.
+//! - The *certifier* is the part of the metadata service that checks SERIALIZABLE transactions.
+//! - A *stage* is a part of a distributed plan that runs either on shards or at the gateway.
+//! - A *reference table* has a full copy on every shard.
+//! - A *row ID* identifies a row within its table. It is the hidden last value of a stored row.
 
 mod analyze;
 mod change_feed;
@@ -85,6 +113,8 @@ use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
 use transaction::Session;
 
+/// The state of one gateway node: its sessions, and its cached copies of the catalog, the
+/// statistics and the oracle's time.
 #[derive(Clone, Debug, Default)]
 pub struct Gateway {
     /// `settings.shards` follows the catalog.
@@ -93,8 +123,12 @@ pub struct Gateway {
     pub stale_snapshot: Option<Timestamp>,
     /// The driver's latest reading of the wall clock. Only `now()` depends on it.
     pub wall_clock: Time,
+    /// The source of IDs for transactions that do not ask the oracle for one.
     grant: local::Grant,
+    /// The number of this gateway in the cluster.
     index: usize,
+    /// The incarnation, and the number of reports made in it. The pair orders this gateway's
+    /// reports even across restarts.
     report_seq: (u64, u64),
     random_seeds_issued: u64,
     /// The latest timestamp received from the oracle.
@@ -107,16 +141,18 @@ pub struct Gateway {
     catalog: Catalog,
     /// Set while a statement with ON SHARD is being planned.
     target_shard: Option<usize>,
+    /// The planner's statistics.
     estimates: Rc<Estimates>,
     /// The unused part of this gateway's block of each table's row IDs.
     row_ids: BTreeMap<Timestamp, Range<i64>>,
     sequence_blocks: BTreeMap<SequenceId, sequence_calls::SequenceBlock>,
     plan_cache: Vec<plan_cache::CachedPlan>,
-    /// The session of the executing job.
+    /// The session of the executing job. `with_session` swaps it out of `sessions` for one step.
     session: Box<Session>,
     sessions: BTreeMap<u32, Box<Session>>,
     background_jobs: VecDeque<Job>,
-    /// By primary shard, the commits that all participants have applied.
+    /// By primary shard, the commits that all participants have applied. The next `Commit` request
+    /// to that shard tells it to forget their records.
     settled_commits: BTreeMap<usize, Vec<TxnId>>,
     /// The serializable transactions that have committed since the last report.
     serializable_commits: Vec<TxnId>,
@@ -182,7 +218,8 @@ impl Gateway {
         }
     }
 
-    /// Differs between calls, gateways and restarts.
+    /// Returns a seed for functions such as `random()` that differs between calls, gateways and
+    /// restarts.
     fn next_random_seed(&mut self) -> u64 {
         self.random_seeds_issued += 1;
         let (incarnation, _) = self.report_seq;
@@ -199,9 +236,13 @@ impl Gateway {
         MetadataRequest::Heartbeat(Rc::new(GatewayReport { estimates, ..self.report() }))
     }
 
+    /// Lists the transactions that may be running here. The metadata service treats any other as
+    /// finished or abandoned, so the report must err on the side of liveness.
     fn report(&mut self) -> GatewayReport {
         self.report_seq.1 += 1;
         let txns = self.sessions.values().chain([&self.session]).map(|session| &session.txn);
+        // A transaction whose ID is still on its way from the oracle cannot be listed. All IDs from
+        // `unreported_from` on therefore count as live.
         let mut live = LiveTxns {
             unreported_from: txns
                 .clone()
@@ -210,6 +251,8 @@ impl Gateway {
                 .successor(),
             reported: txns.clone().filter_map(|txn| txn.id).collect(),
         };
+        // The IDs of local transactions come from a grant, so that bound must also cover every
+        // grant that is still in use.
         let granted = live.reported.iter().filter(|id| id.is_local()).chain(&self.grant.last_id);
         live.unreported_from =
             granted.map(|id| id.whole_tick()).fold(live.unreported_from, Ord::min);

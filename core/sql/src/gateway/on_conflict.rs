@@ -1,10 +1,14 @@
 //! `INSERT ... ON CONFLICT DO NOTHING` and `DO UPDATE`.
 //!
-//! As in PostgreSQL, an *arbiter* is a unique index on which conflicts are detected. A stored row
-//! carries its row ID as an extra last value.
+//! As in PostgreSQL, an *arbiter* is a unique index on which conflicts are detected. The write
+//! first locks the new keys and looks them up in the arbiters (see `key_locks`). This module pairs
+//! each new row with the existing row that has its key, if any, and evaluates DO UPDATE for all
+//! pairs in one query. The outcome is a set of plain inserts and deletes, with which the write
+//! restarts.
 //!
-//! A `Probe` looks up the new rows' keys in one index on one shard. A `KeyInterner` is a set of
-//! keys that numbers them in insertion order. An update is recorded as a delete and an insert.
+//! For example, a table holds (1, 10), and a statement inserts (1, 5) and (2, 7) with
+//! `ON CONFLICT (id) DO UPDATE SET n = t.n + excluded.n`. Only the first row conflicts, so the
+//! write deletes (1, 10), and inserts (1, 15) and (2, 7).
 
 use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
@@ -36,6 +40,7 @@ pub(super) struct RowConflict {
     existing: Row,
 }
 
+/// An ON CONFLICT clause whose names have been resolved against the target table.
 #[derive(Clone, Debug)]
 pub(super) struct BoundOnConflict {
     /// Positions of the unique indexes checked for conflicts.
@@ -46,6 +51,7 @@ pub(super) struct BoundOnConflict {
 }
 
 impl BoundOnConflict {
+    /// The positions of the columns that DO UPDATE sets; empty for DO NOTHING.
     pub(super) fn assigned_columns(&self) -> &[usize] {
         self.update.as_ref().map_or(&[], |(columns, _)| columns)
     }
@@ -126,6 +132,7 @@ fn column_key(position: usize) -> PhysicalExpr {
     PhysicalExpr::Column(ColumnSlot::Local(position))
 }
 
+/// Whether the index has exactly these key columns and expressions, in any order.
 fn has_keys(index: &Index, keys: &[PhysicalExpr]) -> bool {
     let columns = index.columns.iter().copied().map(column_key);
     let own: Vec<_> = columns.chain(index.key_exprs.iter().cloned()).collect();

@@ -1,4 +1,8 @@
 //! `ON SHARD s0 statement`: maintenance of one shard, like shard targeting in Vitess.
+//!
+//! A query, UPDATE or DELETE is planned for that shard alone, and refused if it needs another.
+//! ALTER TABLE can add or drop one column there, which lets a migration proceed shard by shard. The
+//! catalog must already know a new column, through `ALTER TABLE ... RESERVE COLUMN`.
 
 use super::Gateway;
 use super::ddl::command_complete;

@@ -1,4 +1,6 @@
-//! Session options, such as `SET scatter = off`. Unlike in PostgreSQL, ROLLBACK does not undo them.
+//! Session options, such as `SET scatter = off`, which control how statements are planned and
+//! routed. They are this engine's own, whereas `variables` holds PostgreSQL's settings. Unlike
+//! those, they are not undone by ROLLBACK.
 
 use super::Gateway;
 use super::ddl::parse_choice;
@@ -9,15 +11,18 @@ use crate::distributed_planner::{JoinStrategy, Rewrites};
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::Ident;
 
+/// The error message for a statement that `SET scatter = off` rejects.
 pub const SCATTER_DISABLED_MESSAGE: &str =
     "statement would read from all shards, but scatter is off";
 
+/// The options of one session. Flags are named so that `false` is their default.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SessionOptions {
     /// Reject statements that read from all shards.
     pub(super) rejects_scatter: bool,
     /// Read from leaders even if the cluster allows stale reads from followers.
     pub(super) leader_reads: bool,
+    /// The join strategy that the session asks for; `None` leaves the choice to the planner.
     pub(super) forced_join: Option<JoinStrategy>,
     /// The optional query rewrites that the planner applies.
     pub(super) rewrites: Rewrites,
@@ -27,6 +32,7 @@ pub(crate) const OPTION_NAMES: [&str; 5] =
     ["scatter", "join_strategy", "semi_join", "eager_aggregate", "follower_reads"];
 
 impl SessionOptions {
+    /// The option's value as SHOW prints it; `None` if `name` is not an option.
     pub(super) fn get(&self, name: &str) -> Option<&'static str> {
         Some(match name {
             "scatter" => on_off(!self.rejects_scatter),

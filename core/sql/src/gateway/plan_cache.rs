@@ -1,11 +1,11 @@
-//! Plan cache for point lookups.
+//! A plan cache for point lookups, which are frequent and do little work besides planning.
 //!
-//! Only single-table queries of the form `indexed_column = integer` are cached. Reusing a plan
-//! replaces the literal and recomputes the target shard.
+//! Only single-table queries of the form `indexed_column = integer` are cached, under a key that
+//! leaves out the integer. Reusing a plan replaces the literal and recomputes the target shard. For
+//! example, the plan of `SELECT name FROM users WHERE id = 7` also serves `id = 8`, which may go to
+//! another shard.
 //!
-//! A distributed plan consists of *stages*, which run on shards, and a `root`, which combines their
-//! output on the gateway. An *exchange* moves rows between nodes. A *reference* table has a full
-//! copy on every shard.
+//! The sessions of a gateway share the cache, and a new catalog version empties it.
 
 use super::Gateway;
 use super::dml::Continuation;
@@ -28,6 +28,7 @@ use alloc::vec::Vec;
 
 const CAPACITY: usize = 16;
 
+/// The distributed plan of a point lookup, with the description of its result.
 #[derive(Clone, Debug)]
 pub(super) struct CachedPlan {
     cache_key: String,
@@ -48,6 +49,7 @@ pub(super) struct PointLookup<'q> {
 }
 
 impl<'q> PointLookup<'q> {
+    /// Returns `None` unless the query has exactly this form, with an integer that fits 32 bits.
     pub(super) fn from_query(query: &'q Query) -> Option<Self> {
         let QueryTerm::Select(select) = &query.first else { return None };
         let has_no_other_clauses = query.with.is_empty()

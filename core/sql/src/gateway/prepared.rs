@@ -1,5 +1,7 @@
-//! Prepared point lookups. Like Citus's fast path, they skip the planner: the parameter selects the
-//! shard and probes an index there.
+//! Prepared point lookups for the in-process `Cluster`. Like Citus's fast path, they skip the
+//! planner: the parameter selects the shard and probes an index there. If the column is not the
+//! shard key, every shard's index is probed. The statements of SQL's PREPARE are in
+//! `prepared_statement`.
 
 use super::{Cluster, PreparedStatement};
 use crate::SqlState;
@@ -19,6 +21,7 @@ pub struct PreparedQuery {
     fast_path: Option<FastPath>,
 }
 
+/// The index and the columns that answer a point lookup without a plan.
 #[derive(Clone, Debug)]
 struct FastPath {
     /// Compared by pointer to detect schema changes.
@@ -27,6 +30,7 @@ struct FastPath {
     index_position: usize,
     /// Whether the parameter is the shard key.
     is_shard_key: bool,
+    /// The positions of the table columns to return.
     projection: Vec<usize>,
 }
 

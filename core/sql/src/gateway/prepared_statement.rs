@@ -1,5 +1,6 @@
-//! Prepared statements. Each execution is planned anew with its arguments, like a custom plan in
-//! PostgreSQL, because the arguments determine the shards.
+//! Prepared statements. Preparing stores only the text and the inferred types. Each execution is
+//! parsed and planned anew with its arguments, like a custom plan in PostgreSQL, because the
+//! arguments determine the shards.
 
 use super::Gateway;
 use super::ddl::command_complete;
@@ -18,15 +19,17 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The text of a statement, with the types of its parameters and result columns.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PreparedStatement {
     pub text: String,
     pub dialect: Dialect,
     /// The version of the catalog that the types were inferred from; zero if no table existed.
     pub schema_version: Timestamp,
-    /// `None` if no context determines the type. The argument then acts as a literal would.
+    /// The type of each parameter, or `None` if no context determines it. The argument then acts as
+    /// a literal would.
     pub parameter_types: Vec<Option<Type>>,
-    /// Empty if the statement has no result set.
+    /// The name and type of each result column; empty if the statement has no result set.
     pub columns: Vec<(String, Type)>,
 }
 
@@ -50,7 +53,7 @@ impl PreparedStatement {
 pub struct PreparedStatements(BTreeMap<String, Rc<PreparedStatement>>);
 
 impl PreparedStatements {
-    /// Only the unnamed statement can be replaced.
+    /// Stores a statement. Only the unnamed statement, whose name is empty, can be replaced.
     pub fn insert(&mut self, name: &str, statement: PreparedStatement) -> SqlResult<()> {
         if !name.is_empty() && self.0.contains_key(name) {
             let message = format!("prepared statement \"{name}\" already exists");

@@ -1,7 +1,15 @@
 //! Sends an UPDATE or DELETE to the shards instead of fetching its rows.
 //!
-//! This requires that each shard can find and write its rows alone. A statement that spans shards
-//! and meets a concurrent write falls back to locking through the gateway.
+//! In general the gateway reads the rows, locks them and writes them back, in a round trip each.
+//! One round trip is enough if each shard can find and write its rows alone. That rules out changes
+//! that involve other rows or shards, such as an update of a shard key, a unique key or a foreign
+//! key.
+//!
+//! For example, `UPDATE accounts SET balance = balance + 1 WHERE id = 7` becomes one request to the
+//! shard of account 7. Outside a transaction block, that request can commit too.
+//!
+//! A statement that spans shards and meets a concurrent write undoes its work, and falls back to
+//! locking through the gateway.
 
 use super::dml::Continuation;
 use super::read::QueryExecution;
@@ -21,6 +29,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// An UPDATE or DELETE that has been sent to the shards and awaits their responses.
 #[derive(Clone, Debug)]
 pub(super) struct Pushdown {
     modification: Rc<Modification>,
@@ -28,6 +37,7 @@ pub(super) struct Pushdown {
     returned_columns: Vec<String>,
     /// The transaction's last sequence number before the statement.
     start_seq: u32,
+    /// The ordinary read phase and its continuation, in case the shards cannot finish alone.
     fallback: (Box<QueryExecution>, Continuation),
 }
 
@@ -64,6 +74,8 @@ fn is_constrained(table: &Table, column: usize) -> bool {
 }
 
 impl Gateway {
+    /// Sends the statement to the shards if it qualifies. Otherwise starts its read phase, followed
+    /// by any row locks that it needs.
     pub(super) fn push_down_or_lock(
         &self,
         read: Box<QueryExecution>,
@@ -84,6 +96,8 @@ impl Gateway {
         .send()
     }
 
+    /// The command for the shards, the shards to send it to, and the names of the RETURNING
+    /// columns. `None` if the statement cannot be pushed down.
     fn plan_modification(
         &self,
         read: &QueryExecution,
@@ -143,6 +157,8 @@ impl Pushdown {
         JobState::send(requests.collect(), JobState::Pushdown(self))
     }
 
+    /// Combines the shards' results into the reply, unless one of them calls for a lock wait or for
+    /// the fallback.
     pub(super) fn advance(
         self: Box<Self>,
         gateway: &mut Gateway,
@@ -156,7 +172,8 @@ impl Pushdown {
                     return gateway.wait_for_lock(self.shards[0], blockers, self.send());
                 }
                 _ => {
-                    // A single shard has locked in order and written nothing, so its locks can stay.
+                    // A single shard has locked in order and written nothing, so its locks can
+                    // stay.
                     if !self.modification.is_single_shard {
                         gateway.roll_back_after(self.start_seq);
                     }

@@ -1,9 +1,16 @@
-//! Executes a distributed plan stage by stage. Consecutive independent shard stages share one
-//! round trip from the gateway, the node that coordinates the query and runs its local stages.
+//! Executes a distributed plan stage by stage.
 //!
-//! A *fragment* is the physical plan of one stage. An *exchange* sends an earlier stage's output to
-//! the shards. In `Settings`, `work_limit` caps the rows that a node processes, and `budget` is a
-//! progress callback that may cancel the statement.
+//! A plan is a list of stages, followed by a root that computes the result at the gateway. A
+//! *fragment* is the physical plan of one stage. A remote stage sends its fragment to the shards,
+//! and the gateway keeps the rows that they return. An *exchange* passes such rows on to the shards
+//! of a later stage, either whole (broadcast) or split by a key (repartitioning). Consecutive
+//! remote stages that do not depend on each other share one round trip.
+//!
+//! For example, a broadcast join takes two round trips. The first collects the rows of the smaller
+//! table. The second sends them to the shards of the larger one, which join them with their own
+//! rows.
+//!
+//! A recursive CTE repeats a range of stages until it yields no new rows (see `recursion`).
 
 use super::Settings;
 use super::explain::StageStats;
@@ -25,6 +32,7 @@ use smallvec::SmallVec;
 /// Tells `StageOutput::new` not to build a hash set of the rows. Only `IN` subqueries need one.
 const NO_HASH_SET: bool = false;
 
+/// A distributed plan and the progress of its execution.
 #[derive(Clone, Debug)]
 pub(super) struct QueryExecution {
     /// Seeds the volatile functions of the next stage that runs at the gateway.
@@ -46,10 +54,11 @@ pub(super) struct QueryExecution {
     settings: Settings,
     /// Rows processed at the gateway that have not been charged yet.
     pub(super) rows_processed: Cell<u64>,
-    /// Collected only under SERIALIZABLE.
+    /// The predicates of the query's scans, for the certifier. Collected only under SERIALIZABLE.
     pub(super) predicate_locks: Vec<PredicateLock>,
 }
 
+/// The outcome of advancing a query: another round of requests, or its complete result.
 pub(super) enum QueryStep {
     /// Requests to send, each with the index of its destination shard.
     Send(Vec<(usize, ShardRequest)>),
@@ -118,6 +127,8 @@ impl QueryExecution {
                     stage_index += 1;
                 }
                 StageKind::Remote { .. } => {
+                    // The remote stages that follow join this round trip for as long as their
+                    // exchanges need only stages that have already finished.
                     let stages = &self.distributed_plan.stages;
                     let is_ready = |(stage, results): &(&Stage, &Option<_>)| match &stage.kind {
                         StageKind::Remote { exchanges, .. } => {
@@ -238,6 +249,7 @@ impl QueryExecution {
         Ok(work_table + 1)
     }
 
+    /// Stores the shards' responses as the outputs of the pending stages.
     fn collect_responses(
         &mut self,
         responses: Vec<ShardResponse>,
@@ -274,6 +286,8 @@ impl QueryExecution {
         Ok(())
     }
 
+    /// Builds a request for each pending stage and each of its shards, with that shard's part of
+    /// the exchanged rows.
     fn build_requests(&mut self) -> Vec<(usize, ShardRequest)> {
         let mut requests = Vec::new();
         for stage_index in self.pending_stages.clone() {

@@ -1,4 +1,12 @@
-//! Accumulated results of a recursive CTE under semi-naive evaluation.
+//! The accumulated results of a recursive CTE under semi-naive evaluation.
+//!
+//! Applying the recursive term to all rows found so far would derive the same rows again and again.
+//! Each iteration therefore reads only the rows that the previous one added, and the loop ends when
+//! it adds none. `read` runs that loop, and this module holds its state.
+//!
+//! For example, a search from a along the edges a → b, b → c and c → a yields b, then c, then a.
+//! UNION discards a as already seen, which ends the loop. UNION ALL would go on until it reaches a
+//! limit.
 
 use super::Settings;
 use crate::SqlState;
@@ -10,8 +18,10 @@ use crate::value::Row;
 use alloc::format;
 use alloc::vec::Vec;
 
+/// The state of one recursive CTE between iterations.
 #[derive(Clone, Debug)]
 pub(super) struct RecursionState {
+    /// The result so far, including the rows of the non-recursive term.
     pub(super) rows: Vec<Row>,
     /// Deduplication set; unused for UNION ALL.
     seen: KeyInterner,

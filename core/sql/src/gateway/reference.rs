@@ -1,5 +1,7 @@
-//! Support for checkers: a single-shard `Cluster` as their reference database, and the evaluation
-//! of a table's expressions on rows that the checker holds.
+//! Support for checkers, which compare a simulated cluster's results with those of a simpler
+//! database. That reference database is a single-shard `Cluster`, which a checker fills with rows
+//! directly and on which it replays statements. A checker can also evaluate a table's expressions
+//! on rows that it holds itself.
 
 use super::dml::Continuation;
 use super::job::Owner;
@@ -57,7 +59,8 @@ impl Cluster {
         Self::from_parts(gateway, Rc::new(metadata), vec![store])
     }
 
-    /// Sets or deletes rows of an `unsharded` cluster by ID, bypassing transactions and constraints.
+    /// Sets or deletes rows of an `unsharded` cluster by ID, bypassing transactions and
+    /// constraints.
     pub fn overwrite_rows(&mut self, table: &str, rows: &[(i64, Option<&Row>)]) -> SqlResult<()> {
         let count = self.shards[0].overwrite_rows(table, rows, self.gateway.settings.budget)?;
         let estimates = Rc::make_mut(&mut self.gateway.estimates);

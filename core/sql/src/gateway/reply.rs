@@ -1,4 +1,5 @@
-//! Statement results and network statistics.
+//! What a client receives for a successful statement: its rows and command tag, and a count of the
+//! network traffic that it caused.
 
 use crate::shard::{ShardRequest, ShardResponse, WireSize};
 use crate::value::{Row, Type};
@@ -25,6 +26,7 @@ pub struct Traffic {
     pub rounds: u64,
     /// Requests plus responses.
     pub messages: u64,
+    /// The rows carried by the requests and the responses.
     pub rows: u64,
     pub bytes: u64,
     /// Whether the plan reads from every shard of a multi-shard cluster.
@@ -52,6 +54,7 @@ impl Traffic {
         self.bytes += size.bytes;
     }
 
+    /// Formats the counts as one line of text.
     #[must_use]
     pub fn summary(&self) -> String {
         let Self { rounds, messages, rows, bytes, .. } = self;

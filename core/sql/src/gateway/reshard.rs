@@ -1,7 +1,16 @@
 //! Online resharding: changing a shard key, or splitting off a new logical shard.
 //!
-//! The rows that change shards are copied from a snapshot while traffic continues, brought up to
-//! date from the change feed, and verified by checksum. Only the cut-over holds back transactions.
+//! Both operations move rows between shards, and blocking all clients for the whole copy would take
+//! too long. The gateway therefore copies the rows from a snapshot while traffic continues. It then
+//! replays later commits from the change feed until few remain, and verifies the copies by
+//! checksum. Only the final *cut-over* holds back transactions: it replays the last changes and
+//! commits the new catalog, and each shard deletes the rows that no longer belong on it.
+//!
+//! For example, suppose `ALTER CLUSTER SPLIT SHARD s0` assigns row 7 to the new shard s4. The row
+//! is copied to s4, but clients still use it on s0. If one of them updates it, the change feed
+//! carries the new version to s4. After the cut-over, statements go to s4 and s0 has deleted the
+//! row.
+//!
 //! The copies are part of one schema change, so a cancellation or a crash simply discards them.
 
 use super::change_feed::{change_requests, replay_changes};
@@ -31,29 +40,38 @@ const CUTOVER_LAG_CHANGES: u64 = 100;
 /// Forces the cut-over, since clients may write as fast as the changes are replayed.
 const MAX_CATCH_UP_ROUNDS: u32 = 8;
 
+/// The stage that a resharding statement has reached. The stages run in the order listed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum ReshardPhase {
+    /// Copying the rows of the initial snapshot, page by page.
     #[default]
     Copy,
+    /// Replaying the changes that clients have committed since the snapshot.
     CatchUp,
     Verify,
+    /// Draining other transactions, replaying the last changes and committing the new catalog.
     CutOver,
 }
 
+/// How far a resharding statement has come, as reported by `Job::progress`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ReshardProgress {
     pub phase: ReshardPhase,
     /// The planner's estimate of the rows to scan.
     pub total_rows: u64,
     pub scanned_rows: u64,
+    /// The copies made by the initial scan. A scanned row that stays on its shard needs none.
     pub copied_rows: u64,
     pub replayed_changes: u64,
 }
 
+/// The state of a resharding statement between rounds of requests.
 #[derive(Clone, Debug)]
 pub(super) struct Reshard {
+    /// The new catalog, which takes effect at the cut-over.
     catalog: Rc<Catalog>,
+    /// One entry for each table or global index whose rows may have to be copied.
     relocations: Vec<Rc<Relocation>>,
     command_tag: &'static str,
     step: Step,
@@ -64,6 +82,7 @@ pub(super) struct Reshard {
     catch_up_rounds: u32,
 }
 
+/// The position of the initial copy in one source table on one shard.
 #[derive(Clone, Debug)]
 struct Scan {
     relocation: Rc<Relocation>,
@@ -71,6 +90,8 @@ struct Scan {
     from_row_id: i64,
 }
 
+/// The next action of `Reshard::advance`. An `Await` step consumes the responses to the step
+/// before.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Start,
@@ -87,6 +108,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
 }
 
 impl Gateway {
+    /// Computes the catalog that `action` leads to, and the relocations that fill its shards.
     pub(super) fn plan_reshard(&self, action: &ReshardAction) -> SqlResult<JobState> {
         let (mut catalog, shards) = (self.catalog.clone(), self.settings.shards);
         let relocations = match action {
@@ -144,6 +166,7 @@ impl Gateway {
         ))
     }
 
+    /// Gives a table a new shard key in `catalog`, and returns the relocations that this requires.
     /// Global indexes are rebuilt, because their entries store the shard key.
     fn change_shard_key(
         &self,
@@ -183,6 +206,8 @@ impl Gateway {
     }
 }
 
+/// Adds one shard to `catalog` and updates every sharding rule for it. Returns a relocation for
+/// each stored table.
 fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> {
     let shards = catalog.layout.shard_count();
     if shards >= limits::MAX_SHARDS {
@@ -221,7 +246,8 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
     Ok(relocations)
 }
 
-/// Builds the global indexes of a table, which had no backing tables while there was only one shard.
+/// Builds the global indexes of a table, which had no backing tables while there was only one
+/// shard.
 fn add_index_tables(catalog: &mut Catalog, source: &Rc<Table>) -> Vec<Relocation> {
     let Some(table) = catalog.tables.get_mut(&source.name) else { return Vec::new() };
     for position in 0..table.indexes.len() {
@@ -263,7 +289,7 @@ impl Reshard {
         progress: &mut ReshardProgress,
     ) -> SqlResult<JobState> {
         let shard_count = self.catalog.layout.shard_count();
-        // Notices a cancellation, and refreshes `gateway.now`.
+        // This request lets the job notice a cancellation, and its reply refreshes `gateway.now`.
         let check_in = MetadataRequest::ContinueSchemaChange { txn: gateway.txn_id(), shard_count };
         Ok(match self.step {
             Step::Start => {
@@ -353,6 +379,8 @@ impl Reshard {
         }
     }
 
+    /// Turns one exported page per scan into import requests, and keeps the scans that have more
+    /// pages.
     fn import_pages(
         &mut self,
         pages: Vec<ShardResponse>,
@@ -373,7 +401,7 @@ impl Reshard {
         Ok(writes.into_requests(ShardRequest::Import))
     }
 
-    /// Also returns the number of changes.
+    /// Turns the change feed responses into import requests. Also returns the number of changes.
     fn import_changes(&self, responses: Vec<ShardResponse>) -> (ShardRequests, u64) {
         let (mut writes, mut responses) = (WriteSet::default(), responses.into_iter());
         let replay = |it: &Rc<Relocation>| {
@@ -383,9 +411,11 @@ impl Reshard {
         (writes.into_requests(ShardRequest::Import), count)
     }
 
+    /// Stages the new table definitions on all shards, each of which prunes the rows it has lost.
     fn cut_over(&self, old_catalog: &Catalog) -> JobState {
         let shard_count = self.catalog.layout.shard_count();
         let mut ops = SchemaOps::new(shard_count);
+        // An unchanged shard count means a new shard key, which replaces the old index tables.
         if shard_count == old_catalog.layout.shard_count() {
             let rekeyed = self.relocations.iter().filter(|it| it.index.is_none());
             for index_table in rekeyed.flat_map(|it| it.source.index_tables()) {
@@ -406,6 +436,8 @@ impl Reshard {
     }
 }
 
+/// Each shard reports the checksum of its exported rows minus that of its imported rows, so the
+/// reports add up to zero if every copy arrived intact.
 fn verify_checksums(responses: &[ShardResponse]) -> SqlResult<()> {
     let sum = responses.iter().try_fold(0_u64, |sum, response| match response {
         ShardResponse::Checksum(checksum) => Ok(sum.wrapping_add(*checksum)),

@@ -1,11 +1,20 @@
 //! Row locking for UPDATE, DELETE and `SELECT ... FOR UPDATE`.
 //!
-//! If a row changed after the snapshot, READ COMMITTED reruns the query against its latest version,
-//! like PostgreSQL's EvalPlanQual. Stricter levels raise a serialization failure (first updater
-//! wins).
+//! A statement reads its rows at a snapshot and locks them afterwards, so another transaction may
+//! have changed a row in between. READ COMMITTED then *rechecks* the row: it reruns the query
+//! against the latest version, like PostgreSQL's EvalPlanQual. Stricter levels raise a
+//! serialization failure (first updater wins).
+//!
+//! For example, `UPDATE t SET n = n + 1 WHERE n < 10` reads n = 5, and waits for the lock while
+//! another transaction commits n = 8. The recheck sees 8, so the statement writes 9 rather than 6.
+//! Had the other transaction written 10, the row would no longer match and would be left alone.
+//!
+//! Locks are requested in parallel batches, but accepted in order. When one is blocked, the later
+//! locks of its batch are rolled back, so the statement waits as if it had locked row by row.
 //!
 //! A client learns that its transaction has ended before all shards have released its locks. NOWAIT
-//! and SKIP LOCKED therefore give up on a row only if its holder is known to be running.
+//! and SKIP LOCKED therefore do not give up on a row at once if its holder may have ended: they
+//! find out which transactions are running (see `survey`), and poll for the release.
 
 use super::Gateway;
 use super::dml::{Continuation, as_row_id};
@@ -28,10 +37,12 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// NOWAIT and SKIP LOCKED poll this often for the release of an ended transaction's locks, which takes
-/// about a second. Locks that remain longer are stuck behind an unavailable shard, and count as held.
+/// NOWAIT and SKIP LOCKED poll this often for the release of an ended transaction's locks, which
+/// takes about a second. Locks that remain longer are stuck behind an unavailable shard, and count
+/// as held.
 const MAX_RELEASE_POLLS: u32 = 45;
 
+/// A lock request, tagged with an index into `RowLocker::rows` and one into `RowLocker::targets`.
 type RowLock = BatchedLock<(usize, usize)>;
 
 /// Resumable state of locking the rows that a statement has read.
@@ -39,11 +50,14 @@ type RowLock = BatchedLock<(usize, usize)>;
 pub(super) struct RowLocker {
     /// The rest of the statement, which receives the rows once they are locked.
     pub(super) continuation: Continuation,
+    /// An unstarted copy of the statement's query, which is run again for each recheck.
     recheck_query: Box<QueryExecution>,
+    /// The tables to lock. A row of a join holds a row ID for each of them.
     targets: Vec<RowLockTarget>,
     wait_policy: LockWaitPolicy,
     /// The transactions that were running during the statement; `None` until a conflict needs them.
     running: Option<LiveTxns>,
+    /// How often NOWAIT or SKIP LOCKED has paused for the locks of an ended transaction.
     release_polls: u32,
     /// The outstanding locks, each with the index of its row and of its target.
     batch: LockBatch<(usize, usize)>,
@@ -121,6 +135,7 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
 }
 
 impl RowLocker {
+    /// The IDs of the stored rows that a result row came from. They identify it across a recheck.
     fn row_ids(&self, row: &Row) -> Vec<i64> {
         let partners = match &self.continuation {
             Continuation::LockingSelect(select) => &select.partner_positions[..],
@@ -173,6 +188,8 @@ impl RowLocker {
         rows
     }
 
+    /// Consumes the responses to the last batch of locks, and then waits, rechecks or sends the
+    /// next batch. Once all rows are processed, passes the locked ones to the continuation.
     pub(super) fn advance(
         mut self: Box<Self>,
         gateway: &mut Gateway,
@@ -186,6 +203,7 @@ impl RowLocker {
             if let Some(ConcurrentChange::Moved(shard)) =
                 status.change.filter(|_| status.blockers.is_empty())
             {
+                // The row is now on another shard. Undo this lock too, and request it there.
                 gateway.roll_back_after(lock.request.seq - 1);
                 self.moved.insert(lock.request.target, shard);
                 return Ok(JobState::LockRows(self));
@@ -245,7 +263,8 @@ impl RowLocker {
         JobState::ask(MetadataRequest::Timestamp, JobState::survey(JobState::LockRows(self)))
     }
 
-    /// Restarts locking if an UPDATE changes the key of a row only in its latest version.
+    /// Restarts locking if an UPDATE changes the key of a row only in its latest version. Such a
+    /// row was locked in `NoKeyUpdate` mode, but now needs the stronger `Update` mode.
     fn upgrade_locks(&mut self, gateway: &Gateway) {
         for latest in core::mem::take(&mut self.rechecked) {
             let row_ids = self.row_ids(&latest);
@@ -260,6 +279,7 @@ impl RowLocker {
         }
     }
 
+    /// Adds a lock request for each target of the rows from `next` up to `batch_end`.
     fn fill_batch(&mut self, gateway: &mut Gateway) {
         for (row_index, row) in self.rows[..self.batch_end].iter().enumerate().skip(self.next) {
             let changes_key = self.changes_key(gateway, row);
@@ -281,8 +301,8 @@ impl RowLocker {
         }
     }
 
-    /// Locks do not follow a row to another shard, so changing the shard key counts as a key update,
-    /// as moving a row between partitions does in PostgreSQL.
+    /// Locks do not follow a row to another shard, so changing the shard key counts as a key
+    /// update, as moving a row between partitions does in PostgreSQL.
     fn changes_key(&self, gateway: &Gateway, row: &Row) -> bool {
         let Continuation::Update { table, positions, .. } = &self.continuation else {
             return false;
@@ -342,6 +362,7 @@ impl RowLocker {
         Ok(None)
     }
 
+    /// Adds the row at `next` to the output, or reserves its place if it must be rechecked first.
     fn keep_next_row(&mut self, needs_recheck: bool) {
         let row = &self.rows[self.next];
         if !needs_recheck {

@@ -1,7 +1,14 @@
 //! Schema changes: transactions on all shards that commit at the metadata service.
 //!
-//! A change takes the schema lock and is planned. It then drains all other transactions, fences
-//! off stragglers at the shards, and stages its steps there. Committing the new catalog decides it.
+//! The catalog and the tables on every shard must change together, and no transaction may go on
+//! using the old definitions. A change first takes the cluster-wide schema lock and is planned. It
+//! then *drains* the cluster, which means waiting until no other transaction is running, and
+//! *fences* the shards, so that they reject any straggler that began earlier. Finally it stages its
+//! steps on the shards and commits the new catalog, which decides the outcome.
+//!
+//! For example, `DROP TABLE t` waits for an open transaction that is reading `t`, and then stages
+//! the drop on each shard. If the gateway crashes before the catalog is committed, the staged steps
+//! never take effect and `t` remains on all shards.
 
 use super::ddl::command_complete;
 use super::state::{JobState, ShardRequests};
@@ -18,17 +25,21 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 
+/// The phases of a schema change, in order. A boxed `JobState` is the state to enter afterwards.
 #[derive(Clone, Debug)]
 pub(super) enum SchemaPhase {
+    /// Requests the schema lock. The statement is planned only once the lock is held.
     Lock(Rc<Statement>),
     AwaitLock(Rc<Statement>),
     /// Enters the inner state once no other transaction is running.
     Drain(Box<JobState>),
     AwaitDrain(Box<JobState>),
-    /// A transaction whose gateway lost its lease is not drained, and may commit until the fence is in
-    /// place. The change therefore reads at a timestamp issued after the fence.
+    /// A transaction whose gateway lost its lease is not drained, and may commit until the fence is
+    /// in place. The change therefore reads at a timestamp issued after the fence.
     AwaitSnapshot(Box<JobState>),
+    /// Sends each shard its steps, which take effect only if the new catalog is committed.
     Stage(Rc<Catalog>, SchemaOps, Box<JobState>),
+    /// Asks the metadata service to install the new catalog. This is the commit point.
     Commit(Rc<Catalog>, Box<JobState>),
     Committed(Box<JobState>),
 }
@@ -52,7 +63,7 @@ pub(super) fn to_all_shards(shards: usize, request: &ShardRequest) -> ShardReque
 }
 
 impl Gateway {
-    /// Steps that are the same on every shard.
+    /// Builds a change whose steps are the same on every shard.
     pub(super) fn schema_ops(&self, ops: impl IntoIterator<Item = SchemaOp>) -> SchemaOps {
         SchemaOps(vec![ops.into_iter().collect(); self.settings.shards])
     }
@@ -62,6 +73,8 @@ impl Gateway {
         self.change_schema_then(ops, command_complete(command_tag))
     }
 
+    /// Like `change_schema`, but enters `next` after the commit. The modified catalog moves into
+    /// the returned state, and `self.catalog` reverts to the committed one in the meantime.
     pub(super) fn change_schema_then(&mut self, ops: SchemaOps, next: JobState) -> JobState {
         let catalog = core::mem::replace(&mut self.catalog, (*self.committed_catalog).clone());
         JobState::Schema(SchemaPhase::Stage(Rc::new(catalog), ops, Box::new(next)))

@@ -1,8 +1,14 @@
 //! Performs `nextval`, `currval`, `lastval` and `setval`.
 //!
-//! A gateway reserves CACHE values at a time. Its sessions share them, so values are consecutive on
-//! one gateway, and unique but unordered across gateways. `setval` returns once all gateways have
-//! discarded their reservations.
+//! The metadata service holds each sequence's position, and asking it for every value would cost a
+//! round trip each time. A gateway therefore reserves a block of at least CACHE values, which its
+//! sessions share. Values are unique, but unordered across gateways. For example, with CACHE 10 one
+//! gateway may reserve 1 to 10 and another 11 to 20, so that successive calls return 1, 11 and 2.
+//! `setval` returns only once all gateways have discarded their reservations.
+//!
+//! An expression cannot wait for the network in the middle of its evaluation. The binder therefore
+//! defers the outputs that call sequences until the rows have been read. Evaluation stops at each
+//! call, and is resumed with the results of the calls made so far.
 
 use super::dml::Continuation;
 use super::state::JobState;
@@ -24,8 +30,10 @@ use alloc::{boxed::Box, collections::BTreeMap, format, rc::Rc, vec::Vec};
 #[derive(Clone, Debug)]
 pub(super) struct SequenceBlock {
     sequence: Rc<Sequence>,
+    /// The position after the last value that was handed out from this block.
     position: Position,
     remaining: i64,
+    /// The timestamp of the reply that granted the block. A later `setval` invalidates the block.
     reserved_at: Timestamp,
 }
 
@@ -36,16 +44,19 @@ pub(super) struct SessionSequences {
     last_used: Option<SequenceId>,
 }
 
+/// The outcome of trying to evaluate a sequence call, or an expression that contains some.
 pub(super) enum CallStep {
     Done(Value),
     /// Evaluation can continue once this request has completed.
     Request(SequenceRequest),
 }
 
+/// An update of a sequence that the metadata service must perform before evaluation continues.
 #[derive(Clone, Debug)]
 pub(super) struct SequenceRequest(Rc<Sequence>, SequenceUpdate);
 
 impl SequenceRequest {
+    /// Sends the request, and enters `next` once its response has been processed.
     pub(super) fn send(self, next: JobState) -> JobState {
         let request = MetadataRequest::UpdateSequence(Rc::clone(&self.0), self.1);
         JobState::ask(request, JobState::AwaitSequence(self, Box::new(next)))
@@ -65,6 +76,7 @@ impl SequenceRequest {
         ) = (update, input.answer())
         {
             let reserved_at = input.metadata.last().map_or(gateway.now, |it| it.now);
+            // Keep the rest of the old block if the new one directly follows it.
             let adjacent = old.filter(|it| sequence.skip(it.position, it.remaining) == position);
             let mut block =
                 adjacent.unwrap_or(SequenceBlock { sequence, position, remaining: 0, reserved_at });
@@ -84,6 +96,7 @@ pub(super) struct SequenceCalls {
     rows: Vec<Row>,
     next: Continuation,
     finished_rows: usize,
+    /// The number of deferred outputs already computed for the current row.
     finished_outputs: usize,
     /// The results of the calls that the current expression has made.
     results: Vec<Value>,
@@ -136,10 +149,12 @@ impl SequenceCalls {
 }
 
 impl Continuation {
+    /// The continuation that receives the rows after any sequence calls.
     pub(super) fn final_consumer(&self) -> &Self {
         if let Self::CallSequences(_, next) = self { next } else { self }
     }
 
+    /// Wraps this continuation so that the deferred outputs, if there are any, are computed first.
     pub(super) fn after_sequence_calls(self, outputs: Option<Rc<DeferredOutputs>>) -> Self {
         match outputs {
             Some(outputs) => Self::CallSequences(outputs, Box::new(self)),
@@ -250,6 +265,7 @@ impl Gateway {
         Ok(CallStep::Request(SequenceRequest(sequence, SequenceUpdate::Set(position))))
     }
 
+    /// Drops the blocks that were reserved before the latest known `setval` of their sequence.
     pub(super) fn discard_reservations_before_setval(&mut self) {
         self.sequence_blocks.retain(|id, block| {
             self.setval_times.get(id).is_none_or(|set_at| *set_at < block.reserved_at)
@@ -295,6 +311,7 @@ impl Gateway {
     }
 }
 
+/// Requests enough values for `demand` calls, plus CACHE - 1 for later ones.
 fn reservation(sequence: &Rc<Sequence>, demand: i64) -> SequenceRequest {
     SequenceRequest(
         Rc::clone(sequence),

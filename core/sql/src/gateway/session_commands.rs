@@ -1,4 +1,6 @@
-//! SET, RESET, SHOW, DISCARD and `set_config`, and the effect of transactions on variables.
+//! Commands that act on the session rather than on data: SET, RESET, SHOW, DEALLOCATE, DISCARD and
+//! `set_config`. As in PostgreSQL, variables are transactional: they are saved at BEGIN and at each
+//! savepoint, and a rollback restores them.
 
 use super::Gateway;
 use super::ddl::command_complete;
@@ -23,6 +25,7 @@ pub(super) fn on_off(is_on: bool) -> &'static str {
 }
 
 impl Session {
+    /// Sets a sharding option or a variable. A `value` of `None` restores the default.
     fn set(&mut self, name: &Ident, value: Option<&Ident>, is_local: bool) -> SqlResult<()> {
         if !OPTION_NAMES.contains(&&*name.text) {
             let (variables, value) = (Rc::make_mut(&mut self.variables), value.map(|it| &*it.text));
@@ -45,6 +48,7 @@ impl Session {
             .map(Value::text)
     }
 
+    /// Stores the given modes as the defaults of the session's later transactions.
     fn set_characteristics(&mut self, modes: TransactionModes) -> SqlResult<()> {
         let settings = [
             ("default_transaction_read_only", modes.read_only.map(on_off)),
@@ -62,6 +66,7 @@ impl Session {
         self.publish_modes();
     }
 
+    /// Copies the transaction's modes into the variables through which SHOW reports them.
     fn publish_modes(&mut self) {
         let TransactionModes { level, read_only, .. } = self.txn.modes;
         if let Some(level) = level {

@@ -1,4 +1,5 @@
-//! Gateway configuration.
+//! Gateway configuration: the SQL dialect, resource limits and defaults. A copy of the settings
+//! accompanies every round of shard requests, so shards execute a statement under the same ones.
 
 use crate::bugs::PlantedBugs;
 use crate::dialect::Dialect;
@@ -7,8 +8,10 @@ use crate::limits;
 use crate::memory::MemoryBudget;
 use shardlab_base::{BudgetRef, Time};
 
+/// The configuration under which statements are planned and executed.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
+    /// The number of logical shards. A running gateway keeps it equal to the catalog's count.
     pub shards: usize,
     pub dialect: Dialect,
     pub default_sharding: DefaultSharding,
@@ -22,13 +25,16 @@ pub struct Settings {
     pub budget: BudgetRef,
     /// Single-shard autocommit statements bypass the timestamp oracle.
     pub local_timestamps: bool,
+    /// Deliberate faults, which are switched on to show that the checkers detect them.
     pub bugs: PlantedBugs,
     /// The wall clock at the start of the executing transaction. The gateway maintains it.
     pub txn_started_at: Time,
+    /// The wall clock at the start of the executing statement.
     pub statement_started_at: Time,
 }
 
 impl Settings {
+    /// A meter that enforces the work limit, with a fresh memory budget.
     pub(crate) fn meter(&self) -> ResourceMeter {
         self.meter_within(&MemoryBudget::new(self.memory_limit))
     }
@@ -49,9 +55,9 @@ pub enum DefaultSharding {
     HashLastColumn,
     /// By consistent hashing of the same column as `HashPrimaryKey`.
     Ring,
-    /// By ranges of the first column, with bounds that suit small numbers.
+    /// By ranges of the same column as `HashPrimaryKey`, with bounds that suit small numbers.
     Range,
-    /// By lists of small numbers in the first column.
+    /// By lists of small numbers in the same column as `HashPrimaryKey`.
     List,
     /// All rows are on every shard.
     Reference,

@@ -1,9 +1,10 @@
-//! Binds SHARD BY clauses to sharding rules.
+//! Binds SHARD BY clauses to sharding rules, which map a row's shard key to its shard. CREATE TABLE
+//! and resharding both use this module, which also picks the sharding of a table without a clause.
 //!
 //! A `Reference` table is copied to every shard, so its key column is a placeholder. A vendor hash,
-//! selected with `USING`, reproduces the hash function of another database.
-//! `Ring` is consistent hashing. With subpartitioning, the *outer* rule selects a partition, and
-//! the *inner* rule one of that partition's shards.
+//! selected with `USING`, reproduces the hash function of another database. `Ring` is consistent
+//! hashing. With subpartitioning, the *outer* rule selects a partition, and the *inner* rule one of
+//! that partition's shards.
 
 use super::ddl::parse_choice;
 use super::dml::column_position;
@@ -41,7 +42,8 @@ fn bind_vendor_hash(keyword: &Ident, clause: &ShardBy, types: &[Type]) -> SqlRes
 }
 
 impl Gateway {
-    /// Binds the SHARD BY clause, or falls back to the configured default.
+    /// Binds the SHARD BY clause, or falls back to the configured default. The resulting rule takes
+    /// account of the shard splits that the cluster has already undergone.
     pub(super) fn resolve_sharding(
         &self,
         table: &Table,
@@ -129,6 +131,7 @@ impl Gateway {
         Ok(Sharding { columns, rule: ShardingRule::Subpartitioned(levels.into()) })
     }
 
+    /// Binds one method and its key columns, ignoring any subpartitioning clause.
     fn bind_shard_level(&self, table: &Table, clause: &ShardBy) -> SqlResult<Sharding> {
         let reject =
             |reason: &str| Err(SqlError::at(SqlState::InvalidTableDefinition, clause.span, reason));

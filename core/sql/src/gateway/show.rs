@@ -1,4 +1,5 @@
-//! SHOW statements that describe the schema and the snapshot.
+//! SHOW TABLES, SHOW COLUMNS and SHOW SNAPSHOT. The gateway answers them from its own catalog and
+//! session, without contacting a shard. SHOW of a variable is in `session_commands`.
 
 use super::state::JobState;
 use super::{Gateway, Reply};
@@ -9,6 +10,7 @@ use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
 
+/// Builds the reply to a SHOW statement. A column is BOOLEAN if it holds a boolean, else TEXT.
 pub(super) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
     let is_boolean =
         |position: usize| rows.iter().any(|row| matches!(row[position], Value::Boolean(_)));

@@ -1,4 +1,13 @@
 //! Starts transactions and obtains the snapshots of their statements.
+//!
+//! A snapshot is a timestamp from the oracle in the metadata service. A transaction's first
+//! statement requests one, which also becomes the transaction's ID. READ COMMITTED requests a new
+//! snapshot for each later statement, whereas stricter levels keep the first. For example, if a
+//! transaction begins at 10 and another commits at 12, its second SELECT sees that commit under
+//! READ COMMITTED but not under REPEATABLE READ.
+//!
+//! There are two exceptions. Some foreign key actions read at a fresh timestamp at every isolation
+//! level, and a stale read uses a timestamp that the gateway already has.
 
 use super::state::JobState;
 use super::{Gateway, Responses};
@@ -8,15 +17,19 @@ use crate::parse::statement::{IsolationLevel, TransactionModes};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
 
+/// The progress of obtaining a snapshot from the metadata service.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum SnapshotPhase {
     Begin,
+    /// Awaiting the ID of a new transaction. If the service defers the request, it is repeated.
     AwaitBegin,
     /// A DEFERRABLE transaction waits for a snapshot that is free of serialization anomalies.
     AwaitSafe,
+    /// Awaiting a newer snapshot for a transaction that has already begun.
     AwaitTimestamp,
 }
 
+/// The mode to announce to the metadata service, or `None` below SERIALIZABLE.
 fn serializable_mode(modes: TransactionModes) -> Option<SerializableMode> {
     (modes.level == Some(IsolationLevel::Serializable)).then_some(
         match (modes.read_only, modes.deferrable) {
@@ -62,7 +75,9 @@ impl Gateway {
         }
     }
 
-    /// Starts an autocommit query without asking the oracle, if stale reads are enabled.
+    /// Starts an autocommit query without asking the oracle, if stale reads are enabled, and
+    /// returns whether it did. The snapshot is never older than the session's last commit or the
+    /// catalog.
     pub(super) fn begin_stale_read(&mut self) -> bool {
         let session = &mut *self.session;
         let is_eligible = !session.txn.in_block
@@ -107,6 +122,7 @@ impl Gateway {
             SnapshotPhase::AwaitSafe if input.must_retry() => {
                 JobState::Sleep(Box::new(await_safe(self.txn_id(), next)))
             }
+            // A foreign key action reads later data, but `conflict_snapshot` stays as it was.
             SnapshotPhase::AwaitTimestamp if !txn.is_read_committed() => {
                 txn.snapshot = input.timestamp()?;
                 next

@@ -1,4 +1,9 @@
-//! The states of a job. Each consumes the responses to the previous round and returns its successor.
+//! The states of a job, and the dispatch of a statement to the code that plans it.
+//!
+//! The gateway does no I/O, so a statement cannot block while it waits for a response. Its
+//! remaining work is instead a `JobState` value. `Job` advances that state with the responses to
+//! the previous round, and each state returns its successor. For example, an autocommit SELECT
+//! typically passes through `Start`, `Snapshot`, `Plan`, `Read` and `Commit`, and ends in `Done`.
 
 use super::change_feed::FeedRead;
 use super::commit::{Cleanup, CommitPhase};
@@ -33,30 +38,40 @@ use alloc::vec::Vec;
 /// Requests sent in parallel, each with its destination shard.
 pub(super) type ShardRequests = Vec<(usize, ShardRequest)>;
 
-/// A boxed `JobState` inside a state is the one to enter afterwards.
+/// The remaining work of a statement or a background job. A boxed `JobState` inside a state is the
+/// one to enter afterwards.
 #[derive(Clone, Debug, Default)]
 pub(super) enum JobState {
+    /// Sends requests to shards. The next state receives their responses.
     Send(ShardRequests, Box<Self>),
+    /// Sends a request to the metadata service. The next state receives its reply.
     Ask(MetadataRequest, Box<Self>),
+    /// Pauses briefly, usually before a retry.
     Sleep(Box<Self>),
 
     Start(Rc<Statement>),
     Snapshot(SnapshotPhase, Box<Self>),
+    /// Waits for a fresh report from every gateway.
     Survey(SurveyPhase, Box<Self>),
+    /// Plans a statement, or the first substatement whose rows it needs.
     Plan(Rc<Statement>),
     /// A running query, and the consumer of its rows.
     Read(Box<QueryExecution>, Continuation),
     Insert(Box<PendingInsert>),
+    /// Evaluates calls such as `nextval` on rows that have been read.
     CallSequences(Box<SequenceCalls>),
     AwaitSequence(SequenceRequest, Box<Self>),
-    /// Runs statements in order, before their foreign key actions, and replies with the command tag.
+    /// Runs statements in order, before their foreign key actions, and replies with the command
+    /// tag.
     Script(Vec<ForeignKeyAction>, &'static str),
     /// CREATE TABLE AS has committed the named table with these rows.
     TableFilled(String, Vec<Row>),
     LockRows(Box<RowLocker>),
     LockWait(LockWait, Box<Self>),
     Write(Box<WriteExecution>),
+    /// An UPDATE or DELETE that the shards run by themselves.
     Pushdown(Box<Pushdown>),
+    /// A read of a change feed.
     Feed(Box<FeedRead>),
     Schema(SchemaPhase),
     Reshard(Box<Reshard>),
@@ -84,6 +99,8 @@ impl JobState {
 }
 
 impl Gateway {
+    /// Resets the session's per-statement state, and returns the statement's first state. With
+    /// `may_skip_oracle`, an eligible statement runs as a stale read or with a local timestamp.
     pub(super) fn start_statement(
         &mut self,
         statement: Rc<Statement>,
@@ -135,6 +152,7 @@ impl Gateway {
         Ok(self.take_snapshot(next))
     }
 
+    /// Passes the statement to the planner for its kind, and returns the state that executes it.
     pub(super) fn plan_statement(&mut self, statement: &Statement) -> SqlResult<JobState> {
         let (statement, explain) = match statement {
             Statement::Explain(options, inner) => (&**inner, Some(*options)),

@@ -1,8 +1,12 @@
 //! Runs a statement that has substatements, such as writing CTEs (see `bind::substatement`).
 //!
-//! Whenever planning requests a substatement, that one runs and planning starts over. As in
-//! PostgreSQL, unreferenced writing CTEs follow the main statement in reverse order, no part reads
-//! another's writes, a row is modified at most once, and foreign key actions come last.
+//! A substatement must run exactly once, on its own, before its rows can be used. Whenever planning
+//! requests one, that one runs and planning starts over with its rows as constants. For example,
+//! `WITH gone AS (DELETE FROM a RETURNING id) INSERT INTO b SELECT id FROM gone` first runs the
+//! DELETE, and then plans the INSERT again with the deleted IDs.
+//!
+//! As in PostgreSQL, unreferenced writing CTEs follow the main statement in reverse order, no part
+//! reads another's writes, a row is modified at most once, and foreign key actions come last.
 
 use super::dml::{Continuation, as_row_id};
 use super::state::JobState;
@@ -21,16 +25,20 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// The progress of a statement with substatements, each identified by its span in the SQL text.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CompoundStatement {
     /// The transaction's last sequence number before the statement.
     pub(super) start_seq: u32,
     /// The started substatements, innermost last, each with the statement that awaits its rows.
     running: Vec<(Span, Option<Rc<Statement>>)>,
+    /// The rows of the substatements that have finished.
     results: Vec<(Span, Rc<[Row]>)>,
+    /// The writing CTEs that have not started. Any that remain after the main statement run then.
     writing_ctes: Vec<(Span, Rc<Statement>)>,
+    /// The main statement's reply, kept while unreferenced CTEs run.
     main_reply: Reply,
-    /// Row IDs by table.
+    /// By table name, the IDs of the rows that earlier parts wrote and later parts must not modify.
     written: BTreeMap<String, BTreeSet<i64>>,
 }
 

@@ -7,8 +7,9 @@
 //! - NOWAIT and SKIP LOCKED must not mistake a lock for held if its transaction has ended and its
 //!   release is merely on the way.
 //!
-//! A *survey* polls the service until each gateway has sent a report after receiving a recent reply.
-//! With one gateway this takes one round trip. A gateway that has died is awaited until its lease ends.
+//! A *survey* polls the service until each gateway has sent a report after receiving a recent
+//! reply. With one gateway this takes one round trip. A gateway that has died is awaited until its
+//! lease ends.
 
 use super::state::JobState;
 use super::{Gateway, Responses};
@@ -18,17 +19,19 @@ use crate::txn::{Timestamp, protocol_error};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 
-/// The timestamps are those of the reply that every gateway must have caught up with.
+/// The progress of a survey. The timestamps are those of the metadata service's reply that every
+/// gateway must have caught up with.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum SurveyPhase {
-    /// Must directly follow a reply of the metadata service. The survey covers all that preceded it.
+    /// Must directly follow a reply of the metadata service. The survey covers all that preceded
+    /// it.
     Start,
     Poll(Timestamp),
     AwaitReports(Timestamp),
 }
 
 impl JobState {
-    /// Enters `next` with the result in `Transaction::surveyed`.
+    /// Starts a survey, and then enters `next` with the result in `Transaction::surveyed`.
     pub(super) fn survey(next: Self) -> Self {
         Self::Survey(SurveyPhase::Start, Box::new(next))
     }

@@ -43,6 +43,7 @@ impl Catalog {
         }
     }
 
+    /// Fails if `name` is a temporary relation that none of the transactions in `own` created.
     fn check_owned(&self, name: &str, own: &[Timestamp]) -> SqlResult<()> {
         if self.temporary_id(name).is_none_or(|id| own.contains(&id)) {
             return Ok(());

@@ -1,4 +1,9 @@
-//! PARTITION BY, and the statements that drop old partitions or move them to the cold tier.
+//! DDL for time partitions: `PARTITION BY RANGE (column) EVERY width`, and the statements that drop
+//! old partitions or move them to the cold tier.
+//!
+//! Time partitions are equal ranges of one column, which each shard stores separately. Bounds and
+//! widths are *positions*: integer values, or the microseconds of a date or timestamp. The
+//! statements here only move boundaries in the table's definition, so the gateway reads no rows.
 
 use super::Gateway;
 use super::dml::column_position;
@@ -18,7 +23,8 @@ use alloc::rc::Rc;
 const MAX_WIDTH: i64 = 1 << 50;
 const MAX_POSITION: u64 = 1 << 62;
 
-/// As in PostgreSQL, no index spans partitions.
+/// Refuses an index that would have to span partitions, as PostgreSQL does. A unique index must
+/// include the partitioning columns, and a table with time partitions cannot have a global index.
 pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
     let mut keys = table.partitions.keys.values().flat_map(|it| &it.exprs);
     let is_indexed = |key: &PhysicalExpr| matches!(key, PhysicalExpr::Column(ColumnSlot::Local(it)) if index.columns.contains(it));
@@ -38,6 +44,8 @@ pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult
 }
 
 impl Gateway {
+    /// Binds the clause to a window of `MAX_PARTITIONS` partitions. Without an explicit start, the
+    /// window is centered on the current time, or on zero for an integer column.
     pub(super) fn bind_partition_by(
         &self,
         table: &Table,
@@ -93,7 +101,8 @@ impl Gateway {
         })
     }
 
-    /// Affects the partitions that end at or before `bound`. If there are none, nothing is drained.
+    /// Drops the partitions that end at or before `bound`, or moves them to the cold tier. If there
+    /// are none, the catalog stays unchanged, so other transactions need not be drained.
     pub(super) fn alter_partitions(
         &mut self,
         name: &Ident,

@@ -1,7 +1,13 @@
 //! Sessions and the gateway's side of their transactions.
 //!
-//! Locks and intents live on the shards, each under a sequence number. A partial rollback adds
-//! numbers to `rolled_back`, which every later request carries, so it need not wait for the shards.
+//! Locks and write intents live on the shards. The gateway remembers only which shards take part,
+//! and numbers each command with a *sequence number*. A partial rollback adds numbers to
+//! `rolled_back`, which every later request carries, so it need not wait for the shards.
+//!
+//! For example, a transaction writes under number 1, sets a savepoint, and writes under 2 and 3.
+//! ROLLBACK TO marks 2 and 3 as rolled back and returns at once, while a background job asks the
+//! shards to release them. If the next statement gets to a shard first, its request tells the shard
+//! to ignore those writes.
 
 use super::cursors::Cursors;
 use super::foreign_keys::ForeignKeyAction;
@@ -29,8 +35,10 @@ use shardlab_base::Time;
 pub(super) const TXN_ABORTED_MESSAGE: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
+/// The gateway's state for one client connection, including its current transaction.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
+    /// The client's name in lock wait reports.
     pub(super) client: Rc<str>,
     pub(super) options: SessionOptions,
     pub(super) variables: Rc<Variables>,
@@ -53,6 +61,7 @@ pub(super) struct Session {
 }
 
 impl Session {
+    /// Returns the trace of the statement that has just ended, and resets it for the next one.
     pub(super) fn take_trace(&mut self) -> TxnTrace {
         TxnTrace {
             started_at: self.txn_started_at,
@@ -68,12 +77,13 @@ pub struct TxnTrace {
     pub txn: Option<TxnId>,
     /// The gateway's wall clock at the start of the transaction, which determines `now()`.
     pub started_at: Time,
-    /// Determines `clock_timestamp()`.
+    /// The wall clock at the start of the statement, which determines `clock_timestamp()`.
     pub statement_started_at: Time,
     /// `None` for a local transaction, whose snapshot only the shard knows.
     pub snapshot: Option<Timestamp>,
     /// The transaction had written before the statement began.
     pub had_writes: bool,
+    /// Set if the statement committed its transaction.
     pub commit: Option<CommitInfo>,
 }
 
@@ -84,6 +94,7 @@ impl Hash for TxnTrace {
     }
 }
 
+/// When and where a transaction committed, as recorded in a `TxnTrace`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitInfo {
     pub timestamp: Timestamp,
@@ -99,6 +110,7 @@ impl Hash for CommitInfo {
     }
 }
 
+/// The coordinator's state for one transaction. The default value stands for no open transaction.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transaction {
     /// Assigned when the first statement takes its snapshot.
@@ -110,6 +122,7 @@ pub(super) struct Transaction {
     /// The transaction began with BEGIN, and outlives the current statement.
     pub(super) in_block: bool,
     pub(super) is_schema_change: bool,
+    /// The transaction is a single query at an earlier snapshot, begun without the oracle.
     pub(super) is_stale_read: bool,
     /// The SSI certifier tracks the transaction.
     pub(super) is_certified: bool,
@@ -121,20 +134,30 @@ pub(super) struct Transaction {
     pub(super) has_foreign_key_actions: bool,
     /// Foreign key checks to run before the commit.
     pub(super) deferred_checks: Vec<ForeignKeyAction>,
-    /// The latest SET CONSTRAINTS ALL.
+    /// Whether the latest SET CONSTRAINTS ALL said DEFERRED; `None` if there was none.
     pub(super) defers_constraints: Option<bool>,
-    /// A check for referencing rows is running, which may lock rows that `conflict_snapshot` misses.
+    /// A check for referencing rows is running, which may lock rows that `conflict_snapshot`
+    /// misses.
     pub(super) is_checking_children: bool,
+    /// The timestamp at which the running statement reads.
     pub(super) snapshot: Timestamp,
+    /// Commits after this timestamp conflict with the transaction's locks. It is earlier than
+    /// `snapshot` only during a foreign key action.
     pub(super) conflict_snapshot: Timestamp,
+    /// The catalog version at the start. The transaction fails if the catalog changes under it.
     pub(super) schema_version: Timestamp,
+    /// The rows that a READ COMMITTED recheck reads at their latest version (see `row_locks`).
     pub(super) recheck_rows: RecheckRows,
     /// Set while a statement with substatements is running.
     pub(super) compound: Option<Box<CompoundStatement>>,
+    /// The columns that the statement names, which the shards must have.
     pub(super) named_columns: Vec<TableColumn>,
+    /// The shard that holds the transaction record: the first that was locked or written.
     pub(super) primary: Option<usize>,
     pub(super) participants: Participants,
+    /// The latest sequence number given to a lock, write or other command.
     pub(super) last_seq: u32,
+    /// The sequence numbers whose locks and writes have been undone.
     pub(super) rolled_back: SeqSet,
     pub(super) savepoints: Vec<Savepoint>,
     pub(super) cursors: Cursors,
@@ -152,6 +175,7 @@ pub(super) struct Savepoint {
     defers_constraints: Option<bool>,
 }
 
+/// What the gateway knows about a transaction's outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum TxnStatus {
     #[default]
@@ -190,8 +214,9 @@ impl Transaction {
         self.participants.written.iter().all(|it| *it == shard)
     }
 
-    /// The certifier may have lost a transaction since its PREPARE TRANSACTION, so that one cannot
-    /// be certified again for a one-phase commit.
+    /// Whether the transaction can skip the prepare phase, because it wrote only to its primary
+    /// shard. A serializable transaction in COMMIT PREPARED cannot: the certifier may have lost it
+    /// since its PREPARE TRANSACTION, so it cannot be certified again.
     pub(super) fn can_commit_in_one_phase(&self) -> bool {
         self.primary.is_some_and(|primary| self.has_written_only(primary))
             && !(self.is_certified && self.status == TxnStatus::Decided)
@@ -206,7 +231,9 @@ impl Transaction {
             && self.participants.all.iter().all(|it| *it == shard)
     }
 
-    /// Accounts for a round of requests, of which each shard gets at most one command.
+    /// Records a round of requests, of which each shard gets at most one command. Shards that get
+    /// more than a read become participants, and a request that may commit puts the outcome in
+    /// doubt.
     pub(super) fn enlist(&mut self, requests: &[(usize, ShardRequest)]) {
         for (shard, request) in requests.iter().filter(|(_, request)| !request.is_read()) {
             self.next_seq();
@@ -225,19 +252,23 @@ impl Transaction {
         }
     }
 
+    /// Queues a request that removes the transaction's edges from the wait-for graph, if it has
+    /// any.
     pub(super) fn stop_waiting(&mut self) {
         if let (Some(txn), true) = (self.id, core::mem::take(&mut self.is_waiting)) {
             self.notifications.push(MetadataRequest::WaitFor { txn, blockers: Vec::new() });
         }
     }
 
+    /// Queues a report of the predicates read, if the SSI certifier tracks the transaction.
     pub(super) fn certify_reads(&mut self, reads: Vec<PredicateLock>) {
         if let Some(txn) = self.id.filter(|_| self.is_certified) {
             self.notifications.push(MetadataRequest::Certify { txn, reads, writes: Vec::new() });
         }
     }
 
-    /// Reports before and after images. `None` stands for a row whose image is unavailable.
+    /// Queues a report of the written rows' before and after images, if the SSI certifier tracks
+    /// the transaction. `None` stands for a row whose image is unavailable.
     pub(super) fn certify_writes<'r>(
         &mut self,
         table: &str,
@@ -273,6 +304,7 @@ impl Gateway {
         self.sessions.get(&session).is_some_and(|it| it.txn.in_block)
     }
 
+    /// Runs `action` with the numbered session swapped into `self.session`.
     pub(super) fn with_session<T>(
         &mut self,
         session: u32,
@@ -305,6 +337,7 @@ impl Gateway {
         self.session.txn.id.unwrap_or_default()
     }
 
+    /// The description of the transaction that accompanies each round of shard requests.
     pub(super) fn txn_context(&self) -> TxnContext {
         let txn = &self.session.txn;
         TxnContext {

@@ -1,4 +1,6 @@
-//! Commits a change of an enum type or domain, after checking stored values against new constraints.
+//! Commits a change of an enum type or domain that `user_types` has planned. If a domain gains a
+//! constraint, the gateway first scans each table that uses it and checks the stored values. For
+//! example, `ALTER DOMAIN d SET NOT NULL` fails if a column of type `d` contains a NULL.
 
 use super::Gateway;
 use super::dml::Continuation;
@@ -12,8 +14,10 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// A planned change of a type, which commits once the affected tables have been checked.
 #[derive(Clone, Debug)]
 pub(super) struct PendingTypeChange {
+    /// The catalog with the change applied.
     pub(super) catalog: Catalog,
     /// The new definitions of the tables that use the type.
     pub(super) tables: Vec<Rc<Table>>,
@@ -23,6 +27,7 @@ pub(super) struct PendingTypeChange {
 }
 
 impl Gateway {
+    /// Scans the next unchecked table, or commits the change if none is left.
     pub(super) fn continue_type_change(
         &mut self,
         change: Box<PendingTypeChange>,
@@ -40,6 +45,7 @@ impl Gateway {
         ))
     }
 
+    /// Checks the rows of the table just scanned against its new definition, and continues.
     pub(super) fn validate_type_change(
         &mut self,
         mut change: Box<PendingTypeChange>,

@@ -1,4 +1,8 @@
-//! Planning of UPDATE and DELETE: builds the query that finds the target rows and their new values.
+//! Plans UPDATE and DELETE as a query that finds the target rows and computes their new values.
+//!
+//! For example, `UPDATE t SET n = n + 1 WHERE id = 7` becomes a query for the old row, its row ID
+//! and `n + 1`. Afterwards `row_locks` locks the rows that it returned and `write` stores the
+//! changes, unless `pushdown` can hand the whole statement to the shards.
 
 use super::dml::{Continuation, ReadMode, column_position, with_filter};
 use super::state::JobState;
@@ -58,8 +62,8 @@ impl Gateway {
         // The input has the table's columns, then the row ID, then the columns joined by FROM.
         let row_id_position = table.columns.len();
         plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
-        // The output has the old row, its row ID and the assigned values, then any joined columns for
-        // RETURNING.
+        // The output has the old row, its row ID and the assigned values, then any joined columns
+        // for RETURNING.
         let mut columns = input_columns[..=row_id_position].to_vec();
         let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
         let mut positions = Vec::with_capacity(update.assignments.len());

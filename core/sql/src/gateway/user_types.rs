@@ -1,4 +1,6 @@
-//! Plans CREATE, ALTER and DROP of enum types and domains.
+//! Plans CREATE, ALTER and DROP of enum types and domains. Columns and domains embed the
+//! definitions of the types that they use, so a change must also update those copies. The edited
+//! catalog goes to `type_change`, which checks stored values if necessary and commits it.
 
 use super::Gateway;
 use super::state::JobState;
@@ -59,6 +61,7 @@ impl Gateway {
         )
     }
 
+    /// Returns the name, unless a built-in type, another type or a relation already has it.
     fn new_type_name(&self, name: &Ident) -> SqlResult<String> {
         let text = &name.text;
         if Type::from_name(text, self.settings.dialect).is_some() {
@@ -168,6 +171,7 @@ impl Gateway {
         Ok(())
     }
 
+    /// The name of a view that binds in the current catalog but not in `changed`.
     fn view_broken_by(&self, changed: &Catalog) -> Option<&String> {
         self.catalog.views.iter().find_map(|(name, view)| {
             let binds = |catalog| Binder::new(catalog, &self.settings).bind(&view.query).is_ok();
@@ -175,6 +179,8 @@ impl Gateway {
         })
     }
 
+    /// Fails if anything still uses a dropped type. CASCADE removes dependent domains, but not
+    /// columns or views.
     fn drop_type_dependents(
         &self,
         remaining: &mut Catalog,
@@ -200,6 +206,7 @@ impl Gateway {
     }
 }
 
+/// Whether the action tightens a domain, so that stored values must be checked.
 fn adds_constraint(action: &TypeAction) -> bool {
     let TypeAction::Alter(_, TypeChange::Domain(change)) = action else { return false };
     matches!(change, DomainChange::NotNull(true) | DomainChange::AddCheck { .. })
@@ -215,6 +222,7 @@ fn action_on_stored_data(change: &TypeChange) -> Option<&'static str> {
     }
 }
 
+/// The position of the named CHECK constraint in the domain's list.
 fn check_position(domain: &Domain, name: &Ident) -> SqlResult<usize> {
     domain.checks.iter().position(|(it, _)| *it == name.text).ok_or_else(|| {
         SqlError::at(
@@ -272,7 +280,8 @@ fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> Sql
     Ok(user_type)
 }
 
-/// Adds a definition, and returns the tables that embedded an older one.
+/// Adds a definition to the catalog and updates the copies that columns and domains embed. Returns
+/// the tables that changed.
 fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>> {
     let mut tables = Vec::new();
     for table in catalog.tables.values_mut().filter(|it| uses_type(it, user_type.id)) {

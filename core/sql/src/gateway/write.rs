@@ -1,7 +1,17 @@
-//! The write phase of INSERT, UPDATE and DELETE.
+//! The write phase of INSERT, UPDATE and DELETE: enforces unique indexes, evaluates RETURNING and
+//! sends the rows to their shards.
 //!
-//! If every unique index is local to a shard, the rows are first sent optimistically, for the shards
-//! to check. Otherwise, or after a conflict, the gateway locks and probes the keys (`key_locks`).
+//! A shard can check a unique index by itself only if equal keys always land on the same shard. If
+//! that holds for every unique index, and a duplicate would simply be an error, the rows are first
+//! sent optimistically for the shards to check. Otherwise, or after a conflict, the gateway locks
+//! the keys (`key_locks`) and *probes* for them, which means looking up existing rows with those
+//! keys.
+//!
+//! For example, take a table sharded by its primary key `id`. An INSERT goes straight to the row's
+//! shard, which would also hold any duplicate. If the table has a unique `email` as well, a
+//! duplicate could be on any shard. The gateway then locks the address and probes its global index,
+//! or all shards if there is none, before it writes.
+//!
 //! *Arbiters* are the unique indexes that an ON CONFLICT clause targets.
 
 use super::dml::{Continuation, as_row_id};
@@ -52,6 +62,7 @@ pub(super) struct RowChanges {
     pub(super) writes_unique_keys: bool,
 }
 
+/// The clauses and dialect rules that govern how a statement writes its rows.
 #[derive(Clone, Debug, Default)]
 pub(super) struct WriteOptions {
     /// Whether a unique violation fails, skips the new row or replaces the old one, unless
@@ -75,6 +86,7 @@ impl WriteOptions {
     }
 }
 
+/// The state of one statement's write to one table, between rounds of requests.
 #[derive(Clone, Debug)]
 pub(super) struct WriteExecution {
     pub(super) table: Rc<Table>,
@@ -99,10 +111,13 @@ pub(super) struct Probe {
     pub(super) index_position: usize,
 }
 
+/// The step whose responses a write is waiting for. A write skips the steps that it does not need.
 #[derive(Clone, Debug)]
 pub(super) enum WritePhase {
     Begin,
+    /// Awaiting the locks on the new rows' unique keys, which were requested without waiting.
     LockKeys(LockBatch<KeyPosition>),
+    /// Awaiting the existing rows that have the same keys.
     Probe(Vec<Probe>),
     /// Awaiting the rows behind the global index entries that these probes found.
     ProbeBaseRows(Vec<Probe>, Vec<Vec<ProbedRow>>),
@@ -110,11 +125,13 @@ pub(super) enum WritePhase {
     LockConflicts(LockBatch<KeyPosition>),
     /// Evaluating DO UPDATE.
     EvalOnConflict(Vec<RowConflict>),
+    /// Evaluating RETURNING, which precedes the write itself.
     EvalReturning,
     /// Awaiting the shards' acknowledgements.
     Apply {
         /// The transaction's last sequence number before the write.
         start_seq: u32,
+        /// The foreign key checks and cascades to queue once the write has succeeded.
         actions: Vec<ForeignKeyAction>,
     },
 }
@@ -150,7 +167,8 @@ impl WriteExecution {
         }
     }
 
-    /// On completion, adds the foreign key checks and cascades that must follow to `actions`.
+    /// Consumes the responses of the current phase and starts the next one. On completion, adds the
+    /// foreign key checks and cascades that must follow to `actions`.
     pub(super) fn advance(
         mut self: Box<Self>,
         gateway: &mut Gateway,
@@ -185,6 +203,7 @@ impl WriteExecution {
             WritePhase::Apply { start_seq, .. }
                 if responses.iter().any(|it| matches!(it, ShardResponse::Conflict)) =>
             {
+                // A shard refused the optimistic write. Undo it, and retry with locks and probes.
                 gateway.roll_back_after(start_seq);
                 self.is_optimistic = false;
                 self.begin(gateway)
@@ -209,6 +228,7 @@ impl WriteExecution {
         }
     }
 
+    /// The row count for the command tag (see `WriteOptions::counts_like_mysql`).
     fn reported_rows(&self) -> usize {
         if !self.options.counts_like_mysql {
             return self.affected_rows;
@@ -247,6 +267,7 @@ impl WriteExecution {
         Ok(self.send(batch.requests(/* wait */ false), WritePhase::LockKeys(batch)))
     }
 
+    /// Takes any further locks that the probes call for, or else resolves the conflicts they found.
     fn after_probes(
         mut self: Box<Self>,
         gateway: &mut Gateway,
@@ -464,6 +485,7 @@ impl WriteExecution {
         Ok(())
     }
 
+    /// Sends the writes. If they all go to one shard, the same request may also commit.
     fn apply(mut self: Box<Self>, gateway: &mut Gateway) -> JobState {
         self.release_unused_locks(gateway);
         let actions = gateway.foreign_key_actions(&self.table, &self.changes, self.command);
@@ -478,6 +500,9 @@ impl WriteExecution {
         self.send(requests, WritePhase::Apply { start_seq: txn.last_seq, actions })
     }
 
+    /// Groups the changes by shard, including global index entries. A row whose shard changes is
+    /// written as a move on its old shard, so that a transaction waiting for its lock can follow
+    /// it.
     fn write_set(&self, gateway: &Gateway) -> WriteSet {
         let RowChanges { deleted_locations, inserted, .. } = &self.changes;
         let (table, shards, mut writes) =

@@ -1,4 +1,5 @@
-//! ALTER TABLE: its list of actions, ADD and RENAME.
+//! ALTER TABLE. This module applies the statement's actions in turn and implements ADD and RENAME.
+//! Most other actions are passed on to the sibling modules for columns, constraints and partitions.
 
 use super::SchemaEdit;
 use super::columns::check_new_column;
@@ -48,7 +49,9 @@ impl SchemaEdit<'_> {
         Ok(command_complete(&format!("ALTER {}", kind.unwrap_or("table").to_uppercase())))
     }
 
-    /// ONLY would exempt the partitions. `pg_dump` uses it for keys and defaults, which it repeats on each.
+    /// Refuses most uses of ONLY on a partitioned table, because partitions share their root's
+    /// definition and cannot be exempted. Keys and defaults are allowed, since `pg_dump` adds them
+    /// with ONLY and then repeats them on each partition.
     fn check_only(&self, name: &Ident, action: &Action) -> SqlResult<()> {
         let is_allowed = match action {
             Action::Add(element) => {
@@ -104,6 +107,9 @@ impl SchemaEdit<'_> {
         }
     }
 
+    /// Adds a column or a table constraint, which the parser represents as a `CreateTable`. In the
+    /// simplest case the shards append one constant to each row. Otherwise the gateway computes the
+    /// new column's values and rewrites the table.
     fn add_element(
         &mut self,
         table: &mut Table,
@@ -145,6 +151,8 @@ impl SchemaEdit<'_> {
         table.coerce_value(position, &default, settings.dialect).ok()
     }
 
+    /// Adds a column to the catalog but marks it as absent on the shards, so that it can be added
+    /// shard by shard afterwards.
     fn reserve_column(
         &mut self,
         table: &mut Table,
@@ -183,6 +191,7 @@ impl SchemaEdit<'_> {
         Ok(())
     }
 
+    /// Renames a view, sequence, index, table or partition, whichever has the name `old`.
     fn rename(&mut self, old: &Ident, new: &Ident) -> SqlResult<()> {
         self.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
         let catalog = &mut self.gateway.catalog;

@@ -1,4 +1,6 @@
-//! Adds columns, and changes their types and defaults.
+//! Column definitions for CREATE TABLE and ALTER TABLE: adding columns, and changing their types,
+//! defaults, nullability and identity. A type change converts every row at the gateway and rewrites
+//! the table.
 
 use super::SchemaEdit;
 use crate::catalog::{Column, Table};
@@ -18,6 +20,7 @@ use crate::value::{CastContext, Type};
 use crate::{SqlError, SqlResult, SqlState, Value, limits};
 use alloc::{format, rc::Rc};
 
+/// Fails if the table already has a column with this name.
 pub(super) fn check_new_column(table: &Table, name: &str) -> SqlResult<()> {
     match table.column_position(name) {
         Some(_) => Err(SqlError::new(
@@ -63,7 +66,7 @@ fn objection(
 }
 
 impl SchemaEdit<'_> {
-    /// Changes only the definition, not the rows.
+    /// Appends columns to the table's definition. The caller must extend any existing rows.
     pub(super) fn add_columns(&mut self, table: &mut Table, specs: &[ColumnDef]) -> SqlResult<()> {
         let (first, count) = (table.columns.len(), table.columns.len() + specs.len());
         if count > limits::MAX_COLUMNS {
@@ -120,6 +123,8 @@ impl SchemaEdit<'_> {
         }
     }
 
+    /// Binds `expr` as the column's default. Without one, the default of the column's domain
+    /// applies, or else NULL.
     pub(super) fn set_default_expr(
         &self,
         column: &mut Column,
@@ -186,6 +191,7 @@ impl SchemaEdit<'_> {
             .try_for_each(|row| table.check_not_null(position, &row[position]))
     }
 
+    /// Changes a column's type, computing each new value from USING or else from the old value.
     fn set_type(
         &mut self,
         table: &mut Table,
@@ -230,7 +236,8 @@ impl SchemaEdit<'_> {
     }
 }
 
-/// Compiled expressions are not bound again, so they must keep their meaning.
+/// Refuses a type change that would affect a partition key, a stored expression or a vendor's hash
+/// function. Compiled expressions are not bound again, so they must keep their meaning.
 fn check_type_change(table: &Table, position: usize, target: Type) -> SqlResult<()> {
     if table.time_partitions.is_some_and(|it| it.column == position)
         || table

@@ -1,4 +1,6 @@
-//! Adds, validates, renames and drops constraints.
+//! Adds, validates, renames and drops primary keys and UNIQUE, CHECK and foreign key constraints. A
+//! new constraint is validated at the gateway against the existing rows, which `SchemaEdit` reads
+//! on demand. Primary keys and UNIQUE constraints are stored as indexes.
 
 use super::SchemaEdit;
 use super::drop::require_cascade;
@@ -54,6 +56,7 @@ fn has_constraint(table: &Table, name: &str) -> bool {
         || table.indexes.iter().any(|it| it.is_constraint && it.name == name)
 }
 
+/// Fails unless the existence of the named constraint equals `must_exist`.
 fn require_constraint(table: &Table, name: &Ident, must_exist: bool) -> SqlResult<()> {
     let (state, problem) = match has_constraint(table, &name.text) {
         exists if exists == must_exist => return Ok(()),
@@ -67,6 +70,7 @@ fn require_constraint(table: &Table, name: &Ident, must_exist: bool) -> SqlResul
     ))
 }
 
+/// Whether a unique key consists of exactly these columns, in any order.
 fn has_unique_key(indexes: &[Index], columns: &[usize]) -> bool {
     indexes.iter().any(|it| {
         it.is_unique_key()
@@ -124,6 +128,8 @@ impl SchemaEdit<'_> {
         Ok(())
     }
 
+    /// The declared name, which must be unused, or else a generated one. The SQLite dialect always
+    /// generates the name.
     fn constraint_name(
         &self,
         table: &Table,
@@ -256,6 +262,7 @@ impl SchemaEdit<'_> {
         Ok(key)
     }
 
+    /// Fails unless each column of the foreign key has a type that can reference its parent column.
     fn check_key_types(
         &self,
         child: &Table,
@@ -306,6 +313,7 @@ impl SchemaEdit<'_> {
             return Ok(());
         }
         let (_, present) = distinct_keys(self.stored_rows(&parent).iter(), &key.referenced_columns);
+        // An unread table looks empty, so a missing parent counts only once all tables are read.
         let is_violated = self.unread.is_none() && used.iter().any(|it| present.find(it).is_none());
         if is_violated { Err(missing_parent_error(child, key)) } else { Ok(()) }
     }

@@ -1,4 +1,6 @@
-//! CREATE TABLE.
+//! CREATE TABLE, including its LIKE and AS forms. The definition is built from the columns, then
+//! the partitioning and constraints, and last the sharding, whose default depends on the primary
+//! key.
 
 use super::{SchemaEdit, choose_name};
 use crate::bind::Binder;
@@ -69,6 +71,7 @@ impl SchemaEdit<'_> {
         Ok(done)
     }
 
+    /// Loads the result of CREATE TABLE AS into the new table, numbering the rows from 1.
     fn fill_table(&mut self, mut table: Table, source: &[Row]) -> SqlResult<JobState> {
         let stored_row = |(values, row_id): (&Row, i64)| {
             let values = values.iter().cloned().chain([Value::Integer(row_id)]);
@@ -121,6 +124,8 @@ impl SchemaEdit<'_> {
         Ok(table)
     }
 
+    /// Derives the columns of CREATE TABLE AS from its query, unless the statement declares them,
+    /// and checks that the query's output fits them.
     fn add_query_columns(
         &self,
         table: &mut Table,
@@ -161,6 +166,7 @@ impl SchemaEdit<'_> {
         if found == 0 { Err(unsupported("a table without columns")) } else { Ok(()) }
     }
 
+    /// Copies the columns of a LIKE clause's table, and whatever its INCLUDING options name.
     fn copy_definition(&mut self, table: &mut Table, like: &LikeClause) -> SqlResult<()> {
         let (source, includes) =
             (self.gateway.resolve_target(&like.table)?, |option| like.including.contains(&option));

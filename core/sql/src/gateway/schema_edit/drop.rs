@@ -1,4 +1,6 @@
-//! DROP, and the objects that go with a dropped one.
+//! DROP of tables, partitions, views, indexes, sequences and change feeds. The named objects are
+//! removed first, and the catalog is then searched for whatever that has broken. Such dependents
+//! are dropped under CASCADE, and are an error otherwise.
 
 use super::SchemaEdit;
 use crate::catalog::{Column, Table};
@@ -9,6 +11,7 @@ use crate::parse::statement::DropStatement;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::{format, rc::Rc};
 
+/// Reports that `dependent` blocks the drop, unless the statement has CASCADE.
 pub(super) fn require_cascade(cascade: bool, kind: &str, dependent: &str) -> SqlResult<()> {
     if cascade {
         return Ok(());

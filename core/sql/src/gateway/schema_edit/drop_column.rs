@@ -1,4 +1,6 @@
-//! DROP COLUMN, which renumbers the references to the later columns.
+//! DROP COLUMN. Indexes, constraints, keys and stored expressions refer to columns by position, so
+//! all references to later columns must be renumbered. For example, dropping `b` from `(a, b, c)`
+//! turns an index on position 2 into one on position 1, and removes any index that uses `b`.
 
 use super::SchemaEdit;
 use super::drop::require_cascade;
@@ -23,6 +25,8 @@ impl DroppedColumn {
         unaffected
     }
 
+    /// Renumbers the columns in `expr`. Returns false, leaving it unchanged, if it uses the dropped
+    /// one.
     fn shift_expr(&mut self, expr: &mut PhysicalExpr) -> bool {
         expr.rewrite(self).map(|new| *expr = new).is_ok()
     }
@@ -113,6 +117,7 @@ pub(in crate::gateway) fn drop_column(
 }
 
 impl SchemaEdit<'_> {
+    /// Drops a column from both the definition and the rows, which rewrites the table.
     pub(super) fn remove_column(
         &mut self,
         table: &mut Table,

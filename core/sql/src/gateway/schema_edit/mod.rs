@@ -1,9 +1,19 @@
 //! Plans CREATE TABLE, ALTER TABLE, DROP and sequence DDL as edits of the catalog.
 //!
-//! A statement first runs with all tables taken to be empty. If it asks for rows, the gateway reads
-//! those tables while other transactions are held back, and runs it again. CREATE TABLE AS gets
-//! the rows of its query in the same way, so the table appears together with them or not at all.
-//! The shards' steps follow from the difference between the old catalog and the new one.
+//! Some edits need a table's rows, to validate or rewrite them, but planning cannot wait for the
+//! network. A statement therefore first runs with all tables taken to be empty. If it asks for
+//! rows, the gateway discards the edit, reads the table while other transactions are held back, and
+//! runs the statement again. Once a run lacks nothing, the shards' steps follow from the difference
+//! between the old catalog and the new one, and `schema_change` commits them.
+//!
+//! For example, the first run of `ALTER TABLE t ADD CHECK (n > 0)` finds no violation, but records
+//! that it wanted the rows of `t`. The second run has those rows, and fails if one has n = 0.
+//! CREATE TABLE AS gets the rows of its query in the same way, so the table appears together with
+//! them or not at all.
+//!
+//! The submodules add methods to `SchemaEdit`. Statements enter through `create_table`,
+//! `alter_table`, `drop` and `sequences`, which use `columns`, `constraints`, `drop_column` and
+//! `partitions` for the parts of a table.
 
 mod alter_table;
 mod columns;
@@ -34,7 +44,7 @@ use crate::value::Row;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{rc::Rc, string::String, vec::Vec};
 
-/// Keyed by `Table::created_at`, which a rename preserves.
+/// The rows of several tables, keyed by `Table::created_at`, which a rename preserves.
 type TableRows = BTreeMap<Timestamp, Vec<Row>>;
 
 /// The rows that have been read for a statement so far.
@@ -45,7 +55,7 @@ pub(super) struct EditInputs {
     query_rows: Option<Vec<Row>>,
 }
 
-/// A statement that waits for rows.
+/// A DDL statement that waits for a read to finish, and will then run again from the start.
 #[derive(Clone, Debug)]
 pub(super) struct PendingEdit {
     statement: Statement,
@@ -55,12 +65,14 @@ pub(super) struct PendingEdit {
 }
 
 impl PendingEdit {
+    /// Adds the rows that were awaited to the inputs, and runs the statement again.
     pub(super) fn resume(
         mut self,
         gateway: &mut Gateway,
         mut rows: Vec<Row>,
     ) -> SqlResult<JobState> {
         if let Some(table) = self.awaited {
+            // Sort by row ID, the last value, so that the order does not depend on the sharding.
             rows.sort_by(|a, b| a.last().cmp(&b.last()));
             self.inputs.tables.insert(table, rows);
         } else {
@@ -70,21 +82,25 @@ impl PendingEdit {
     }
 }
 
+/// One run of a DDL statement, which modifies the gateway's working copy of the catalog.
 struct SchemaEdit<'g> {
     gateway: &'g mut Gateway,
+    /// The rows of the tables that this run has used, including its modifications of them.
     rows: TableRows,
     query_rows: Option<&'g [Row]>,
     /// A query whose rows are needed but have not been read.
     unread_query: Option<Query>,
     /// A table whose rows were requested but have not been read.
     unread: Option<Rc<Table>>,
+    /// The tables that the shards must drop and load again from `rows`.
     rewritten: BTreeSet<Timestamp>,
     /// Steps with which the shards add a column themselves.
     shard_ops: Vec<SchemaOp>,
 }
 
 impl Gateway {
-    /// Views are bound on every use, so an edit can invalidate them or change their columns.
+    /// The views that the edit has invalidated, or whose columns it has changed. This can happen
+    /// because views are bound on every use.
     pub(super) fn affected_views(&self) -> Vec<String> {
         let Self { catalog, committed_catalog, settings, .. } = self;
         let affected = catalog.views.iter().filter(|(_, view)| {
@@ -102,6 +118,8 @@ impl Gateway {
         self.plan_read(plan, &binder.columns, /* is_explain */ false)
     }
 
+    /// Runs a DDL statement once with the rows read so far. Returns the state that commits the edit
+    /// or reads a missing input, or the statement's reply if nothing changed.
     pub(super) fn edit_schema(
         &mut self,
         statement: &Statement,
@@ -140,7 +158,7 @@ impl Gateway {
 }
 
 impl SchemaEdit<'_> {
-    /// Returns the state to enter after the commit.
+    /// Applies the statement to the catalog, and returns the state to enter after the commit.
     fn run(&mut self, statement: &Statement) -> SqlResult<JobState> {
         match statement {
             Statement::CreateTable(create) => self.create_table(create),
@@ -155,6 +173,7 @@ impl SchemaEdit<'_> {
         Binder::new(&self.gateway.catalog, &self.gateway.settings)
     }
 
+    /// Puts an edited table definition into the working catalog.
     fn store(&mut self, table: Table) {
         self.gateway
             .catalog
@@ -162,6 +181,8 @@ impl SchemaEdit<'_> {
             .insert(table.name.clone(), Rc::new(Table { target_partition: None, ..table }));
     }
 
+    /// The table's rows. If an existing table has not been read yet, returns no rows and notes the
+    /// table in `unread`, so that the statement runs again.
     fn stored_rows(&mut self, table: &Table) -> &mut Vec<Row> {
         self.rows.entry(table.created_at).or_insert_with(|| {
             let old = self
@@ -179,7 +200,7 @@ impl SchemaEdit<'_> {
         self.stored_rows(table).clone()
     }
 
-    /// The rows with which the shards will rebuild the table and its indexes.
+    /// Marks the table to be rebuilt with its indexes, and returns the rows that it will contain.
     fn rewrite(&mut self, table: &Table) -> &mut Vec<Row> {
         self.rewritten.insert(table.created_at);
         self.stored_rows(table)
@@ -194,6 +215,8 @@ impl SchemaEdit<'_> {
             || (&new.sequences, &new.feeds) != (&old.sequences, &old.feeds)
     }
 
+    /// Derives the shards' steps: drop the tables that are gone or rewritten, load the rewritten
+    /// ones again, and redefine those whose definition alone has changed.
     fn into_ops(mut self) -> SchemaOps {
         let adds_column = !self.shard_ops.is_empty();
         let mut ops = self.gateway.schema_ops(self.shard_ops);
@@ -215,7 +238,8 @@ impl SchemaEdit<'_> {
                 let rows = self.rows.remove(&table.created_at).unwrap_or_default();
                 ops.load(table, rows.iter().cloned());
                 table.indexes.iter().for_each(|index| ops.backfill(table, index, &rows));
-                // Rebuilt asynchronous indexes get new feeds, without the changes in the old layout.
+                // Rebuilt asynchronous indexes get new feeds, without the changes in the old
+                // layout.
                 new.feeds.retain(|_, feed| !feed.is_for_index || feed.table != table.name);
             } else if !adds_column
                 && old.tables.get(&table.name).is_none_or(|it| !Rc::ptr_eq(it, table))

@@ -1,4 +1,11 @@
 //! Creates, attaches, detaches and drops declarative partitions.
+//!
+//! A partition has no storage of its own. It is a named predicate on its *root* table, which stores
+//! and shards all rows. Attaching a table therefore merges its rows into the root, and detaching or
+//! dropping a partition rewrites the root without that partition's rows.
+//!
+//! In this module, a partition is passed around as a copy of the root's `Table` whose
+//! `target_partition` names it.
 
 use super::SchemaEdit;
 use super::drop::require_cascade;
@@ -22,6 +29,7 @@ fn invalid(message: &str) -> SqlError {
 }
 
 impl SchemaEdit<'_> {
+    /// Binds the PARTITION BY key of a new table or partition, if the statement has one.
     pub(super) fn add_partition_key(
         &self,
         table: &mut Table,
@@ -76,7 +84,8 @@ impl SchemaEdit<'_> {
         Ok(())
     }
 
-    /// Returns the root, with the new partition as its target.
+    /// Checks a new partition's bound against its siblings. Returns the root, with the new
+    /// partition as its target.
     fn add_partition(
         &mut self,
         parent: &Ident,
@@ -123,6 +132,7 @@ impl SchemaEdit<'_> {
         Ok(table)
     }
 
+    /// Evaluates a FOR VALUES or DEFAULT clause, which must suit the strategy of the parent's key.
     fn bind_bound(&self, key: &PartitionKey, spec: &BoundSpec) -> SqlResult<Bound> {
         use PartitionStrategy::{Hash, List, Range};
         match (key.strategy, spec) {
@@ -198,6 +208,8 @@ impl SchemaEdit<'_> {
         Ok((inside, outside))
     }
 
+    /// Turns a standalone table into a partition, moving its rows and its own partitions to the
+    /// root.
     pub(super) fn attach_partition(
         &mut self,
         parent: &Ident,
@@ -318,6 +330,7 @@ impl SchemaEdit<'_> {
         self.remove_partition(partition).map(drop)
     }
 
+    /// Turns a partition into a standalone table, with its rows and copies of the root's indexes.
     pub(super) fn detach_partition(&mut self, parent: &Ident, name: &Ident) -> SqlResult<()> {
         let (parent, partition) =
             (self.gateway.resolve_target(parent)?, self.gateway.resolve_target(name)?);

@@ -1,4 +1,6 @@
-//! CREATE and ALTER SEQUENCE, and the sequences of serial and identity columns.
+//! CREATE and ALTER SEQUENCE, and the sequences that serial and identity columns create implicitly.
+//! This module edits only their definitions in the catalog; `gateway::sequence_calls` hands out
+//! their values.
 
 use super::{SchemaEdit, choose_name};
 use crate::catalog::{Column, Table};
@@ -17,6 +19,7 @@ use alloc::{format, rc::Rc};
 /// The default CACHE of a column's sequence, which spares most inserts a round trip.
 const COLUMN_CACHE: i64 = 1_000;
 
+/// Fails unless the column's default is just a call of `nextval`, cast to the column's type.
 fn require_plain_nextval(column: &Column) -> SqlResult<()> {
     match &column.default.expr {
         Expr::Cast(call, _)
@@ -61,6 +64,7 @@ impl SchemaEdit<'_> {
         self.store_sequence(name, sequence, options)
     }
 
+    /// Applies any OWNED BY option, and puts the sequence into the catalog.
     fn store_sequence(
         &mut self,
         name: &str,
@@ -90,6 +94,7 @@ impl SchemaEdit<'_> {
         Ok(())
     }
 
+    /// Creates the sequence behind a serial or identity column.
     pub(super) fn add_column_sequence(
         &mut self,
         table: &mut Table,
@@ -114,6 +119,7 @@ impl SchemaEdit<'_> {
         self.attach_sequence(table, position, sequence)
     }
 
+    /// Gives an identity column copied by LIKE its own sequence, restarted from the beginning.
     pub(super) fn copy_identity(
         &mut self,
         table: &mut Table,
@@ -129,6 +135,7 @@ impl SchemaEdit<'_> {
         self.attach_sequence(table, position, sequence)
     }
 
+    /// Stores a sequence as owned by the column, and makes it the source of the column's default.
     fn attach_sequence(
         &mut self,
         table: &mut Table,
@@ -146,6 +153,7 @@ impl SchemaEdit<'_> {
         self.set_default_expr(column, Some(&call))
     }
 
+    /// Makes the sequence of an identity column follow a change of the column's type.
     pub(super) fn retype_identity(&mut self, column: &Column) -> SqlResult<()> {
         let options =
             SequenceOptions { data_type: Some(column.data_type), ..SequenceOptions::default() };
@@ -164,7 +172,8 @@ impl SchemaEdit<'_> {
         })
     }
 
-    /// The value of a new column in the next existing row.
+    /// The value of a new column in the next existing row. A sequence must have been created by
+    /// this same statement, so that values can be drawn by advancing its initial position.
     pub(super) fn next_default(&mut self, column: &Column) -> SqlResult<Value> {
         if !has_call(&column.default.expr) {
             let settings = self.gateway.settings;
