@@ -1,4 +1,8 @@
-//! PostgreSQL's binary formats of values.
+//! Encodes and decodes values in PostgreSQL's binary format, which a client of the extended
+//! protocol can choose instead of text for each parameter and result column.
+//!
+//! Integers and floats are big-endian. Dates count days, and timestamps count microseconds, since
+//! 2000-01-01. The more involved format of NUMERIC is in `numeric`.
 
 use crate::numeric;
 use crate::response::unsupported;
@@ -8,11 +12,14 @@ use shardlab_sql::value::{Array, Dimension, Interval, Type, cast, decode_hex};
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState, Value};
 use std::ops::Range;
 
+/// The binary format of JSONB is this byte followed by the JSON text.
 const JSONB_VERSION: u8 = 1;
 const MICROS_PER_DAY: i64 = 86_400_000_000;
 /// The years 1 to 9999, in days since 2000-01-01.
 const SUPPORTED_DAYS: Range<i64> = -730_119..2_921_940;
 
+/// Appends a non-null value in the format of `data_type`, the type that was described to the
+/// client. The caller writes the length prefix.
 pub(crate) fn encode(output: &mut BytesMut, value: &Value, data_type: Type) -> SqlResult<()> {
     // Constant folding may have given a number or a time another type than the described one.
     let value = if data_type.is_number() || data_type.is_temporal() {
@@ -54,6 +61,8 @@ pub(crate) fn encode(output: &mut BytesMut, value: &Value, data_type: Type) -> S
     Ok(())
 }
 
+/// Writes the number of dimensions, a flag for NULL elements and the element type's OID. The length
+/// and lower bound of each dimension follow, and then the elements, each with a length prefix.
 fn encode_array(output: &mut BytesMut, array: &Array, element: Type) -> SqlResult<()> {
     output.put_i32(array.dimensions.len() as i32);
     output.put_i32(array.elements.iter().any(Value::is_null).into());
@@ -65,6 +74,8 @@ fn encode_array(output: &mut BytesMut, array: &Array, element: Type) -> SqlResul
     array.elements.iter().try_for_each(|it| put_value(output, it, element, Format::Binary))
 }
 
+/// Decodes a parameter, which must use all of `bytes`. Some types, such as NUMERIC, UUID and
+/// arrays, are returned as text, which the engine later converts to `data_type`.
 pub(crate) fn decode(mut bytes: &[u8], data_type: Type) -> SqlResult<Value> {
     let input = &mut bytes;
     let value = match data_type {
@@ -111,6 +122,7 @@ fn decode_array(input: &mut &[u8], element: Type) -> SqlResult<Value> {
         dimensions.push(Dimension::new(i32::from_be_bytes(take(input)?).into(), count));
     }
     while !input.is_empty() {
+        // A negative length marks a NULL element.
         let length = usize::try_from(i32::from_be_bytes(take(input)?)).ok();
         let bytes = length.map(|it| input.split_off(..it).ok_or_else(invalid)).transpose()?;
         elements.push(decode_value(bytes, element, Format::Binary)?);
@@ -118,6 +130,7 @@ fn decode_array(input: &mut &[u8], element: Type) -> SqlResult<Value> {
     Ok(Value::text(&Array::with_dimensions(element, dimensions, elements)?.to_text()))
 }
 
+/// Removes the first `N` bytes from `input`, or fails if it is too short.
 pub(crate) fn take<const N: usize>(input: &mut &[u8]) -> SqlResult<[u8; N]> {
     input.split_off(..N).and_then(|it| it.try_into().ok()).ok_or_else(invalid)
 }
@@ -126,6 +139,7 @@ fn take_timestamp(input: &mut &[u8]) -> SqlResult<i64> {
     check_range(i64::from_be_bytes(take(input)?), MICROS_PER_DAY)
 }
 
+/// Refuses a date or timestamp outside `SUPPORTED_DAYS`. `units_per_day` is 1 for a date.
 fn check_range<T: Copy + Into<i64>>(time: T, units_per_day: i64) -> SqlResult<T> {
     if SUPPORTED_DAYS.contains(&time.into().div_euclid(units_per_day)) {
         return Ok(time);

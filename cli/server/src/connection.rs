@@ -1,4 +1,12 @@
 //! A connection's life cycle, and the simple query protocol.
+//!
+//! After the startup handshake, the conversation proceeds in cycles: the client sends a batch, and
+//! the server answers it and ends with ReadyForQuery, which carries the transaction status. In the
+//! simple protocol, the batch is one Query message of SQL text. For example, `SELECT 1` is answered
+//! with RowDescription, DataRow, CommandComplete and ReadyForQuery.
+//!
+//! An error in a statement skips the rest of its batch and aborts the transaction, but the
+//! connection stays open. A message that cannot be decoded ends the connection.
 
 use crate::driver_queries;
 use crate::engine::{Engine, wait_for};
@@ -39,16 +47,23 @@ const REPORTED_VARIABLES: [&str; 12] = [
     "TimeZone",
 ];
 
+/// The protocol state of one client, which lives on the engine's thread. The modules `copy`,
+/// `engine`, `extended`, `response` and `transaction` each add methods to this type.
 pub(crate) struct Connection<'e> {
+    /// The engine that all connections share. A borrow must not be held across an `await`, since
+    /// the other connections run in the meantime.
     pub(crate) engine: &'e RefCell<Engine>,
     /// The session number in the cluster.
     pub(crate) id: u32,
     pub(crate) transport: Transport,
+    /// Encoded messages that have not yet been handed to the writer thread.
     pub(crate) output: BytesMut,
     pub(crate) transaction: Transaction,
+    /// The open portals by name. The unnamed portal has the empty name.
     pub(crate) portals: BTreeMap<String, Portal>,
     /// The SQL text that the position of an error refers to.
     pub(crate) source: Rc<str>,
+    /// The session's variables when they were last reported to the client, for detecting changes.
     reported_variables: Option<Rc<Variables>>,
     /// After an error, the extended protocol discards messages until Sync.
     awaits_sync: bool,
@@ -72,6 +87,8 @@ impl<'e> Connection<'e> {
         }
     }
 
+    /// Serves the client until the connection ends. Closing the session then rolls back any open
+    /// transaction.
     pub(crate) async fn serve(mut self) {
         let result = self.handle_requests().await;
         self.end_transaction();
@@ -82,7 +99,8 @@ impl<'e> Connection<'e> {
         self.flush().await;
     }
 
-    /// Any error that this returns ends the connection.
+    /// Performs the startup handshake, then dispatches messages until the client terminates. Errors
+    /// in statements are reported here; an error that is returned ends the connection.
     async fn handle_requests(&mut self) -> SqlResult<()> {
         let Request::Startup(startup) = self.receive().await? else { return Ok(()) };
         self.start_session(&startup)?;
@@ -92,7 +110,7 @@ impl<'e> Connection<'e> {
                 Request::Terminate(_) => return Ok(()),
                 Request::Sync(_) => self.finish_cycle(Ok(())).await,
                 Request::Flush(_) => self.flush().await,
-                // The rest of a COPY that has failed.
+                // A client may still be sending data for a COPY that has already failed.
                 Request::CopyData(_) | Request::CopyDone(_) | Request::CopyFail(_) => {}
                 _ if self.awaits_sync => {}
                 Request::Query(query) => {
@@ -111,6 +129,8 @@ impl<'e> Connection<'e> {
         }
     }
 
+    /// Waits for the client's next message. Inside a block, the wait is limited by
+    /// `idle_in_transaction_session_timeout`.
     pub(crate) async fn receive(&mut self) -> SqlResult<Request> {
         self.flush_if_full().await;
         let deadline =
@@ -130,6 +150,8 @@ impl<'e> Connection<'e> {
         .await
     }
 
+    /// Applies the settings in the startup message, accepts the client without authentication, and
+    /// sends the key with which it can cancel statements.
     fn start_session(&mut self, startup: &Startup) -> SqlResult<()> {
         let (mut user, mut database) = ("postgres", None);
         let (mut settings, mut extensions) = (Vec::new(), Vec::new());
@@ -144,6 +166,8 @@ impl<'e> Connection<'e> {
         }
         let variables = Variables::for_client(self.id, user, database.unwrap_or(user), &settings)?;
         *self.cluster().variables(self.id) = Rc::new(variables);
+        // A client that asks for a newer minor version or for protocol extensions (`_pq_.`) is told
+        // that the server speaks only version 3.0, without those extensions.
         if startup.protocol_number_minor > 0 || !extensions.is_empty() {
             let version = pgwire::messages::ProtocolVersion::PROTOCOL3_0;
             self.send(&NegotiateProtocolVersion::new(version.into(), extensions));
@@ -154,6 +178,8 @@ impl<'e> Connection<'e> {
         Ok(())
     }
 
+    /// Runs the statements of a Query message in order, and stops at the first error. The whole
+    /// text is parsed first, so nothing runs if any statement has a syntax error.
     async fn simple_query(&mut self, text: &str) -> SqlResult<()> {
         let substitute = driver_queries::substitute(text, self.cluster().gateway().catalog());
         let text = substitute.as_deref().unwrap_or(text);
@@ -179,6 +205,8 @@ impl<'e> Connection<'e> {
         Ok(())
     }
 
+    /// Aborts the session's transaction and sends the error. A warning precedes the error if the
+    /// batch has run DDL, which stays in effect.
     fn fail(&mut self, error: &SqlError) {
         self.cluster().fail_session(self.id);
         if self.batch_has_ddl {
@@ -205,6 +233,8 @@ impl<'e> Connection<'e> {
         self.flush().await;
     }
 
+    /// Sends ParameterStatus for each of `REPORTED_VARIABLES` that has changed since the last call.
+    /// The first call sends them all.
     fn report_variables(&mut self) {
         let current = Rc::clone(self.cluster().variables(self.id));
         let previous = self.reported_variables.replace(Rc::clone(&current));
@@ -221,7 +251,8 @@ impl<'e> Connection<'e> {
     }
 }
 
-/// Parses `-c name=value` and `--name=value`.
+/// Parses the startup parameter `options`, which has settings of the form `-c name=value` or
+/// `--name=value`.
 fn command_line_settings(options: &str) -> impl Iterator<Item = (&str, &str)> {
     let words =
         options.split_whitespace().map(|it| it.trim_start_matches("-c").trim_start_matches("--"));

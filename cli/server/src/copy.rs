@@ -1,4 +1,11 @@
-//! COPY FROM STDIN. The data is collected, converted to CSV and inserted by one statement.
+//! `COPY FROM STDIN`, with which a client streams rows into a table.
+//!
+//! The server answers the statement with CopyInResponse, and the client sends CopyData messages
+//! followed by CopyDone. A message may end in the middle of a row. The server collects all of the
+//! data, converts it to CSV and inserts it with a single statement.
+//!
+//! By default, COPY's text format separates fields with tabs and writes NULL as `\N`. For example,
+//! `1`, a tab and `\N` make a row whose first column is 1 and whose second is NULL.
 
 use crate::connection::Connection;
 use crate::response::protocol_error;
@@ -9,14 +16,17 @@ use shardlab_sql::parse::statement::{CopyData, CopyIn, CopyOptions, Insert, Stat
 use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv};
 
 const MAX_COPY_BYTES: usize = 256 << 20;
+/// An optional last line that marks the end of the data.
 const END_MARKER: &str = "\\.";
 
+/// Builds the INSERT that loads the CSV in `text` into the table of the COPY.
 fn insert(copy: &CopyIn, text: String) -> Statement {
     let data = CopyData { text, has_header: copy.options.has_header };
     Statement::Insert(Insert::from_copy(copy.table.clone(), copy.columns.clone(), data))
 }
 
 impl Connection<'_> {
+    /// Asks the client for the data, waits for all of it, and inserts it.
     pub(crate) async fn copy_in(&mut self, copy: &CopyIn) -> SqlResult<Reply> {
         // Copying nothing validates the statement before the client sends its data.
         self.run_on_cluster(&insert(copy, String::new())).await?;
@@ -28,6 +38,8 @@ impl Connection<'_> {
         Ok(Reply { command_tag: reply.command_tag.replace("INSERT", "COPY"), ..reply })
     }
 
+    /// The number of columns in each row: those that the statement lists, or else all of the
+    /// table's.
     fn copy_width(&self, copy: &CopyIn) -> usize {
         let cluster = self.cluster();
         let table = cluster.gateway().catalog().tables.get(&copy.table.text);
@@ -53,6 +65,7 @@ impl Connection<'_> {
     }
 }
 
+/// Removes the end marker, and converts data in COPY's text format to CSV.
 fn to_csv(text: &str, options: &CopyOptions) -> SqlResult<String> {
     let before_marker = text.trim_end_matches(['\r', '\n']).strip_suffix(END_MARKER);
     let text = before_marker.filter(|it| it.is_empty() || it.ends_with('\n')).unwrap_or(text);
@@ -71,6 +84,7 @@ fn to_csv(text: &str, options: &CopyOptions) -> SqlResult<String> {
     records.collect()
 }
 
+/// Splits at each `separator` that is not escaped by a backslash. The parts keep their escapes.
 fn split_unescaped(bytes: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
     let mut escapes_next = false;
     bytes.split(move |byte| {
@@ -80,6 +94,8 @@ fn split_unescaped(bytes: &[u8], separator: u8) -> impl Iterator<Item = &[u8]> {
     })
 }
 
+/// Decodes the backslash escapes of the text format: octal (`\101`), hexadecimal (`\x41`) and
+/// control characters (`\n`). Any other escaped character stands for itself.
 fn unescape(mut field: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(field.len());
     loop {
@@ -100,6 +116,7 @@ fn unescape(mut field: &[u8]) -> Vec<u8> {
     }
 }
 
+/// Reads up to `max_digits` leading digits. Returns the byte that they encode and the rest.
 fn take_digits(bytes: &[u8], radix: u32, max_digits: usize) -> (u8, &[u8]) {
     let digits = bytes.iter().take(max_digits).map_while(|it| char::from(*it).to_digit(radix));
     (digits.clone().fold(0, |code, digit| code * radix + digit) as u8, &bytes[digits.count()..])

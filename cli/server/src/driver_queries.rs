@@ -1,5 +1,11 @@
 //! Substitutes for the catalog queries without which common drivers and frameworks do not start.
-//! They are recognized by their text. Any other catalog query is refused.
+//!
+//! The engine has no system catalogs, so the server recognizes a few known queries by their text
+//! and replaces them with SQL that the engine can run. Any other catalog query is refused.
+//!
+//! For example, Django lists the tables by reading `pg_class`. Its query is prefixed with a WITH
+//! clause that defines `pg_class` from the names in the current schema, and its calls to catalog
+//! functions are replaced with constants.
 
 use crate::response::unsupported;
 use crate::types::TYPES;
@@ -8,11 +14,14 @@ use shardlab_sql::{SqlResult, Value, quote_literal};
 
 /// asyncpg's pool releases advisory locks, cursors and channels, none of which exist here.
 const POOL_RESET: &str = "SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;";
+/// The start of asyncpg's type introspection query, which `array_types` replaces.
 const ASYNCPG_TYPES: &str = "WITH RECURSIVE typeinfo_tree(";
+/// The query with which psycopg 3 looks up a type by name.
 const PSYCOPG_TYPE: &str = "SELECT typname AS name, oid, typarray AS array_oid, \
     oid::regtype::text AS regtype, typdelim AS delimiter FROM pg_type t WHERE t.oid = to_regtype($1)";
 const PSYCOPG2_HSTORE: &str = "SELECT t.oid, typarray FROM pg_type t JOIN pg_namespace ns \
     ON typnamespace = ns.oid WHERE typname = 'hstore';";
+/// The substitute for `PSYCOPG_TYPE`, which takes the same parameter and returns no rows.
 const NO_SUCH_TYPE: &str = "SELECT $1::text AS missing_type WHERE false";
 
 /// Django's list of tables, and SQLAlchemy's checks for a relation and a type.
@@ -21,6 +30,7 @@ const NAME_QUERIES: [&str; 3] = [
     "SELECT pg_catalog.pg_class.relname FROM pg_catalog.pg_class JOIN pg_catalog.pg_namespace",
     "SELECT pg_catalog.pg_type.typname FROM pg_catalog.pg_type JOIN pg_catalog.pg_namespace",
 ];
+/// Text replacements that remove the `pg_catalog` schema and its functions from `NAME_QUERIES`.
 const NAME_QUERY_EDITS: [(&str, &str); 5] = [
     ("pg_catalog.", ""),
     ("pg_table_is_visible(c.oid)", "true"),
@@ -28,9 +38,11 @@ const NAME_QUERY_EDITS: [(&str, &str); 5] = [
     ("pg_type_is_visible(pg_type.oid)", "true"),
     ("obj_description(c.oid, 'pg_class')", "NULL::text"),
 ];
+/// `NAMES_START` and `NAMES_END` enclose the generated WITH clause, so that `refresh` can find it.
 const NAMES_START: &str = "WITH pg_namespace (oid, nspname) AS (VALUES (2200, 'public'))";
 const NAMES_END: &str = "/* end of catalog */";
 
+/// Returns the SQL to run instead of `text`, or `None` if `text` is not a known driver query.
 pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
     let starts_with = |prefix: &str| {
         let mut words = text.split_whitespace();
@@ -52,13 +64,15 @@ pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
     }
 }
 
-/// The current text of a prepared substitute that depends on the schema.
+/// Regenerates a substitute that embeds the schema's names, because the schema may have changed
+/// since it was prepared. Returns `None` for any other statement.
 pub(crate) fn refresh(text: &str, catalog: &Catalog) -> Option<String> {
     let (_, query) = text.strip_prefix(NAMES_START)?.rsplit_once(NAMES_END)?;
     Some(with_names(query, catalog))
 }
 
-/// An empty answer to psycopg's lookup is right only for a type that cannot exist.
+/// Refuses psycopg's lookup of any type but `hstore`. The substitute always answers that the type
+/// does not exist, which could be wrong for another name.
 pub(crate) fn check_arguments(text: &str, arguments: &[Value]) -> SqlResult<()> {
     if text == NO_SUCH_TYPE && arguments != [Value::text("hstore")] {
         return Err(unsupported("looking up a type in the system catalogs"));
@@ -66,6 +80,7 @@ pub(crate) fn check_arguments(text: &str, arguments: &[Value]) -> SqlResult<()> 
     Ok(())
 }
 
+/// Prefixes `query` with a WITH clause that defines `pg_namespace`, `pg_class` and `pg_type`.
 fn with_names(query: &str, catalog: &Catalog) -> String {
     let indexes = catalog.tables.values().flat_map(|it| &it.indexes);
     let relations = [
@@ -82,6 +97,7 @@ fn with_names(query: &str, catalog: &Catalog) -> String {
     )
 }
 
+/// Builds a query that returns one `pg_class` row per name, with `kind` as its `relkind`.
 fn select_names<'c>(kind: char, names: impl Iterator<Item = &'c String>) -> String {
     let names: Vec<_> = names.map(|name| quote_literal(name)).collect();
     format!(
@@ -90,6 +106,7 @@ fn select_names<'c>(kind: char, names: impl Iterator<Item = &'c String>) -> Stri
     )
 }
 
+/// Builds a query that describes to asyncpg the array types whose OIDs it passes in `$1`.
 fn array_types() -> String {
     let rows =
         TYPES.map(|(it, element, array, _)| format!("({array}, {element}, '{}')", it.name()));

@@ -1,4 +1,12 @@
 //! The state that all connections share, and the execution of one statement.
+//!
+//! All connections run on one thread, so a statement that waits for a lock must not block that
+//! thread: the lock's holder could never commit. Instead, the cluster sets the statement aside and
+//! its connection is suspended. The server's loop retries blocked statements in every iteration,
+//! and stores their results for the connections to collect.
+//!
+//! For example, if session 2 updates a row that session 1 has locked, session 2 is suspended while
+//! session 1 goes on to commit. The next retry finishes the update, and session 2 sends the reply.
 
 use crate::Report;
 use crate::connection::Connection;
@@ -16,10 +24,12 @@ use std::time::{Duration, Instant, SystemTime};
 /// The cluster's wall clock counts from 2026-01-01.
 const CLOCK_EPOCH: Duration = Duration::from_secs(1_767_225_600);
 
+/// The cluster and the report, which all connections share.
 pub(crate) struct Engine {
     pub(crate) cluster: Cluster,
     pub(crate) report: Report,
-    /// By session, the results of statements that had to wait.
+    /// The results of statements that finished after waiting, by session, until their connections
+    /// collect them.
     resumed: BTreeMap<u32, SqlResult<Reply>>,
 }
 
@@ -29,6 +39,8 @@ impl Engine {
         Self { cluster, report: Report::default(), resumed: BTreeMap::new() }
     }
 
+    /// Retries the blocked statements and stores the results of those that finish. Unparking the
+    /// thread lets the server's loop deliver the results without sleeping first.
     pub(crate) fn resume_blocked(&mut self) {
         while let Some((session, result)) = self.cluster.resume_next_blocked() {
             self.resumed.insert(session, result);
@@ -37,7 +49,8 @@ impl Engine {
     }
 }
 
-/// Suspends the connection until `poll` returns a value. Each turn of the server polls it again.
+/// Suspends the connection until `poll` returns a value. Every iteration of the server's loop calls
+/// `poll` again.
 pub(crate) async fn wait_for<T>(mut poll: impl FnMut() -> Option<T>) -> T {
     poll_fn(|_| poll().map_or(Poll::Pending, Poll::Ready)).await
 }
@@ -47,12 +60,15 @@ impl<'e> Connection<'e> {
         RefMut::map(self.engine.borrow_mut(), |it| &mut it.cluster)
     }
 
-    /// The time at which the timeout in `variable` would expire if it started now.
+    /// The time at which the timeout in `variable` would expire if it started now, or `None` if the
+    /// session has no such timeout.
     pub(crate) fn deadline(&self, variable: &str) -> Option<Instant> {
         let millis = self.cluster().variables(self.id).timeout_millis(variable)?;
         Some(Instant::now() + Duration::from_millis(millis))
     }
 
+    /// Runs a statement in this connection's session, and suspends the connection if the statement
+    /// has to wait. A cancel request or a timeout can end the wait, or a running query or write.
     pub(crate) async fn run_on_cluster(&self, statement: &Statement) -> SqlResult<Reply> {
         let now = (SystemTime::UNIX_EPOCH + CLOCK_EPOCH).elapsed().unwrap_or_default();
         self.cluster().set_wall_clock(Time(now.as_micros() as u64));
@@ -70,6 +86,7 @@ impl<'e> Connection<'e> {
                     | Statement::Explain(..)
             );
         match if is_interruptible { interrupt.watch(start) } else { start() } {
+            // The executor does not know why it was interrupted, so report the actual reason.
             Progress::Done(Err(error)) if error.state == SqlState::QueryCanceled => {
                 Err(interrupt.error().unwrap_or(error))
             }
@@ -81,6 +98,8 @@ impl<'e> Connection<'e> {
         }
     }
 
+    /// Returns the result of this session's blocked statement, or `None` if it must keep waiting.
+    /// An interrupt or an expired `lock_timeout` cancels the statement.
     fn poll_blocked(
         &self,
         interrupt: &Interrupt,

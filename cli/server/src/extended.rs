@@ -1,4 +1,14 @@
-//! The extended query protocol: prepared statements and portals.
+//! The extended query protocol, which sends a statement's parameters separately from its text.
+//!
+//! A query is split into steps, so that a client can prepare it once and run it many times. Parse
+//! creates a prepared statement, Bind supplies its arguments and creates a *portal*, and Execute
+//! fetches the portal's rows. Describe returns the parameter types or the result columns. The
+//! client can send many of these messages without waiting, and ends the pipeline with Sync.
+//!
+//! Execute may limit the number of rows. The engine computes the whole result at once, so the
+//! portal keeps it and hands it out in parts. For example, with three rows and a limit of two, the
+//! first Execute returns two rows and PortalSuspended, and the second returns the last row and
+//! CommandComplete.
 
 use crate::connection::Connection;
 use crate::driver_queries;
@@ -21,12 +31,16 @@ use shardlab_sql::value::Type;
 use shardlab_sql::{Dialect, Reply, SqlError, SqlResult, SqlState, Value};
 use std::rc::Rc;
 
-/// A statement with arguments. The first Execute runs it to completion.
+/// A prepared statement that is bound to its arguments, and the client's position in its result.
+/// The first Execute runs the statement to completion.
 pub(crate) struct Portal {
+    /// The SQL text, for the report and for the positions of errors.
     text: Rc<str>,
     /// `None` for an empty query.
     statement: Option<Statement>,
+    /// The result columns, in the formats that Bind requested.
     fields: Vec<Field>,
+    /// The statement's result, or `None` before the first Execute.
     reply: Option<Reply>,
     rows_sent: usize,
     /// The memory of the rows in `reply` while the client has yet to fetch some of them.
@@ -34,6 +48,7 @@ pub(crate) struct Portal {
 }
 
 impl Connection<'_> {
+    /// Handles one Parse, Bind, Describe, Close or Execute message.
     pub(crate) async fn extended_request(&mut self, request: Request) -> SqlResult<()> {
         match request {
             Request::Parse(it) => self.parse(&it),
@@ -43,6 +58,7 @@ impl Connection<'_> {
             Request::Execute(it) => {
                 let name = it.name.unwrap_or_default();
                 let mut portal = self.portals.remove(&name).ok_or_else(|| unknown_portal(&name))?;
+                // A limit of zero or less means that the client wants all rows.
                 let max_rows = usize::try_from(it.max_rows).ok().filter(|it| *it > 0);
                 self.execute(&mut portal, max_rows.unwrap_or(usize::MAX)).await?;
                 self.portals.insert(name, portal);
@@ -54,6 +70,7 @@ impl Connection<'_> {
 
     fn parse(&mut self, request: &Parse) -> SqlResult<()> {
         self.source = request.query.as_str().into();
+        // Parse replaces the unnamed statement, and discards the old one even if the new one fails.
         if request.name.is_none() {
             let _ = self.cluster().prepared_statements(self.id).remove("");
         }
@@ -65,6 +82,7 @@ impl Connection<'_> {
         Ok(())
     }
 
+    /// Determines the parameter types and result columns of a statement without running it.
     fn prepare(&self, request: &Parse) -> SqlResult<PreparedStatement> {
         let substitute =
             driver_queries::substitute(&request.query, self.cluster().gateway().catalog());
@@ -72,7 +90,7 @@ impl Connection<'_> {
         let declared: Vec<_> =
             request.type_oids.iter().copied().map(type_of).collect::<SqlResult<_>>()?;
         let described = self.cluster().describe(self.id, text, &declared);
-        // The engine knows neither empty queries nor the report.
+        // The cluster cannot describe an empty query or a report command; the server handles both.
         described.or_else(|error| match parse(text, Dialect::Postgres).as_deref() {
             Ok([]) => Ok(PreparedStatement::default()),
             Ok([(statement, _)]) if ReportCommand::of(statement).is_some() => {
@@ -86,6 +104,8 @@ impl Connection<'_> {
         })
     }
 
+    /// Looks up a prepared statement and checks it against the current schema. A substitute for a
+    /// driver's catalog query is regenerated, so that it lists the current names.
     fn current_statement(&self, name: &str) -> SqlResult<Rc<PreparedStatement>> {
         let mut cluster = self.cluster();
         let prepared = cluster.revalidate(self.id, name)?;
@@ -133,6 +153,7 @@ impl Connection<'_> {
                 let oids =
                     prepared.parameter_types.iter().map(|it| oid_of(it.unwrap_or(Type::Text)));
                 self.send(&ParameterDescription::new(oids.collect()));
+                // Bind NULLs only to learn whether the statement is a query.
                 let statement = prepared.bind(&vec![Value::Null; prepared.parameter_types.len()]);
                 (result_fields(&prepared, &[])?, matches!(statement, Ok(Statement::Query(_))))
             }
@@ -146,7 +167,7 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Closing something that does not exist is not an error.
+    /// Drops a prepared statement or a portal. Closing one that does not exist is not an error.
     fn close(&mut self, target: u8, name: &str) -> SqlResult<()> {
         match target {
             TARGET_TYPE_BYTE_STATEMENT => {
@@ -159,6 +180,7 @@ impl Connection<'_> {
         Ok(())
     }
 
+    /// Runs the portal's statement if it has not run yet, and sends up to `max_rows` further rows.
     async fn execute(&mut self, portal: &mut Portal, max_rows: usize) -> SqlResult<()> {
         let Some(statement) = &portal.statement else {
             self.send(&EmptyQueryResponse::new());
@@ -177,6 +199,7 @@ impl Connection<'_> {
         let rows = &remaining[..max_rows.min(remaining.len())];
         portal.rows_sent += rows.len();
         self.send_rows(rows, &portal.fields).await?;
+        // Reaching the limit suspends the portal even if no rows remain, as in PostgreSQL.
         if rows.len() == max_rows {
             self.send(&PortalSuspended::new());
             return Ok(());
@@ -205,6 +228,7 @@ impl Connection<'_> {
     }
 }
 
+/// Decodes the parameter values of a Bind message. A parameter of unknown type is read as text.
 fn decode_arguments(request: &Bind, types: &[Option<Type>]) -> SqlResult<Vec<Value>> {
     let (supplied, required) = (request.parameters.len(), types.len());
     if supplied != required {

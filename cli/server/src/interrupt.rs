@@ -1,4 +1,12 @@
-//! Cancel requests and timeouts.
+//! Ends a running statement after a cancel request, a disconnect or `statement_timeout`.
+//!
+//! A running statement does not yield to the server's loop, so the executor itself must notice the
+//! interruption. It already reports its progress to an `ExecutionBudget`, which stops it once too
+//! much time has passed. This module gives that budget a fake clock, which stands still until the
+//! statement should end and then jumps past every limit.
+//!
+//! For example, when a user presses Ctrl-C in psql, a socket thread sets the client's `is_canceled`
+//! flag. Each later reading of the clock advances it by an hour, and the query fails.
 
 use crate::transport::Client;
 use shardlab_base::ExecutionBudget;
@@ -8,9 +16,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-/// Exceeds any time limit of an `ExecutionBudget`.
+/// The step of the fake clock, which exceeds every time limit of an `ExecutionBudget`.
 const CLOCK_JUMP_MS: u32 = 3_600_000;
 
+// The budget's clock is a plain function pointer, so its state has to be global. `CLOCK_MS` is the
+// fake time, and `RUNNING` has the conditions of the statement that is being watched.
 thread_local! {
     static BUDGET: &'static ExecutionBudget = Box::leak(Box::new(ExecutionBudget::new(clock)));
     static CLOCK_MS: Cell<u32> = const { Cell::new(0) };
@@ -25,6 +35,7 @@ fn clock(_rows: u32) -> u32 {
     CLOCK_MS.get()
 }
 
+/// Makes the cluster's executor report to this thread's budget.
 pub(crate) fn install(cluster: &mut Cluster) {
     cluster.set_budget(Some(BUDGET.with(|it| *it)));
 }
@@ -37,10 +48,12 @@ pub(crate) fn has_passed(deadline: Option<Instant>) -> bool {
 #[derive(Clone)]
 pub(crate) struct Interrupt {
     pub(crate) client: Arc<Client>,
+    /// The time at which `statement_timeout` expires, if it is set.
     pub(crate) deadline: Option<Instant>,
 }
 
 impl Interrupt {
+    /// The error with which the statement must end now, or `None` if it may continue.
     pub(crate) fn error(&self) -> Option<SqlError> {
         let reason = if self.client.is_canceled.load(Ordering::Relaxed) {
             "user request"

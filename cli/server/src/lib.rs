@@ -1,9 +1,29 @@
 //! Serves an in-process cluster over PostgreSQL's wire protocol, and reports how the clients'
 //! statements spread over the shards. This is a test tool, without authentication or durability.
 //!
-//! The engine is single-threaded. Each connection is a future on its thread, and is suspended while
-//! it waits for input, a lock or a slow client. Two threads per connection do the socket I/O, and
-//! `pgwire` encodes and decodes the messages.
+//! The *engine* is the cluster together with the report, and runs on a single thread. Each
+//! connection is a future on that thread, and is suspended while it waits for input, a lock or a
+//! slow client. There is no async runtime: `Server::run` polls every connection in a loop. Two
+//! threads per connection do the socket I/O, and `pgwire` encodes and decodes the messages.
+//!
+//! A request passes through the modules in this order:
+//!
+//! - `transport` reads the message from the socket and queues it for the engine's thread.
+//! - `connection` dispatches it, and handles simple queries. `extended` handles prepared
+//!   statements. Both use `driver_queries` to replace the catalog queries that drivers send.
+//! - `transaction` manages the transaction block around each statement, passes COPY to `copy`, and
+//!   records the statement in the `report`.
+//! - `engine` runs the statement on the cluster, where `interrupt` can end it early.
+//! - `response` buffers the reply, whose values are encoded by `types`, `binary` and `numeric`.
+//!
+//! The modules share these terms:
+//!
+//! - A *session* is the cluster's state for one connection, identified by a number.
+//! - A *block* is a transaction that can span several statements. It is *explicit* if the client
+//!   opened it with BEGIN, and *implicit* if the server opened it.
+//! - A *pipeline* is a sequence of extended protocol messages that ends with Sync.
+//! - A *batch* is one simple query, which may contain several statements, or one pipeline.
+//! - A statement *scatters* if its plan reads every shard.
 
 mod binary;
 mod connection;
@@ -36,6 +56,8 @@ use std::{io, thread};
 /// The resolution of timeouts. Socket events wake the engine's thread immediately.
 const TICK: Duration = Duration::from_millis(10);
 
+/// A listening socket that is ready to serve a cluster. Binding is separate from running, so that
+/// the caller can obtain the address and the stop flag before `run` blocks.
 #[derive(Debug)]
 pub struct Server {
     listener: TcpListener,
@@ -54,6 +76,7 @@ impl Server {
         self.address
     }
 
+    /// The startup message for the user, with a warning if the address is not a loopback address.
     #[must_use]
     pub fn banner(&self) -> String {
         let mut banner = format!(
@@ -68,7 +91,7 @@ impl Server {
         banner
     }
 
-    /// Setting the flag makes `run` return.
+    /// Returns a flag that any thread can set to make `run` return.
     #[must_use]
     pub fn stop_flag(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.stop)
@@ -83,7 +106,8 @@ impl Server {
         Ok(())
     }
 
-    /// Serves clients until the server is stopped.
+    /// Serves clients until the server is stopped, and returns the report. The calling thread
+    /// becomes the engine's thread.
     #[must_use]
     pub fn run(self, cluster: Cluster) -> Report {
         let (sender, accepted) = mpsc::channel();
@@ -91,6 +115,8 @@ impl Server {
         thread::spawn(move || transport::accept(&self.listener, &sender, &engine_thread));
         let engine = RefCell::new(Engine::new(cluster));
         let (mut connections, mut context) = (Vec::new(), Context::from_waker(Waker::noop()));
+        // Every iteration polls all connections, so the futures need no waker. The socket threads
+        // unpark this thread when there is work, and the timeout lets deadlines be noticed.
         while !self.stop.load(Ordering::Relaxed) {
             thread::park_timeout(TICK);
             connections.extend(

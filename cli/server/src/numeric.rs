@@ -1,31 +1,45 @@
-//! Converts NUMERIC between text and its binary format: a header, then digits in base 10,000. The
-//! header has the digit count, the weight (exponent) of the first digit, the sign and the scale.
+//! Converts NUMERIC values between text and PostgreSQL's binary format.
+//!
+//! The format is a sequence of 16-bit words: a header, then digits in base 10,000. The header has
+//! the digit count, the weight, the sign and the scale. The weight is the power of 10,000 by which
+//! the first digit is multiplied, and the scale is the number of decimal places to display.
+//!
+//! For example, 12345.678 is grouped from the decimal point as `0001 2345 . 6780`. Its digits are
+//! 1, 2345 and 6780, its weight is 1 and its scale is 3.
 
 use crate::binary::{invalid, take};
 use bytes::{BufMut, BytesMut};
 use shardlab_sql::SqlResult;
 
+/// The sign word of a negative number. Other finite numbers have the sign 0.
 const NEGATIVE: u16 = 0x4000;
+/// The values that have no digits and are identified by their sign word alone.
 const SPECIAL_SIGNS: [(&str, u16); 3] =
     [("NaN", 0xc000), ("Infinity", 0xd000), ("-Infinity", 0xf000)];
 
+/// Appends the binary form of `text`, which must be a decimal number without an exponent or one of
+/// the special values.
 pub(crate) fn encode(output: &mut BytesMut, text: &str) {
     let (sign, magnitude) = match SPECIAL_SIGNS.iter().find(|it| it.0 == text) {
         Some((_, sign)) => (*sign, ""),
         None => text.strip_prefix('-').map_or((0, text), |it| (NEGATIVE, it)),
     };
     let (whole, fraction) = magnitude.split_once('.').unwrap_or((magnitude, ""));
+    // Pad both sides of the point with zeros, so that every four characters form one digit.
     let (left, right) = (whole.len().next_multiple_of(4), fraction.len().next_multiple_of(4));
     let padded = format!("{whole:0>left$}{fraction:0<right$}");
     let to_digit = |chunk: &[u8]| chunk.iter().fold(0, |sum, it| sum * 10 + u16::from(it - b'0'));
     let mut digits: Vec<u16> =
         padded.as_bytes().chunks(4).map(to_digit).skip_while(|it| *it == 0).collect();
+    // The digits that are not part of the fraction determine the weight. Leading zero digits are
+    // already gone, and trailing ones can be dropped once the weight is known.
     let weight = if digits.is_empty() { 0 } else { digits.len() as i16 - right as i16 / 4 - 1 };
     while digits.pop_if(|it| *it == 0).is_some() {}
     let header = [digits.len() as u16, weight as u16, sign, fraction.len() as u16];
     header.into_iter().chain(digits).for_each(|it| output.put_u16(it));
 }
 
+/// Consumes one binary NUMERIC from `input` and returns it as text, possibly with leading zeros.
 pub(crate) fn decode(input: &mut &[u8]) -> SqlResult<String> {
     let mut next = || take(input).map(u16::from_be_bytes);
     let (count, weight, sign, scale) = (next()?, i32::from(next()? as i16), next()?, next()?);
@@ -42,6 +56,7 @@ pub(crate) fn decode(input: &mut &[u8]) -> SqlResult<String> {
             "a numeric of over {max_digits} digits"
         )));
     }
+    // Formats the digit for a given power of 10,000. Digits that were not sent are zero.
     let digit = |exponent: i32| {
         let digit = usize::try_from(weight - exponent).ok().and_then(|it| digits.get(it));
         format!("{:04}", digit.unwrap_or(&0))

@@ -1,4 +1,9 @@
-//! The report on statements that scatter, transactions that cross shards, and refusals.
+//! The report that tells users how well their shard keys suit their application. It lists the
+//! statements and transactions that touch several shards, and the statements that were refused.
+//!
+//! Statements are normalized by replacing their literals with placeholders, so that `WHERE id = 7`
+//! and `WHERE id = 8` are both counted as `WHERE id = $1`. A transaction is identified by the list
+//! of its distinct statements. The `transaction` module supplies the data.
 
 use shardlab_sql::gateway::Footprint;
 use shardlab_sql::parse::normalize;
@@ -10,26 +15,36 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 const VARIABLE: &str = "shardlab.report";
-/// Further entries are counted together.
+/// Once the report has this many entries, new texts are counted under `(others)` in their section.
 const MAX_ENTRIES: usize = 5_000;
 const MAX_STATEMENT_BYTES: usize = 4_000;
+/// The number of distinct statements listed for a transaction. An ellipsis stands for the rest.
 const MAX_TRANSACTION_STATEMENTS: usize = 20;
 const ELLIPSIS: &str = "...";
 
-/// Groups statements that differ only in their literals. `Display` formats it for a terminal.
+/// Counts of the statements and transactions that touched several shards or were refused, grouped
+/// by their normalized text. `Display` formats the report for a terminal.
 #[derive(Debug, Default)]
 pub struct Report {
+    /// The number of recorded statements, including those that stayed on one shard.
     statements: u64,
+    /// The number of recorded transactions, including those that stayed on one shard.
     transactions: u64,
     entries: BTreeMap<(Kind, String), Entry>,
 }
 
+/// The reason why an entry is listed. Each kind is one section of the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
+    /// A statement whose plan reads every shard.
     Scatter,
+    /// Any other statement that touched several shards, for example to check a foreign key.
     MultiShard,
+    /// A transaction that wrote to several shards, which requires two-phase commit.
     CrossShardWrite,
+    /// Any other transaction that touched several shards.
     CrossShardRead,
+    /// A statement that is unsupported or invalid.
     Refused,
 }
 
@@ -42,10 +57,12 @@ const SECTIONS: [(Kind, &str, &str); 5] = [
     (Kind::Refused, "refused", "Refused statements"),
 ];
 
+/// The totals for one normalized statement or transaction.
 #[derive(Debug, Default)]
 struct Entry {
     calls: u64,
     max_shards: usize,
+    /// The most recent error of a refused statement.
     error: Option<String>,
 }
 
@@ -53,6 +70,7 @@ struct Entry {
 #[derive(Default)]
 pub(crate) struct TransactionLog(Vec<String>);
 
+/// `SHOW shardlab.report` or `RESET shardlab.report`, which the server answers itself.
 #[derive(Clone, Copy)]
 pub(crate) enum ReportCommand {
     Show,
@@ -70,6 +88,7 @@ impl ReportCommand {
     }
 }
 
+/// The result columns of `SHOW shardlab.report`.
 pub(crate) fn columns() -> Vec<(String, Type)> {
     let columns = [
         ("kind", Type::Text),
@@ -92,6 +111,8 @@ fn normalized(text: &str) -> String {
 }
 
 impl Report {
+    /// Counts a successful statement that touched `shards` shards, and adds it to the `log` of its
+    /// transaction.
     pub(crate) fn add_statement(
         &mut self,
         log: &mut TransactionLog,
@@ -108,11 +129,15 @@ impl Report {
                 shards,
             );
         }
+        // The log keeps one statement over the limit, which `add_transaction` turns into an
+        // ellipsis.
         if log.0.len() <= MAX_TRANSACTION_STATEMENTS && !log.0.contains(&text) {
             log.0.push(text);
         }
     }
 
+    /// Counts a finished transaction, and lists it if it touched several shards. A transaction
+    /// without recorded statements is ignored.
     pub(crate) fn add_transaction(&mut self, mut log: TransactionLog, footprint: &Footprint) {
         if log.0.is_empty() {
             return;
@@ -145,7 +170,7 @@ impl Report {
         entry
     }
 
-    /// The most frequent entry comes first.
+    /// The entries of one kind, with the most frequent first.
     fn section(&self, kind: Kind) -> Vec<(&str, &Entry)> {
         let entries = self.entries.iter().filter(|(key, _)| key.0 == kind);
         let mut entries: Vec<_> = entries.map(|(key, entry)| (&*key.1, entry)).collect();

@@ -1,4 +1,7 @@
 //! Builds and buffers the messages to a client.
+//!
+//! The `send` methods append to the connection's output buffer, and `flush` hands that buffer to
+//! the writer thread. If the client reads too slowly, `flush` suspends only that connection.
 
 use crate::connection::Connection;
 use crate::engine::wait_for;
@@ -22,10 +25,13 @@ pub(crate) fn unsupported(feature: impl Display) -> SqlError {
     SqlError::new(SqlState::FeatureNotSupported, format!("{feature} is not supported"))
 }
 
-/// `source` is the text that the error's span refers to.
+/// Converts an error to its protocol message. `source` is the SQL text that the error's span refers
+/// to; the protocol wants the position in characters, counted from 1.
 pub(crate) fn error_response(severity: &str, error: &SqlError, source: &str) -> ErrorResponse {
     let prefix = error.span.and_then(|it| source.get(..it.start as usize));
     let position = prefix.map(|it| (it.chars().count() + 1).to_string());
+    // The tags stand for the severity (localized, then untranslated), the SQLSTATE, the message,
+    // the hint and the position.
     let fields = [
         (b'S', Some(severity)),
         (b'V', Some(severity)),
@@ -39,6 +45,7 @@ pub(crate) fn error_response(severity: &str, error: &SqlError, source: &str) -> 
 }
 
 impl Connection<'_> {
+    /// Buffers a message. If the message cannot be encoded, an error takes its place.
     pub(crate) fn send(&mut self, message: &impl Message) {
         let start = self.output.len();
         if let Err(error) = message.encode(&mut self.output) {
@@ -51,7 +58,8 @@ impl Connection<'_> {
         self.send(&NoticeResponse::new(error_response("WARNING", warning, "").fields));
     }
 
-    /// A query has a result set even if it has no columns.
+    /// Sends RowDescription, or NoData for a statement without a result set. A query has a result
+    /// set even if it has no columns.
     pub(crate) fn send_description(&mut self, fields: &[Field], is_query: bool) {
         if fields.is_empty() && !is_query {
             return self.send(&NoData::new());
@@ -71,6 +79,7 @@ impl Connection<'_> {
         Ok(())
     }
 
+    /// Sends CommandComplete with a command tag such as `UPDATE 3`.
     pub(crate) fn send_tag(&mut self, tag: &str) {
         // The protocol has an obsolete OID before the row count.
         self.send(&CommandComplete::new(tag.replace("INSERT ", "INSERT 0 ")));
@@ -82,7 +91,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Discards the output if the client is gone; the next `receive` then ends the connection.
+    /// Hands the buffer to the writer thread, waiting while its queue is full. If the client is
+    /// gone, the output is discarded, and `receive` later ends the connection.
     pub(crate) async fn flush(&mut self) {
         wait_for(|| match self.transport.output.try_send(std::mem::take(&mut self.output)) {
             Err(TrySendError::Full(bytes)) => {

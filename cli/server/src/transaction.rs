@@ -1,8 +1,14 @@
-//! Runs a client's statements in explicit and implicit transaction blocks, and records them.
+//! Runs a client's statements in explicit and implicit transaction blocks, and records them in the
+//! report.
+//!
+//! In PostgreSQL, the statements of a batch are atomic even without BEGIN. The server achieves this
+//! by opening an implicit block, which it commits at the end of the batch. For example, if a query
+//! contains two INSERTs and the second fails, the first is rolled back too.
 //!
 //! The engine's DDL is not transactional, but drivers and migration tools send it inside blocks. As
 //! in MySQL, DDL therefore commits the block so far. A later rollback fails, so that no client
-//! believes that the block was undone.
+//! believes that the block was undone. For example, after BEGIN, INSERT, CREATE TABLE and ROLLBACK,
+//! the row and the table both remain, and the ROLLBACK returns an error.
 
 use crate::connection::Connection;
 use crate::engine::Engine;
@@ -16,14 +22,18 @@ use shardlab_sql::parse::statement::{
 use shardlab_sql::{Reply, SqlError, SqlResult, SqlState};
 use std::rc::Rc;
 
+/// The server's bookkeeping for a connection's current transaction, as the client sees it. The
+/// locks and writes belong to the cluster's session.
 #[derive(Default)]
 pub(crate) struct Transaction {
     /// The server opened the block, for a multi-statement query or a pipeline.
     is_implicit: bool,
+    /// DDL has committed part of the block, so ROLLBACK can no longer undo all of it.
     has_committed_ddl: bool,
     log: TransactionLog,
 }
 
+/// Whether the statement has effects that a rollback cannot undo.
 fn is_irreversible(statement: &Statement) -> bool {
     statement.changes_schema()
         || matches!(statement, Statement::Truncate(it) if it.restart_identity)
@@ -44,11 +54,15 @@ fn joins_implicit_block(statement: &Statement) -> bool {
 }
 
 impl Connection<'_> {
+    /// The status of the session's explicit or implicit block, or `None` outside a block.
     pub(crate) fn block(&self) -> Option<BlockStatus> {
         self.cluster().block_status(self.id)
     }
 
+    /// Runs one of the client's statements, in either protocol, and records it in the report.
+    ///
     /// `is_batched` is set if more statements may follow before the client waits for the server.
+    /// The statement may then open an implicit block.
     pub(crate) async fn run_statement(
         &mut self,
         statement: &Statement,
@@ -82,6 +96,8 @@ impl Connection<'_> {
         self.run_on_cluster(&Statement::Transaction(control)).await
     }
 
+    /// Runs a transaction control statement that the client sent. BEGIN inside an implicit block
+    /// makes that block explicit, so the statements before it become part of the transaction.
     async fn run_client_control(&mut self, control: &Control) -> SqlResult<Reply> {
         match control {
             Control::Begin(modes) if self.transaction.is_implicit => {
@@ -105,12 +121,17 @@ impl Connection<'_> {
         Ok(reply)
     }
 
+    /// Runs DDL. Inside a block, this commits the work so far, runs the statement, and opens a new
+    /// block with the same modes and variables, so that the client is still in a transaction.
+    ///
+    /// A failed or read-only block is not committed; the cluster gets the statement as it is.
     async fn run_ddl(&mut self, statement: &Statement) -> SqlResult<Reply> {
         let Some(block) =
             self.block().filter(|it| !it.has_failed && it.modes.read_only != Some(true))
         else {
             return self.run_on_cluster(statement).await;
         };
+        // Committing would destroy savepoints to which the client may still roll back.
         if block.has_savepoints {
             return Err(unsupported("DDL after a savepoint"));
         }
@@ -142,6 +163,8 @@ impl Connection<'_> {
         result.map(drop)
     }
 
+    /// Adds the transaction to the report and resets the bookkeeping. This neither commits nor
+    /// rolls back anything.
     pub(crate) fn end_transaction(&mut self) {
         self.record_transaction();
         self.transaction = Transaction::default();
@@ -153,6 +176,8 @@ impl Connection<'_> {
             .add_transaction(std::mem::take(&mut self.transaction.log), cluster.footprint(self.id));
     }
 
+    /// Adds a successful query or write to the report. An EXECUTE is recorded under the text of its
+    /// prepared statement.
     fn record(&mut self, statement: &Statement, text: &str, reply: &Reply) {
         let Engine { cluster, report, .. } = &mut *self.engine.borrow_mut();
         let prepared = match statement {
@@ -169,8 +194,11 @@ impl Connection<'_> {
         report.add_statement(&mut self.transaction.log, text, shards, reply.traffic.scatters);
     }
 
-    /// Adds a refusal to the report. Returns the error to send to the client.
+    /// Adds the statement to the report if the error is a refusal. Returns the error to send to the
+    /// client, which is replaced with a clearer one if the statement reads a system catalog.
     pub(crate) fn record_error(&self, text: &str, mut error: SqlError) -> SqlError {
+        // These SQLSTATE classes mean an unsupported feature (0A), an invalid schema name (3F), and
+        // a syntax error or access rule violation (42).
         if matches!(&error.state.code()[..2], "0A" | "3F" | "42") {
             if reads_system_catalog(text) {
                 let hint = "use SHOW TABLES and SHOW COLUMNS FROM name instead of \\dt and \\d";
@@ -182,6 +210,8 @@ impl Connection<'_> {
     }
 }
 
+/// Whether FROM or JOIN is followed by `information_schema` or a name that starts with `pg_`. This
+/// looks only at tokens, so it also works for text that the parser rejects.
 fn reads_system_catalog(text: &str) -> bool {
     let is_catalog = |name: String| name.starts_with("pg_") || name == "information_schema";
     let mut pairs = scan(text).zip(scan(text).skip(1));

@@ -1,5 +1,12 @@
-//! Socket I/O. Bounded queues connect it to the engine's thread, so a client that sends too much or
-//! reads too little stalls only itself.
+//! Socket I/O, which blocks and therefore runs outside the engine's thread.
+//!
+//! One thread accepts connections. Each connection then gets a reader thread, which decodes
+//! requests, and a writer thread, which sends the encoded responses. Bounded queues connect both to
+//! the engine's thread, so a client that sends too much or reads too little stalls only itself.
+//!
+//! To cancel a statement, a client opens a second connection and sends the process ID and secret
+//! key that it received at startup. That connection's reader sets a flag on the target `Client`, so
+//! cancellation works even while the engine's thread is busy with the statement.
 
 use crate::response::{error_response, protocol_error};
 use bytes::BytesMut;
@@ -28,7 +35,9 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The engine's end of a connection. Dropping it closes the socket after the pending output.
 pub(crate) struct Transport {
     pub(crate) client: Arc<Client>,
+    /// Requests from the reader thread. An error is the last item that the reader sends.
     pub(crate) input: Receiver<SqlResult<Request>>,
+    /// Encoded messages for the writer thread.
     pub(crate) output: SyncSender<BytesMut>,
 }
 
@@ -37,16 +46,20 @@ pub(crate) struct Transport {
 pub(crate) struct Client {
     /// The session number, which the client knows as the process ID.
     pub(crate) id: u32,
+    /// The random key that a cancel request must present along with `id`.
     pub(crate) secret: i32,
+    /// A cancel request has arrived since the reader last saw a Query or Execute message.
     pub(crate) is_canceled: AtomicBool,
+    /// The reader has stopped, because the socket closed or a message was malformed.
     pub(crate) is_closed: AtomicBool,
 }
 
+/// The live clients, for enforcing the connection limit and for routing cancel requests.
 #[derive(Default)]
 struct Registry(Mutex<Vec<Weak<Client>>>);
 
 impl Registry {
-    /// Returns `None` if there are too many clients.
+    /// Registers a client with a new secret key. Returns `None` if there are too many clients.
     fn add(&self, id: u32) -> Option<Arc<Client>> {
         let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         clients.retain(|it| it.strong_count() > 0);
@@ -84,6 +97,8 @@ pub(crate) fn accept(listener: &TcpListener, accepted: &Sender<Transport>, engin
     }
 }
 
+/// Starts the reader and writer threads for a new socket. If the server is full, it sends the
+/// client an error instead.
 fn open(
     mut socket: TcpStream,
     id: u32,
@@ -117,12 +132,15 @@ fn write_responses(mut socket: TcpStream, responses: &Receiver<BytesMut>, engine
     while responses.recv().is_ok_and(|bytes| socket.write_all(&bytes).is_ok()) {
         engine.unpark();
     }
-    // Ends the reader. A failure means that the socket is closed already.
+    // Shutting the socket down also ends the reader's blocking read. A failure means that the
+    // socket is closed already.
     let _ = socket.shutdown(Shutdown::Both);
 }
 
+/// The state of the thread that reads and decodes one connection's messages.
 struct Reader {
     socket: BufReader<TcpStream>,
+    /// Tells `pgwire` the phase of the handshake, on which the format of a message depends.
     context: DecodeContext,
     registry: Arc<Registry>,
     client: Arc<Client>,
@@ -134,10 +152,12 @@ fn connection_lost<E>(_: E) -> SqlError {
 }
 
 impl Reader {
+    /// Forwards requests to the engine's thread until reading fails or the `Transport` is dropped.
     fn run(mut self, requests: &SyncSender<SqlResult<Request>>) {
         let mut request = self.read_startup();
         while request.is_ok() {
-            // A cancel request that arrived while the session was idle must not affect this statement.
+            // A cancel request that arrived while the session was idle must not affect this
+            // statement.
             if matches!(request, Ok(Request::Query(_) | Request::Execute(_))) {
                 self.client.is_canceled.store(false, Ordering::Relaxed);
             }
@@ -152,7 +172,8 @@ impl Reader {
         self.engine.unpark();
     }
 
-    /// Declines encryption, and handles a cancel request even while the engine is busy.
+    /// Reads the startup message, after declining any requests for encryption. A cancel request
+    /// arrives in its place and is applied here, without waiting for the engine.
     fn read_startup(&mut self) -> SqlResult<Request> {
         self.socket.get_ref().set_read_timeout(Some(STARTUP_TIMEOUT)).map_err(connection_lost)?;
         let mut frame = self.read_frame(0, MAX_STARTUP_BYTES)?;
@@ -175,7 +196,9 @@ impl Reader {
 
     fn read_request(&mut self) -> SqlResult<Request> {
         let mut frame = self.read_frame(1, MAX_MESSAGE_BYTES)?;
-        // `pgwire` would repair invalid or unterminated SQL text instead of rejecting it.
+        // `pgwire` would repair invalid or unterminated SQL text instead of rejecting it, so check
+        // the strings first. Query (`Q`) begins with the text, and Parse (`P`) with a name and the
+        // text.
         let string_count = match frame[0] {
             b'Q' => 1,
             b'P' => 2,
@@ -189,7 +212,8 @@ impl Reader {
         self.decode(&mut frame)
     }
 
-    /// Reads `tag_bytes` bytes, a length that includes itself, and the body.
+    /// Reads one whole message: a type tag, a four-byte length that includes itself, and the body.
+    /// `tag_bytes` is 0 during startup, when messages have no tag, and 1 afterwards.
     fn read_frame(&mut self, tag_bytes: usize, max_length: usize) -> SqlResult<BytesMut> {
         let mut frame = BytesMut::zeroed(tag_bytes + 4);
         self.socket.read_exact(&mut frame).map_err(connection_lost)?;

@@ -1,4 +1,7 @@
-//! PostgreSQL's type OIDs, and the transmission of values.
+//! Maps the engine's types to PostgreSQL's, and reads and writes values in either wire format.
+//!
+//! The protocol names a type by its object identifier (OID), such as 23 for `integer`. Drivers have
+//! the OIDs of the built-in types hard-coded, so the numbers here must match PostgreSQL's.
 
 use crate::binary;
 use crate::response::{protocol_error, unsupported};
@@ -11,6 +14,7 @@ use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState, Value};
 type TypeEntry = (Type, u32, u32, i16);
 
 const TEXT: TypeEntry = (Type::Text, 25, 1009, -1);
+/// The OID of the pseudo-type `unknown`. Like 0, it leaves a parameter's type to the server.
 const UNKNOWN_OID: u32 = 705;
 
 pub(crate) const TYPES: [TypeEntry; 22] = [
@@ -47,7 +51,7 @@ pub(crate) fn oid_of(data_type: Type) -> u32 {
     data_type.element().map_or_else(|| entry(data_type).1, |element| entry(element).2)
 }
 
-/// Returns `None` if the client leaves the type to the server.
+/// The type with the given OID, or `None` if the client leaves the type to the server.
 pub(crate) fn type_of(oid: u32) -> SqlResult<Option<Type>> {
     match TYPES.into_iter().find(|it| it.1 == oid || it.2 == oid) {
         Some((data_type, scalar_oid, ..)) if scalar_oid == oid => Ok(Some(data_type)),
@@ -57,6 +61,7 @@ pub(crate) fn type_of(oid: u32) -> SqlResult<Option<Type>> {
     }
 }
 
+/// The encoding of a parameter or result column. The discriminants are the protocol's format codes.
 #[derive(Clone, Copy)]
 pub(crate) enum Format {
     Text = 0,
@@ -81,7 +86,7 @@ impl Format {
     }
 }
 
-/// A result column.
+/// A result column, with the format in which the client receives its values.
 #[derive(Clone)]
 pub(crate) struct Field {
     name: String,
@@ -94,8 +99,10 @@ impl Field {
         Self { name: name.into(), data_type, format }
     }
 
+    /// The column's entry in a RowDescription message.
     pub(crate) fn description(&self) -> FieldDescription {
-        // A modifier includes the four bytes of PostgreSQL's length header.
+        // The type modifier carries a declared length, or a precision and scale, and is -1 if there
+        // is none. PostgreSQL adds the four bytes of its length header to it.
         let modifier = match self.data_type {
             Type::Varchar(Some(length)) | Type::Char(Some(length)) => length as i32 + 4,
             Type::Decimal(Some((precision, scale))) => {
@@ -108,6 +115,7 @@ impl Field {
     }
 }
 
+/// Validates a client's text. Like PostgreSQL, this rejects NUL bytes as well as invalid UTF-8.
 pub(crate) fn utf8(bytes: &[u8]) -> SqlResult<&str> {
     str::from_utf8(bytes).ok().filter(|it| !it.contains('\0')).ok_or_else(|| {
         SqlError::new(
@@ -117,7 +125,8 @@ pub(crate) fn utf8(bytes: &[u8]) -> SqlResult<&str> {
     })
 }
 
-/// May return text, which the engine converts to `data_type`.
+/// Decodes a parameter or an array element; `bytes` is `None` for NULL. The result may be text,
+/// which the engine later converts to `data_type`.
 pub(crate) fn decode_value(
     bytes: Option<&[u8]>,
     data_type: Type,
@@ -137,6 +146,7 @@ pub(crate) fn put_value(
     data_type: Type,
     format: Format,
 ) -> SqlResult<()> {
+    // Reserve the length, and overwrite it below unless the value is NULL.
     output.put_i32(-1);
     let start = output.len();
     match format {
