@@ -1,4 +1,13 @@
-//! Verifies a section against its runs.
+//! Verifies a section against its runs, so that a lesson cannot silently disagree with the
+//! simulator.
+//!
+//! The section's scenario must meet its expectations, prove the correct choice of each prediction,
+//! and supply every figure. A switch's expectations must hold without the mistake, and one must
+//! fail with it. A task's solution must pass, while its starting state and its listed wrong answers
+//! must fail.
+//!
+//! For example, if a change to the simulator makes a task pass before the learner has touched a
+//! control, the check reports that the starting state passes.
 
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::parse;
@@ -7,13 +16,16 @@ use shardlab_runtime::session::{Outcome, Session};
 use crate::grade::{is_met, run};
 use crate::{Answer, Section, SeedResult, Switch, Task, figure};
 
+/// The findings from checking one section.
 #[derive(Debug, Default)]
 pub struct Report {
     /// Measurements, for the author to compare with the prose.
     pub notes: Vec<String>,
+    /// The ways in which the section is invalid or disagrees with its runs; empty if it passes.
     pub problems: Vec<String>,
 }
 
+/// Runs and verifies the section's scenario, switch and task, whichever of them it has.
 #[must_use]
 pub fn check(labs: Registry, section: &Section) -> Report {
     let mut report = Report::default();
@@ -26,7 +38,8 @@ pub fn check(labs: Registry, section: &Section) -> Report {
     report
 }
 
-/// The first seed on which the answer fails, or else the last.
+/// Grades the answer on each of `Task::SEEDS` in turn. Returns the first result that fails, or the
+/// last one if all pass.
 #[must_use]
 pub fn deciding_run(labs: Registry, task: &Task, answer: &Answer) -> SeedResult {
     let (first, last) = Task::SEEDS.into_inner();
@@ -35,6 +48,8 @@ pub fn deciding_run(labs: Registry, task: &Task, answer: &Answer) -> SeedResult 
 }
 
 impl Report {
+    /// Runs the section's scenario, extended with the expectation of each prediction's correct
+    /// choice, and measures the figures in the prose.
     fn check_run(&mut self, labs: Registry, section: &Section) -> Result<(), String> {
         let mut scenario = section.scenario.clone();
         for prediction in section.predictions() {
@@ -48,6 +63,7 @@ impl Report {
         }
         let session = scenario.map(|text| run(labs, &text)).transpose()?;
         session.iter().for_each(|it| self.check_verdicts(it));
+        // The substitution only serves to visit each figure; its output is discarded.
         figure::substitute(&String::from_iter(section.prose()), |name| {
             match session.as_ref().and_then(|it| figure::measure(it, name)) {
                 Some(value) => self.notes.push(format!("{name} = {value}")),
@@ -58,6 +74,7 @@ impl Report {
         Ok(())
     }
 
+    /// Records every diagnostic, even a warning, and every unmet expectation as a problem.
     fn check_verdicts(&mut self, session: &Session) {
         self.notes.push(format!("{} events", session.event_count()));
         self.problems.extend(session.diagnostics().into_iter().map(|it| it.message));
@@ -76,6 +93,8 @@ impl Report {
         Ok(())
     }
 
+    /// Parses the scenario of every possible answer, but runs only the starting state, the solution
+    /// and the listed wrong answers.
     fn check_task(&mut self, labs: Registry, task: &Task) -> Result<(), String> {
         for answer in task.answers() {
             let (_, diagnostics) = parse(labs, &task.scenario(&answer, 1));
@@ -100,6 +119,8 @@ impl Report {
             .try_for_each(|it| self.check_answer(labs, task, (&format!("{it:?}"), it), false))
     }
 
+    /// Grades an answer, including its cost. The result is recorded as a note if it agrees with
+    /// `must_pass`, and as a problem otherwise.
     fn check_answer(
         &mut self,
         labs: Registry,

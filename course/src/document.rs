@@ -1,17 +1,24 @@
 //! Splits a document into sections, and each section into prose and interactive blocks.
+//!
+//! The parser recognizes only the title, `##` headings and code fences. A `lab` fence holds the
+//! section's scenario, and `meta`, `predict`, `switch` and `task` fences hold TOML. Everything else
+//! stays Markdown, for the caller to render.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::Task;
 
-/// The first section has the document's title; each `##` heading begins another.
+/// One parsed Markdown file of the course, such as a lesson or the glossary.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Document {
+    /// The document's `#` title and everything before the first `##` heading.
     pub intro: Section,
+    /// One section per `##` heading.
     pub sections: Vec<Section>,
 }
 
+/// A heading and the content below it, such as one step of a lesson.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Section {
     pub title: String,
@@ -21,6 +28,7 @@ pub struct Section {
     pub blocks: Vec<Block>,
 }
 
+/// The contents of a section's `meta` fence. Which fields apply depends on the kind of document.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Meta {
@@ -34,12 +42,13 @@ pub struct Meta {
     pub level: Option<String>,
     /// The verdict on a claim.
     pub verdict: Option<String>,
-    /// The stage mode, such as `results`.
+    /// The picture that the section shows: `nodes`, `messages`, `history` or `results`.
     pub view: Option<String>,
     /// Other spellings of a glossary term.
     pub aliases: Vec<String>,
 }
 
+/// One part of a section's content, either text or something that the learner interacts with.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Block {
     /// Markdown with `{{metric}}` figures.
@@ -50,6 +59,7 @@ pub enum Block {
     Task(Box<Task>),
 }
 
+/// A multiple-choice question about a run, which the learner answers before seeing the run.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Prediction {
@@ -57,6 +67,7 @@ pub struct Prediction {
     pub choices: Vec<Choice>,
 }
 
+/// One possible answer to a `Prediction`.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Choice {
@@ -67,13 +78,16 @@ pub struct Choice {
     pub why: Option<String>,
 }
 
-/// A mistake, which replaces `${mistake}` in a scenario and breaks its expectations.
+/// A toggle with which the learner introduces a mistake into a scenario. The scenario's
+/// expectations hold while the switch is off, and at least one fails while it is on.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Switch {
     pub label: String,
     scenario: String,
+    /// The text that replaces `${mistake}` in the correct scenario.
     off: String,
+    /// The text that replaces `${mistake}` to introduce the mistake.
     on: String,
 }
 
@@ -84,11 +98,12 @@ impl Switch {
     }
 }
 
-/// Returns the text of a gallery scenario.
+/// Looks up the text of a ready-made scenario by name, for fences of the form `lab NAME`.
 type Gallery<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Document {
-    /// An error names the line of the block that is invalid.
+    /// Parses a document, which must begin with a `#` title. An error names the line on which the
+    /// invalid block starts.
     pub fn parse(markdown: &str, gallery: Gallery<'_>) -> Result<Self, String> {
         let mut lines = markdown.lines().zip(1_u32..);
         let title = lines.next().and_then(|(line, _)| line.strip_prefix("# "));
@@ -112,6 +127,7 @@ impl Document {
     }
 }
 
+/// Consumes the lines up to and including the closing fence, and returns the text before it.
 fn fence_body<'a>(lines: impl Iterator<Item = &'a str>) -> Result<String, String> {
     let mut body = String::new();
     for line in lines {
@@ -140,6 +156,8 @@ impl Section {
         }
     }
 
+    /// Interprets a code fence according to `info`, the text after its opening backticks. A fence
+    /// of any other kind is an ordinary code sample and stays in the prose.
     fn add_fence(&mut self, info: &str, body: &str, gallery: Gallery<'_>) -> Result<(), String> {
         match info.split_once(' ').unwrap_or((info, "")) {
             ("lab", _) if self.scenario.is_some() => {
@@ -186,7 +204,7 @@ impl Section {
     }
 }
 
-/// A heading as it appears in links.
+/// Converts a heading to the form that links use: "One copy" becomes `one-copy`.
 #[must_use]
 pub fn slug(title: &str) -> String {
     let words = title.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty());

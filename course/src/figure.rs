@@ -1,9 +1,13 @@
-//! Figures: placeholders such as `{{moved(a)}}`, whose values come from a run.
+//! Fills in the figures in a section's prose.
+//!
+//! An author writes a placeholder such as `{{moved(a)}}` instead of a number. Its value is the
+//! metric of that name at the end of the section's run, so the text stays correct when the
+//! simulator changes.
 
 use shardlab_runtime::scenario::MetricName;
 use shardlab_runtime::session::Session;
 
-/// Replaces each figure with the value for its name.
+/// Replaces each `{{name}}` in `text` with `value(name)`. An unclosed `{{` is left as it is.
 pub fn substitute(text: &str, mut value: impl FnMut(&str) -> String) -> String {
     let (mut output, mut rest) = (String::new(), text);
     while let Some((before, tail)) = rest.split_once("{{")
@@ -15,7 +19,8 @@ pub fn substitute(text: &str, mut value: impl FnMut(&str) -> String) -> String {
     output + rest
 }
 
-/// The formatted value at the end of the run; `None` until then, or if there is no such metric.
+/// The formatted value of a metric, such as `moved(a)`, at the end of the run. Returns `None` if
+/// the run is not complete or there is no such metric.
 #[must_use]
 pub fn measure(session: &Session, name: &str) -> Option<String> {
     let mut parts = name.split(['(', ')']).map(String::from);

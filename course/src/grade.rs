@@ -9,6 +9,7 @@ use shardlab_runtime::session::{Outcome, Session, Verdict};
 
 use crate::{Answer, Task};
 
+/// The grade of one answer on one seed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SeedResult {
     pub seed: u64,
@@ -18,17 +19,22 @@ pub struct SeedResult {
     pub violations: Vec<String>,
 }
 
+/// The outcome of one of a task's goals in one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GoalResult {
-    /// False also if the run never exercised the goal.
+    /// Whether the goal's expectation was met. A goal that the run never exercised is not met.
     pub is_met: bool,
+    /// The formatted measurement, such as `18.9 %`.
     pub measured: String,
+    /// A one-sentence explanation of the outcome.
     pub reason: String,
-    /// The time of the event that shows the result, or else of the verdict.
+    /// The simulated time of the last event that supports the verdict. Without such an event, it is
+    /// the time of the verdict, or else the end of the run.
     pub at_micros: u64,
 }
 
 impl SeedResult {
+    /// Whether the run met every goal and violated no invariant. The budget is not considered.
     #[must_use]
     pub fn passed(&self) -> bool {
         self.violations.is_empty()
@@ -37,13 +43,16 @@ impl SeedResult {
 }
 
 impl Task {
-    /// An answer passes if it is within the budget and passes on all of [`Task::SEEDS`].
+    /// Runs the answer on one seed. To pass the task, an answer must also be within the budget and
+    /// pass on all of `Task::SEEDS`.
     #[must_use]
     pub fn grade(&self, labs: Registry, answer: &Answer, seed: u64) -> SeedResult {
         let session = match run(labs, &self.scenario(answer, seed)) {
             Ok(session) => session,
             Err(error) => return SeedResult { seed, goals: Err(error), violations: Vec::new() },
         };
+        // The goals are the scenario's only explicit expectations, so their verdicts come first.
+        // The remaining verdicts belong to the implicit invariants.
         let mut verdicts = session.verdicts().into_iter();
         let of_goals = verdicts.by_ref().take(self.goals.len());
         let goals = of_goals.map(|verdict| goal_result(&session, verdict)).collect();
@@ -53,7 +62,8 @@ impl Task {
             .collect();
         let result = SeedResult { seed, goals: Ok(goals), violations };
         match session.truncation() {
-            // Goals such as `sometimes …` are met early, while the implicit invariants are still open.
+            // A run that was cut short may have met its goals early, as with `sometimes …`, while
+            // the implicit invariants are still undecided. Such a run must not pass.
             Some(truncation) if result.passed() && !session.all_expectations_hold() => {
                 SeedResult { goals: Err(truncation.message()), ..result }
             }
@@ -62,6 +72,8 @@ impl Task {
     }
 }
 
+/// Whether the expectation came out as the scenario states. This includes a violation that the
+/// scenario expects.
 pub(crate) fn is_met(verdict: &Verdict) -> bool {
     matches!(verdict.outcome(), Outcome::Held | Outcome::ExpectedViolation)
 }

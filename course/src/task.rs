@@ -1,4 +1,9 @@
-//! Tasks. An answer only selects settings, so it cannot remove the traffic, the faults or the goals.
+//! Tasks: exercises in which the learner configures a scenario so that it meets some goals.
+//!
+//! The author writes the scenario as a template with a placeholder for each control. For example,
+//! if a control named `copies` has the settings `1` and `3`, choosing the second replaces
+//! `${copies}` with `3`. Each goal is appended as an `expect` line. An answer only selects
+//! settings, so it cannot remove the traffic, the faults or the goals.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -6,9 +11,12 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::session::with_seed;
 
-/// The label of the chosen setting, by control name. A missing or unknown one means the first.
+/// The learner's choices, as a map from a control's name to the label of its chosen setting. A
+/// missing entry or an unknown label selects the first setting, so the empty map is the task's
+/// starting state.
 pub type Answer = BTreeMap<String, String>;
 
+/// The kind of exercise that is presented to the learner. All kinds are graded in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TaskKind {
@@ -17,11 +25,12 @@ pub enum TaskKind {
     Design,
 }
 
+/// A graded exercise, as written in a `task` fence.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Task {
     pub kind: TaskKind,
-    /// Contains `${name}` for each control.
+    /// The scenario's template, which contains `${name}` for each control and no expectations.
     scenario: String,
     pub controls: Vec<Control>,
     pub goals: Vec<Goal>,
@@ -30,44 +39,55 @@ pub struct Task {
     /// The unit of the budget, such as "machines".
     #[serde(default)]
     pub unit: String,
+    /// Hints that are shown on request, in this order.
     pub hints: Vec<String>,
+    /// The author's answer, which must pass.
     pub solution: Answer,
     pub explanation: String,
     /// Plausible answers that must fail.
     pub wrong: Vec<Answer>,
 }
 
+/// One decision that the learner makes, by choosing among a fixed list of settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Control {
+    /// Identifies the control in an `Answer` and in the placeholder `${name}`.
     pub name: String,
     pub label: String,
+    /// The available settings, of which the first is the starting state.
     pub options: Vec<Setting>,
 }
 
+/// One option of a `Control`, with the scenario text that it stands for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Setting {
     pub label: String,
-    /// Scenario text; by default the label.
+    /// The text that replaces `${name}`; by default the label.
     value: Option<String>,
     /// The text for further placeholders, such as `${name.query}`.
     #[serde(default)]
     with: BTreeMap<String, String>,
+    /// The amount that choosing this setting counts against the task's budget.
     #[serde(default)]
     pub cost: u32,
 }
 
+/// A condition that the run of an answer must meet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Goal {
+    /// The goal in words, for the learner.
     pub text: String,
+    /// The goal as an expectation of the scenario language, without the keyword `expect`.
     pub expect: String,
     /// Explains a run that misses the goal.
     pub failure: String,
 }
 
 impl Control {
+    /// The setting that `answer` selects, or else the first.
     #[must_use]
     pub fn chosen(&self, answer: &Answer) -> &Setting {
         self.options
@@ -76,6 +96,8 @@ impl Control {
             .unwrap_or(&self.options[0])
     }
 
+    /// Replaces this control's placeholders in `text` with the chosen setting's values. A
+    /// `${name.key}` that only other settings define becomes empty.
     fn fill(&self, text: &str, answer: &Answer) -> String {
         let (Setting { label, value, with, .. }, name) = (self.chosen(answer), &self.name);
         let text = text.replace(&format!("${{{name}}}"), value.as_ref().unwrap_or(label));
@@ -87,9 +109,10 @@ impl Control {
 }
 
 impl Task {
-    /// An answer must meet every goal on each of these.
+    /// An answer must meet every goal on each of these seeds, so that one lucky run is not enough.
     pub const SEEDS: RangeInclusive<u64> = 1..=3;
 
+    /// Checks the task's structure and the labels in its answers, without running any scenario.
     pub(crate) fn validated(self) -> Result<Self, String> {
         if self.controls.is_empty()
             || self.goals.is_empty()

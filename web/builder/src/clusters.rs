@@ -1,4 +1,13 @@
 //! Duplicates and removes a cluster, together with the statements that name it.
+//!
+//! A comparison is fair only if both clusters get the same data, traffic and faults. So duplicating
+//! cluster `a` as `b` also visits every statement that refers to `a`, except expectations. A
+//! statement that names only `a` is copied: `at 1s crash a.n1` is followed by `at 1s crash b.n1`. A
+//! `group`, a `region` or a statement that names another cluster too is extended instead: `a.n1`
+//! becomes `a.n1 b.n1`.
+//!
+//! Removing a cluster deletes the statements that name only that cluster and the expectations that
+//! name it at all. The remaining statements lose just their references to it.
 
 use std::ops::Range;
 
@@ -10,6 +19,7 @@ use crate::statement::{Splice, Statement, insertion, span, splice, statements};
 /// A cluster's name within a token, as in `a.n1`, `moved(a)`, `load a:` or `on a`.
 struct Reference<'t> {
     name: &'t str,
+    /// The position of the name alone in the scenario text.
     bytes: Range<usize>,
     token: Token<'t>,
 }
@@ -19,11 +29,14 @@ fn cluster_names<'t>(statements: &[Statement<'t>]) -> Vec<&'t str> {
     clusters.filter_map(|it| Some(it.name()?.raw)).collect()
 }
 
+/// Finds the places where a statement mentions one of the clusters in `names`.
 fn references<'t>(statement: &Statement<'t>, names: &[&str]) -> Vec<Reference<'t>> {
     let word = |index: usize| statement.tokens.get(index).map_or("", |token| token.raw);
     let reference = |(index, token): (usize, &Token<'t>)| {
         let offset = token.raw.find('(').map_or(0, |open| open + 1);
         let name = token.raw[offset..].split(['.', ')']).next()?;
+        // A name inside a longer token is a reference. A bare name is one only after `on` or before
+        // a colon, unless it is the name of a traffic source or of a set of nodes.
         let is_reference = name != token.raw
             || match index.checked_sub(1).map_or("", word) {
                 "on" => true,
@@ -44,7 +57,8 @@ fn unused_name(text: &str) -> Result<char, String> {
     ('a'..='z').find(|name| !is_used(*name)).ok_or_else(|| "too many clusters".to_owned())
 }
 
-/// Adds a copy that gets the same data, traffic and faults. Expectations are not copied.
+/// Adds a copy of the cluster that gets the same data, traffic and faults. Expectations are not
+/// copied. An unnamed cluster is given a name first.
 pub(crate) fn duplicate(text: &str, cluster: &Statement<'_>) -> Result<String, String> {
     if let Some(name) = cluster.name() {
         return duplicate_named(text, name.raw);
@@ -79,6 +93,7 @@ fn duplicate_named(text: &str, name: &str) -> Result<String, String> {
     Ok(splice(text, splices))
 }
 
+/// Inserts a copy of the statement after it, with each of `references` replaced by `name`.
 fn renamed_copy(
     text: &str,
     statement: &Statement<'_>,
@@ -94,6 +109,7 @@ fn renamed_copy(
     insertion(end, splice(&text[start..end], splices))
 }
 
+/// Removes the cluster's declaration and, if the cluster has a name, every reference to it.
 pub(crate) fn remove(text: &str, cluster: &Statement<'_>) -> String {
     let Some(name) = cluster.name() else { return splice(text, [cluster.delete()]) };
     let statements = statements(text);
@@ -106,7 +122,8 @@ pub(crate) fn remove(text: &str, cluster: &Statement<'_>) -> String {
             splices.push(statement.delete());
         } else {
             splices.extend(own.iter().map(|it| (span(&[it.token]), String::new())));
-            // The nodes of a lone cluster have no qualified names.
+            // The nodes of a lone cluster have no qualified names, so `b.n1` becomes `n1` when only
+            // one cluster remains.
             if names.len() == 2 {
                 let qualifiers = others.iter().map(|it| it.bytes.start..it.bytes.end + 1);
                 splices.extend(

@@ -1,4 +1,8 @@
-//! Applies a change of the form to scenario text.
+//! Applies a change made in the form to the scenario text.
+//!
+//! The text is rewritten first, and then both versions are parsed and their diagnostics compared.
+//! Only a new error rejects the change, so the form stays usable while the scenario has an
+//! unrelated mistake.
 
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::{Diagnostic, parse};
@@ -9,20 +13,25 @@ use crate::form::SectionId;
 use crate::statement::{Statement, insertion, join, splice, statements};
 use crate::{clusters, regions};
 
+/// An action of the user on one section of the form.
 #[derive(Clone, Copy, Debug)]
 pub enum Change<'a> {
+    /// Gives the control with this label a new value. An empty value removes the option.
     Set {
         label: &'a str,
         value: &'a str,
     },
     /// Adds the missing statement of a section.
     Add,
+    /// Copies a cluster, together with the statements that name it.
     Duplicate,
     Remove,
 }
 
+/// The result of an accepted change.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Edited {
+    /// The whole scenario after the change.
     pub text: String,
     /// A warning that the scenario did not have before.
     pub warning: Option<String>,
@@ -83,6 +92,8 @@ fn set(text: &str, id: SectionId, label: &str, value: &str) -> Result<String, St
     let (_, controls) = id.kind.title_and_controls();
     let control = controls.iter().find(|it| it.label == label).ok_or("unknown control")?;
     let mut text = splice(text, control.field.write(text, &find(text, id)?, value));
+    // The first option holds the value just written, so it must survive even if it contains one of
+    // the obsolete words.
     let kept = usize::from(matches!(control.field, Field::First));
     while let Some(shorter) = without_option(&text, id, kept, (control.obsolete)(value)) {
         text = shorter;
@@ -112,7 +123,8 @@ pub(crate) fn add_lines(text: &str, lines: &str) -> String {
     splice(text, [insertion(offset, lines.to_owned())])
 }
 
-/// The message, with the statement that it concerns unless the form shows that statement.
+/// Formats a diagnostic for the user. The message quotes the statement concerned, unless the form
+/// has a section for that statement.
 fn explain(text: &str, diagnostic: &Diagnostic) -> String {
     let statement =
         statements(text).into_iter().find(|it| it.bytes.contains(&(diagnostic.start as usize)));

@@ -1,9 +1,13 @@
-//! Where in a statement a control's value is written.
+//! Finds, reads and writes the tokens of a statement that hold a control's value.
+//!
+//! For example, `Field::After("read")` reads `2` from `quorum 3 nodes, read 2`. Writing a value
+//! replaces just that token, or appends the option if the statement lacks it.
 
 use shardlab_base::text::token::Token;
 
 use crate::statement::{Splice, Statement, join, span};
 
+/// The place in a statement where a control's value is written.
 #[derive(Clone, Copy)]
 pub(crate) enum Field {
     /// The statement's keyword.
@@ -34,6 +38,7 @@ impl Field {
         }
     }
 
+    /// Returns the tokens that hold this field's value, if `option` has them.
     fn find_in<'s, 't>(self, option: &'s [Token<'t>]) -> Option<&'s [Token<'t>]> {
         let first = option[0].raw;
         match self {
@@ -53,6 +58,7 @@ impl Field {
         }
     }
 
+    /// Returns the value as written in the statement, or `None` if the option is omitted.
     pub(crate) fn read(self, statement: &Statement<'_>) -> Option<String> {
         self.find(statement).map(|tokens| match self {
             Self::Count(_) => tokens[0].raw.to_owned(),
@@ -61,7 +67,7 @@ impl Field {
         })
     }
 
-    /// An empty value removes the option.
+    /// Returns the splices that give the field a new value. An empty value removes the option.
     pub(crate) fn write(self, text: &str, statement: &Statement<'_>, value: &str) -> Vec<Splice> {
         let Some(tokens) = self.find(statement) else {
             return Vec::from_iter((!value.is_empty()).then(|| self.insert(statement, value)));
@@ -91,6 +97,7 @@ fn singular(noun: &str) -> &str {
     noun.strip_suffix('s').unwrap_or(noun)
 }
 
+/// Joins a number and a singular noun, as in `1 node` or `3 nodes`.
 fn counted(count: &str, noun: &str) -> String {
     format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
 }

@@ -1,4 +1,7 @@
-//! Reads the form from scenario text.
+//! Derives the sections and controls of the form from scenario text.
+//!
+//! Reading needs only tokens, not a successful parse, so a scenario with errors still has a form.
+//! The result is plain data for the Build panel to render.
 
 use shardlab_base::text::quantity::parse_quantity;
 
@@ -9,6 +12,8 @@ use crate::statement::{Statement, join, statements};
 /// Scenarios are untrusted, so the form is bounded.
 const MAX_SECTIONS_PER_KIND: usize = 24;
 
+/// Identifies a section by kind and position. Unlike a byte offset, this stays valid when the
+/// options of a statement are edited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SectionId {
     pub kind: Kind,
@@ -16,6 +21,7 @@ pub struct SectionId {
     pub index: usize,
 }
 
+/// A group of controls in the form, which usually stands for one statement.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Section {
     pub id: SectionId,
@@ -24,21 +30,25 @@ pub struct Section {
     pub detail: String,
     /// Empty if the scenario lacks the statement, which can then be added.
     pub controls: Vec<ControlView>,
+    /// False for the only cluster, and for a section that has no statement of its own.
     pub can_remove: bool,
 }
 
+/// A control as the form displays it, with its current value and its choices.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ControlView {
     pub label: &'static str,
-    /// Always the value of one of the choices.
+    /// The current value, which is always the value of one of the choices.
     pub value: String,
     pub choices: Vec<Choice>,
     /// Whether the choices are ascending amounts.
     pub is_ordered: bool,
 }
 
+/// One value that the user can select in a control.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Choice {
+    /// The scenario text to write. An empty value omits the option.
     pub value: String,
     pub label: String,
 }
@@ -50,6 +60,8 @@ impl Choice {
 }
 
 impl ControlView {
+    /// Lists the choices of a control. A current value that is not among them, such as one typed by
+    /// hand, is added as a further choice.
     pub(crate) fn new(
         label: &'static str,
         values: Values,
@@ -106,6 +118,7 @@ pub fn sections(text: &str) -> Vec<Section> {
     sections
 }
 
+/// The sections of the statements that the scenario already has, in their written order.
 fn declared_sections(statements: &[Statement<'_>]) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     for statement in statements {

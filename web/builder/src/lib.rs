@@ -1,7 +1,18 @@
 //! The logic of the Build panel: a form that is read from scenario text and edits it in place.
 //!
-//! The form has no state of its own. Each section stands for one statement, and each control for
-//! a few of its tokens. An edit leaves other text unchanged, and is rejected if it adds an error.
+//! The form has no state of its own. Each *section* stands for one statement, and each *control*
+//! for a few of its tokens. For example, `raft 3 nodes` is shown as a "Raft group" section whose
+//! "Nodes" control has the value 3. Choosing 5 rewrites the statement to `raft 5 nodes`. An edit
+//! leaves other text unchanged, and is rejected if it adds an error.
+//!
+//! An *option* is one comma-separated item of a statement, such as `3 nodes`. A *splice* replaces
+//! one byte range of the text.
+//!
+//! `statement` splits the text into statements and applies splices. `controls` lists the controls
+//! of each kind of statement, and `field` finds their values among the tokens. On top of these,
+//! `form` reads the sections and `edit` applies a change, using `clusters` and `regions` for
+//! changes that span several statements. `matrix` and `parts` read and edit statements that have no
+//! section, and `presets` holds the scenarios from which a user starts.
 
 mod clusters;
 mod controls;

@@ -1,4 +1,7 @@
-//! Reads and edits the latency and the transfer price from each region to each other.
+//! Reads and edits two tables with a row and a column for each region: latency and transfer price.
+//!
+//! A latency is written as `link eu | us latency 40ms`, and a price as `egress eu, to us 0.02`.
+//! Setting a cell replaces its value in place, or adds the option or statement if there is none.
 
 use shardlab_base::text::token::Token;
 
@@ -8,13 +11,16 @@ use crate::statement::{Statement, insertion, join, span, splice, statements};
 /// Scenarios are untrusted, so the form is bounded.
 const MAX_REGIONS: usize = 6;
 
+/// Selects one of the two region-to-region tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Matrix {
-    /// One way, and the same in both directions.
+    /// The one-way latency, which is the same in both directions.
     Latency,
+    /// The price of sending data from one region to another. Each direction has its own.
     Price,
 }
 
+/// The regions that label the rows and columns, in the order of their declaration.
 #[must_use]
 pub fn regions(text: &str) -> Vec<String> {
     crate::regions::names(&statements(text))
@@ -53,11 +59,13 @@ impl Matrix {
         (!value.is_empty()).then_some(value)
     }
 
+    /// Returns a cell's value from the last statement that sets it, if there is one.
     #[must_use]
     pub fn get(self, text: &str, from: &str, to: &str) -> Option<String> {
         statements(text).iter().rev().find_map(|it| self.cell(it, from, to)).map(join)
     }
 
+    /// Returns the scenario text with the cell set to `value`. The result is not validated.
     #[must_use]
     pub fn set(self, text: &str, from: &str, to: &str, value: &str) -> String {
         let text = format!("{}\n", text.trim_end());

@@ -1,4 +1,8 @@
-//! Reads and edits commands of the form `keyword name, option value, flag`.
+//! Reads and edits the commands that declare parts of an application, such as a cache or a saga.
+//!
+//! These commands share the form `keyword name, option value, flag`, as in
+//! `cache posts, ttl 1s, leases`, so one editor serves all of them. The caller supplies the
+//! keywords. The functions here do not validate the text that they return.
 
 use shardlab_base::text::token::Token;
 
@@ -7,12 +11,14 @@ use crate::statement::{Statement, insertion, join, span, splice, statements};
 
 /// Scenarios are untrusted, so the form is bounded.
 const MAX_PARTS: usize = 64;
+/// Puts the next option on an indented continuation line.
 const OPTION_SEPARATOR: &str = ",\n         ";
 
+/// One command that declares a part, split into its name and its options.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Part {
     pub keyword: String,
-    /// The timing and the cluster.
+    /// The timing and the cluster written before the keyword, such as `at 1s b`.
     pub detail: String,
     pub name: String,
     /// Each option's first word and the rest, which is empty for a flag. Options can repeat.
@@ -38,11 +44,13 @@ impl Part {
     }
 }
 
+/// An edit of one part. Positions are indices into `Part::options`, which excludes the name.
 #[derive(Clone, Copy, Debug)]
 pub enum PartChange<'a> {
     Rename(&'a str),
     /// Replaces the option at this position, or appends it if there is none.
     SetOption(usize, &'a str),
+    /// Inserts an option, on a line of its own, after the one at this position.
     InsertAfter(usize, &'a str),
     /// Keeps the options at these positions, in this order and one per line.
     Arrange(&'a [usize]),
@@ -106,7 +114,8 @@ fn arrange(text: &str, statement: &Statement<'_>, order: &[usize]) -> String {
     splice(text, [(name.end..last.end, options)])
 }
 
-/// Adds a command for one cluster, or for all if `cluster` is empty.
+/// Adds a command for one cluster, or for all if `cluster` is empty. The command goes before the
+/// first scheduled or conditional statement, `end` or `expect`.
 #[must_use]
 pub fn add(text: &str, cluster: &str, command: &str) -> String {
     let text = format!("{}\n", text.trim_end());
@@ -119,7 +128,9 @@ pub fn add(text: &str, cluster: &str, command: &str) -> String {
     splice(&text, [insertion(offset, format!("{cluster}{colon}{command}\n"))])
 }
 
-/// Gives the named SQL cluster, or all, an option such as `1 worker`, unless it has its own.
+/// Adds an option that a part needs, such as `1 worker`, to the named SQL cluster, or to every SQL
+/// cluster if `cluster` is empty. A cluster that already mentions the option's noun, as in
+/// `2 workers`, is left unchanged.
 #[must_use]
 pub fn with_requirement(text: &str, cluster: &str, option: &str) -> String {
     let Some(noun) = option.split([' ', ',']).find(|it| it.starts_with(char::is_alphabetic)) else {

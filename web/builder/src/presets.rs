@@ -1,15 +1,23 @@
-//! Starting points for a new scenario.
+//! The scenarios that the playground offers as starting points.
+//!
+//! Each preset pairs a file in `web/builder/presets` with a description of what the simulation
+//! models and what it leaves out.
 
+/// A ready-made scenario, with the description that the playground shows for it.
 pub struct Preset {
     pub id: &'static str,
     pub name: &'static str,
+    /// The features of the real system that the scenario simulates.
     pub models: &'static str,
+    /// The features that the scenario leaves out or simulates differently.
     pub omits: &'static str,
+    /// The scenario text, without a title and a summary.
     statements: &'static str,
 }
 
 impl Preset {
-    /// The summary repeats the omissions, so that they travel with a shared link.
+    /// Returns the complete scenario text. Its summary repeats the omissions, so that they travel
+    /// with a shared link.
     #[must_use]
     pub fn scenario(&self) -> String {
         let Self { name, omits, statements, .. } = self;

@@ -1,4 +1,12 @@
-//! Spreads numbered nodes over regions, round-robin, with slower links between the regions.
+//! Implements the "Regions" control, which spreads the nodes over up to three regions.
+//!
+//! Nodes are assigned round-robin. For example, five nodes in two regions give
+//! `region east: n1 n3 n5` and `region west: n2 n4`, and a `link` statement sets the latency
+//! between the two.
+//!
+//! These statements list nodes by name, so they must be regenerated when a cluster is resized. That
+//! happens only if they still match the generated text exactly, which protects regions that were
+//! written by hand.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +19,11 @@ use crate::form::ControlView;
 use crate::statement::{Statement, splice, statements};
 
 const NAMES: [&str; 3] = ["east", "west", "north"];
-/// One way. A round trip must fit within every lab's default timeouts.
+/// The one-way latency between regions. A round trip must fit within every lab's default timeouts.
 const LATENCY: &str = "15ms";
 
-/// A region may be declared over several lines.
+/// The distinct region names, in order of first appearance. A region may be declared over several
+/// lines.
 pub(crate) fn names<'t>(statements: &[Statement<'t>]) -> Vec<&'t str> {
     let regions = statements.iter().filter(|it| it.starts_with("region"));
     let mut seen = BTreeSet::new();
@@ -58,6 +67,8 @@ pub(crate) fn follow_resize(labs: Registry, before: &str, after: String) -> Resu
     }
 }
 
+/// Generates the `region` statements for `count` regions, covering the nodes of the largest
+/// cluster.
 fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, String> {
     let (scenario, _) = parse(labs, text);
     // If no cluster parses, the caller reports the parser's error instead.
@@ -72,7 +83,8 @@ fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, Stri
     Ok((1..=count).zip(NAMES).map(line).chain(service_lines(&scenario, count)).collect())
 }
 
-/// Spreads the gateways, controllers, caches and workers of SQL clusters, each kind by its numbers.
+/// Generates the `region` statements for the gateways, controllers, caches and workers of SQL
+/// clusters. Each kind is assigned round-robin by the number in its name.
 fn service_lines(scenario: &Scenario, count: usize) -> impl Iterator<Item = String> {
     let mut members = vec![BTreeSet::new(); count];
     for cluster in &scenario.clusters {

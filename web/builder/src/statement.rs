@@ -1,16 +1,22 @@
-//! Statements as tokens with source positions.
+//! Splits scenario text into statements whose tokens keep their source positions.
+//!
+//! The builder never prints a parsed scenario back to text, which would lose the user's comments
+//! and layout. Instead, each edit is a set of splices that replace a few byte ranges of the
+//! original.
 
 use std::ops::Range;
 
 use shardlab_base::text::token::{Token, tokenize};
 
-/// A byte range and its new text.
+/// One replacement in the scenario text: a byte range and its new text. An empty range inserts, and
+/// an empty text deletes.
 pub(crate) type Splice = (Range<usize>, String);
 
-/// `[at TIME] [subject:] keyword [name:] option, option`
+/// One statement of a scenario, in the form `[at TIME] [subject:] keyword [name:] option, option`.
 pub(crate) struct Statement<'t> {
     pub(crate) tokens: Vec<Token<'t>>,
-    /// Includes continuation lines, comments and the final newline.
+    /// The statement's range in the text, including continuation lines, comments and the final
+    /// newline.
     pub(crate) bytes: Range<usize>,
     keyword_index: usize,
 }
@@ -35,15 +41,18 @@ impl<'t> Statement<'t> {
         self.tokens[self.keyword_index]
     }
 
-    /// The timing and the subject.
+    /// The tokens before the keyword: the timing and the subject.
     pub(crate) fn prefix(&self) -> &[Token<'t>] {
         &self.tokens[..self.keyword_index]
     }
 
+    /// Whether the very first token is `word`. For a timed statement, that token is `at` or `after`
+    /// rather than the keyword.
     pub(crate) fn starts_with(&self, word: &str) -> bool {
         self.tokens[0].raw == word
     }
 
+    /// The name between the keyword and a colon, such as `a` in `sql a: 4 shards`.
     pub(crate) fn name(&self) -> Option<Token<'t>> {
         match self.tokens[self.keyword_index..] {
             [_, name, colon, ..] if colon.raw == ":" => Some(name),
@@ -56,10 +65,12 @@ impl<'t> Statement<'t> {
         &self.tokens[self.keyword_index + if self.name().is_some() { 3 } else { 1 }..]
     }
 
+    /// The comma-separated groups of tokens in the body. No group is empty.
     pub(crate) fn options(&self) -> impl Iterator<Item = &[Token<'t>]> {
         self.body().split(|token| token.raw == ",").filter(|option| !option.is_empty())
     }
 
+    /// Whether the keyword or a token of the body is one of `words`.
     pub(crate) fn has_any(&self, words: &[&str]) -> bool {
         words.contains(&self.keyword().raw) || self.body().iter().any(|it| words.contains(&it.raw))
     }
@@ -109,7 +120,8 @@ pub(crate) fn insertion(offset: usize, text: String) -> Splice {
     (offset..offset, text)
 }
 
-/// Applies splices whose ranges are disjoint.
+/// Applies splices whose ranges are disjoint. They are applied from the end of the text to its
+/// start, so that no replacement shifts the ranges still to come.
 pub(crate) fn splice(text: &str, splices: impl IntoIterator<Item = Splice>) -> String {
     let mut splices = Vec::from_iter(splices);
     splices.sort_by_key(|(range, _)| (range.start, range.end));

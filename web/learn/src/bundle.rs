@@ -1,4 +1,6 @@
-//! Fetches the files that `xtask/src/task/course.rs` bundles.
+//! Fetches the two bundles that `xtask/src/task/course.rs` builds: the course's documents and the
+//! source files that they cite. Each bundle is a JSON object that maps names to text, so a new
+//! lesson needs no recompilation.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -11,6 +13,8 @@ use web_sys::Response;
 
 use crate::model::library::Library;
 
+/// Fetches and parses the course on first use, and then returns the cached copy. A failed fetch
+/// returns `None` and is not cached.
 pub(crate) async fn library() -> Option<&'static Library> {
     static CACHE: OnceLock<Library> = OnceLock::new();
     if let Some(library) = CACHE.get() {
@@ -25,6 +29,7 @@ pub(crate) async fn source_file(path: String) -> Option<String> {
     fetch("data-sources").await?.remove(&path)
 }
 
+/// Fetches the bundle whose URL is in the given attribute of the page's `link[rel=engine]` element.
 async fn fetch(url_attribute: &str) -> Option<BTreeMap<String, String>> {
     let url = document().query_selector("link[rel=engine]").ok()??.get_attribute(url_attribute)?;
     let response = JsFuture::from(window().fetch_with_str(&url)).await.ok()?;

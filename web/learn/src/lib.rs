@@ -1,4 +1,14 @@
 //! The Learn section: the pages of the course in `static/course`.
+//!
+//! The course is a set of Markdown *documents*, such as lessons and the glossary. Each `##` section
+//! of a document is shown as one page, called a *step*. A step may have a *run*, which is a
+//! simulation of its scenario, and *figures*, which are metrics of that run quoted in the prose. A
+//! *task* asks the learner to choose settings that meet some goals, and the chosen settings are the
+//! learner's *answer*. `docs/course.md` describes the format.
+//!
+//! `bundle` fetches the documents and `model` parses and indexes them. `pages` maps a path to an
+//! index page or to a `step`, both of which render their text with `prose`. `store` saves the
+//! learner's progress.
 
 #![allow(clippy::needless_pass_by_value, reason = "components own their props")]
 
@@ -17,6 +27,7 @@ use shardlab_ui::url::UrlState;
 pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
     let library = LocalResource::new(bundle::library);
     let is_embedded = move || url_state.read().embed;
+    // The route is the path within the course, and whether the page is embedded.
     let route = move || {
         let link = url_state.get().encoded_scenario;
         Some((link.strip_prefix(LEARN_ROUTE)?.trim_matches('/').to_owned(), is_embedded()))

@@ -1,4 +1,8 @@
-//! Renders Markdown with figures and glossary terms.
+//! Renders the course's Markdown as views, with figures and glossary terms.
+//!
+//! A figure such as `{{moved(a)}}` is replaced by that metric of the step's run, or by an ellipsis
+//! while there is no value. The first use of each glossary term in a section carries its
+//! definition.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +15,8 @@ use crate::model::glossary::Glossary;
 use crate::model::markdown::{self, Node};
 use crate::step::run::Run;
 
-/// Renders the texts of one section, in reading order.
+/// A renderer for the texts of one section. It remembers which terms it has marked, so the texts
+/// must be passed in reading order. The default renderer has no glossary and no run.
 #[derive(Default)]
 pub(crate) struct Prose {
     glossary: Option<&'static Glossary>,
@@ -20,7 +25,7 @@ pub(crate) struct Prose {
     defined: BTreeSet<&'static str>,
 }
 
-/// One paragraph's content, without terms or figures.
+/// Renders one paragraph's content, without marking terms or measuring figures.
 pub(crate) fn inline(text: &str) -> AnyView {
     Prose::default().inline(text)
 }
@@ -30,11 +35,14 @@ impl Prose {
         Self { glossary: Some(glossary), run, defined: BTreeSet::new() }
     }
 
+    /// Renders a text that may have several paragraphs, lists or tables.
     pub(crate) fn blocks(&mut self, text: &str) -> AnyView {
         let content = self.nodes(&markdown::parse(text));
         view! { <div class="prose">{content}</div> }.into_any()
     }
 
+    /// Renders a single paragraph without its enclosing `p` element. The markup of any other text
+    /// is shown unparsed.
     pub(crate) fn inline(&mut self, text: &str) -> AnyView {
         match &markdown::parse(text)[..] {
             [Node::Element("p", children)] => self.nodes(children),
@@ -64,7 +72,8 @@ impl Prose {
     }
 
     fn text(&mut self, text: &str) -> AnyView {
-        // The separators make prose and the names of figures alternate.
+        // Each figure's name is wrapped in NUL characters. After splitting on those, the parts at
+        // even positions are prose and the parts at odd positions are names.
         let separated = figure::substitute(text, |name| format!("\0{name}\0"));
         let part = |(index, part): (usize, &str)| match (index % 2, self.run) {
             (0, _) => self.mark_terms(part),

@@ -1,4 +1,8 @@
-//! Keeps progress in local storage, and in memory in case that fails.
+//! Keeps the learner's progress in local storage, and in memory in case that fails.
+//!
+//! Several tabs can share the one stored value. Each update therefore merges that value into its
+//! own before writing, so that a step finished in another tab is kept. An imported file is merged
+//! in the same way.
 
 use std::sync::LazyLock;
 
@@ -15,8 +19,10 @@ const KEY: &str = "shardlab.course";
 const CORRUPT: &str = "Your saved progress could not be read. Import a copy, or start again.";
 const NOT_SAVED: &str = "Browser storage is full or blocked. Export your progress from the Learn page before you close this tab.";
 
+/// This tab's copy of the progress. Change it through `update`, which also saves it.
 pub(crate) static PROGRESS: LazyLock<ArcRwSignal<Progress>> =
     LazyLock::new(|| ArcRwSignal::new(load()));
+/// The storage problem to report to the learner, if there is one.
 static WARNING: LazyLock<ArcRwSignal<Option<&str>>> = LazyLock::new(|| {
     ArcRwSignal::new(stored().filter(|json| Progress::decode(json).is_none()).map(|_| CORRUPT))
 });
@@ -33,6 +39,8 @@ fn load() -> Progress {
     stored().and_then(|json| Progress::decode(&json)).unwrap_or_default()
 }
 
+/// Applies a change to the progress and saves the result. If saving fails, the change is kept in
+/// memory and a warning is shown.
 pub(crate) fn update(change: impl FnOnce(&mut Progress)) {
     let mut progress = PROGRESS.get_untracked();
     // Another tab may have saved in the meantime.

@@ -1,4 +1,7 @@
-//! The controls of cluster declarations.
+//! The controls of cluster declarations, as one table for each lab.
+//!
+//! The form shows a table's controls in the order given here. A value passed to `or` is only
+//! displayed, never written, so it must match the engine's own default.
 
 use super::{Control, Words, amount, choice, count};
 use crate::field::Field::{After, First, Keyword, Noun, Phrase, Rate};
@@ -22,6 +25,8 @@ const STRATEGIES: &[(&str, &str)] = &[
     ("logical", "Logical shards"),
     ("directory", "Directory"),
 ];
+/// Words of the options that belong to a particular strategy. Choosing a strategy removes these
+/// options.
 const STRATEGY_OPTIONS: Words = &[
     "vnode", "vnodes", "bits", "hash", "random", "slots", "shards", "probes", "children",
     "buckets", "ranges", "split", "at", "on", "over", "by", "from",
@@ -127,6 +132,7 @@ pub(super) const RAFT: &[Control] = &[
     ),
 ];
 
+/// The words that can begin an isolation level, including levels that the form does not offer.
 const LEVEL_WORDS: Words = &[
     "read",
     "read-uncommitted",
@@ -171,6 +177,7 @@ pub(super) const TRANSACTIONS: &[Control] = &[
     CLIENTS.only_if(|it| it.has_any(&["client", "clients"])),
 ];
 
+/// The words that can begin a commit protocol, including protocols that the form does not offer.
 const PROTOCOL_WORDS: Words =
     &["two-phase", "percolator", "parallel", "saga", "queued", "calvin", "escrow", "counters"];
 

@@ -1,4 +1,8 @@
-//! The controls of each kind of statement.
+//! Describes the controls that the form offers for each kind of statement.
+//!
+//! `Kind` classifies a statement and selects its table of `Control`s from `clusters` or
+//! `workloads`. The tables are plain data, which the crate's `form` module uses to read values and
+//! its `edit` module uses to write them.
 
 mod clusters;
 mod workloads;
@@ -28,6 +32,8 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// Classifies a statement, or returns `None` if the form has no section for it. Only `traffic`
+    /// and `workload` may have a time or a subject before their keyword.
     pub(crate) fn of(statement: &Statement<'_>) -> Option<Self> {
         Some(match statement.keyword().raw {
             "traffic" => Self::Traffic,
@@ -94,19 +100,24 @@ impl Kind {
     }
 }
 
+/// A fixed list of words of the scenario language.
 pub(crate) type Words = &'static [&'static str];
 
+/// The values that a control offers.
 #[derive(Clone, Copy)]
 pub(crate) enum Values {
-    /// Ascending and separated by spaces.
+    /// Numbers or quantities in ascending order, separated by spaces, such as `"1s 2s 5s"`.
     Amounts(&'static str),
     /// Pairs of scenario text and label.
     Named(&'static [(&'static str, &'static str)]),
 }
 
+/// The definition of one input of the form: where its value is written in a statement, and which
+/// values it offers.
 #[derive(Clone, Copy)]
 pub(crate) struct Control {
-    /// Unique within a section.
+    /// The text beside the input. A change names its control by this label, so it must be unique
+    /// within a section.
     pub(crate) label: &'static str,
     pub(crate) field: Field,
     pub(crate) values: Values,
@@ -114,6 +125,7 @@ pub(crate) struct Control {
     pub(crate) default: &'static str,
     /// The label of a choice that omits the option, if the engine then derives a value.
     pub(crate) automatic: Option<&'static str>,
+    /// Whether the form shows this control for the given statement.
     pub(crate) applies: fn(&Statement<'_>) -> bool,
     /// Words of the options that a new value makes meaningless, such as `vnodes` for `modulo`.
     pub(crate) obsolete: fn(&str) -> Words,
@@ -132,10 +144,12 @@ impl Control {
         }
     }
 
+    /// Sets the value to show when the statement omits the option.
     const fn or(self, default: &'static str) -> Self {
         Self { default, ..self }
     }
 
+    /// Adds a choice with this label that removes the option from the statement.
     const fn automatic(self, label: &'static str) -> Self {
         Self { automatic: Some(label), ..self }
     }
@@ -144,6 +158,7 @@ impl Control {
         Self { applies, ..self }
     }
 
+    /// Sets the function that says, for a newly chosen value, which other options to remove.
     const fn dropping(self, obsolete: fn(&str) -> Words) -> Self {
         Self { obsolete, ..self }
     }
@@ -153,6 +168,7 @@ const fn amount(label: &'static str, field: Field, amounts: &'static str) -> Con
     Control::new(label, field, Values::Amounts(amounts))
 }
 
+/// A control for the number before one of `nouns`, as in `3 replicas`.
 const fn count(label: &'static str, nouns: Words, amounts: &'static str) -> Control {
     amount(label, Field::Count(nouns), amounts)
 }

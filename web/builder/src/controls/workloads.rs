@@ -1,4 +1,6 @@
-//! The controls of `load`, `traffic` and `workload`.
+//! The controls of the statements that give a cluster work: `load` for initial data, `traffic` for
+//! key-value requests and `workload` for SQL. Each table follows the conventions of `Control` in
+//! the parent module.
 
 use shardlab_base::text::token::TokenKind;
 
@@ -66,6 +68,7 @@ pub(super) const SQL: &[Control] = &[
     CLIENTS,
 ];
 
+/// The words of the options to remove when the user switches to `workload`.
 fn options_of_other_workloads(workload: &str) -> Words {
     match workload {
         "tpcc" => &["accounts", "records", "lists", "check"],

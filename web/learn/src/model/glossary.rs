@@ -1,4 +1,8 @@
-//! Finds glossary terms in text.
+//! Finds glossary terms in text, so that the prose can show their definitions.
+//!
+//! A term matches by its title, by an alias or by the plural of either, and only as whole words. If
+//! several terms start at the same position, the longest wins. For example, "shard keys" matches
+//! "Shard key" rather than "Shard", and "reshard" matches neither.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -7,6 +11,7 @@ use shardlab_course::Document;
 
 use super::markdown::plain_text;
 
+/// Every spelling of every glossary term, with the term's definition as plain text.
 #[derive(Default)]
 pub(crate) struct Glossary {
     /// Spellings and their definitions, longest first, so that "shard key" wins over "shard".
@@ -38,7 +43,8 @@ impl Glossary {
     }
 }
 
-/// Ignores case except in acronyms: "cap" is not "CAP".
+/// Whether `text` begins with `term`, followed by a word boundary. Case is ignored except in
+/// acronyms: "cap" is not "CAP".
 fn starts_with_term(text: &str, term: &str) -> bool {
     text.split_at_checked(term.len()).is_some_and(|(head, rest)| {
         head.eq_ignore_ascii_case(term)

@@ -1,4 +1,8 @@
-//! All documents of the course, by ID: the path in `static/course` without its extension.
+//! Holds the parsed documents of the course, and resolves paths to their steps.
+//!
+//! A document's ID is its path in `static/course` without the extension, such as
+//! `lessons/replication-or-sharding`. A step's path adds the slug of its heading, as in
+//! `lessons/replication-or-sharding/one-copy`.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +10,16 @@ use shardlab_course::{Document, Section, slug};
 
 use super::glossary::Glossary;
 
+/// The whole course. It is parsed once and never freed, so views can borrow from it for `'static`.
 pub(crate) struct Library {
-    /// An invalid document does not affect the others.
+    /// Each document, or its parse error, by ID. An invalid document does not affect the others.
     pub(crate) documents: BTreeMap<String, Result<Document, String>>,
     pub(crate) glossary: Glossary,
 }
 
 impl Library {
+    /// Parses `files`, which maps IDs to Markdown. `gallery` returns the text of a named gallery
+    /// scenario, for the sections that start from one.
     pub(crate) fn parse(
         files: BTreeMap<String, String>,
         gallery: &dyn Fn(&str) -> Option<String>,
@@ -27,7 +34,7 @@ impl Library {
         self.documents.get(id)?.as_ref().ok()
     }
 
-    /// The ID stands in for the title of a missing or invalid document.
+    /// A document's title, or its ID if the document is missing or invalid.
     pub(crate) fn title(&self, id: &str) -> String {
         self.get(id).map_or(id, |it| &it.intro.title).to_owned()
     }
@@ -41,7 +48,7 @@ impl Library {
         self.get("index").iter().flat_map(|it| &it.sections).flat_map(track_lessons).collect()
     }
 
-    /// A path without a heading names the document's first step.
+    /// Finds the step at `path`. A path without a heading names the document's first step.
     pub(crate) fn step(&'static self, path: &str) -> Option<Step> {
         let first = |id: &str| {
             let (id, document) = self.documents.get_key_value(id)?;
@@ -52,6 +59,8 @@ impl Library {
     }
 }
 
+/// The IDs of a track's lessons. A track is a section of `index.md` that lists lesson names as
+/// bullet points.
 pub(crate) fn track_lessons(track: &Section) -> impl Iterator<Item = String> {
     let names = track.prose().flat_map(str::lines).filter_map(|line| line.strip_prefix("- "));
     names.map(|name| format!("lessons/{}", name.trim()))
@@ -62,12 +71,14 @@ pub(crate) fn summary(section: &Section) -> &str {
     section.prose().flat_map(|text| text.split("\n\n")).next().unwrap_or_default()
 }
 
-/// A section, with its place in the course.
+/// One section of a document, with its place in the course.
 #[derive(Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) library: &'static Library,
+    /// The ID of the document, which all of its steps share.
     pub(crate) id: &'static str,
     pub(crate) document: &'static Document,
+    /// The position of the section within the document.
     pub(crate) index: usize,
 }
 
@@ -80,10 +91,12 @@ impl Step {
         format!("{}/{}", self.id, slug(&self.section().title))
     }
 
+    /// The step at `index` in the same document, if there is one.
     pub(crate) fn sibling(self, index: usize) -> Option<Self> {
         (index < self.document.sections.len()).then_some(Self { index, ..self })
     }
 
+    /// All steps of the document in order, including this one.
     pub(crate) fn siblings(self) -> impl Iterator<Item = Self> {
         (0..).map_while(move |index| self.sibling(index))
     }

@@ -1,11 +1,18 @@
 //! Parses Markdown into a tree that cannot express raw HTML or an unsafe link.
+//!
+//! The page builds its elements from this tree and never from an HTML string, so a document cannot
+//! inject a script. HTML in the source becomes plain text, and a link keeps its target only if that
+//! is a fragment or an HTTP(S) URL.
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TextMergeStream};
 
+/// A node of a parsed Markdown text.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Node {
     Text(String),
+    /// An HTML tag name, chosen by this module, and the element's children.
     Element(&'static str, Vec<Self>),
+    /// A URL that passed `is_safe`, and the link's content.
     Link(String, Vec<Self>),
 }
 
@@ -21,7 +28,8 @@ pub(crate) fn plain_text(markdown: &str) -> String {
     texts.collect()
 }
 
-/// Joins the lines of a paragraph, because a term may span two.
+/// The parser's events, with HTML turned into text. The lines of a paragraph are joined, because a
+/// glossary term may span two of them.
 fn events(markdown: &str) -> impl Iterator<Item = Event<'_>> {
     TextMergeStream::new(Parser::new_ext(markdown, Options::ENABLE_TABLES).map(
         |event| match event {

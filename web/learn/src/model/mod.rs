@@ -1,4 +1,7 @@
-//! The logic that needs no browser.
+//! The logic of the course that needs no browser, and can therefore be tested natively.
+//!
+//! `library` holds the parsed documents, and `progress` records which of their steps the learner
+//! has finished. `markdown` and `glossary` prepare a section's text for rendering.
 
 pub(crate) mod glossary;
 pub(crate) mod library;

@@ -1,4 +1,7 @@
-//! A learner's progress. Steps are identified by their paths.
+//! A learner's progress through the course, and the rules for merging two copies of it.
+//!
+//! Steps are identified by their paths, so progress survives when sections are added or reordered.
+//! The crate's `store` module saves the value in the browser.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,6 +10,7 @@ use shardlab_course::Answer;
 
 use super::library::{Library, Step};
 
+/// Everything that is saved about a learner. Its JSON is also the format of an exported file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
     /// The steps that were read in full, or whose task was passed.
@@ -14,6 +18,7 @@ pub(crate) struct Progress {
     /// The latest settings of each task.
     #[serde(default)]
     pub(crate) answers: BTreeMap<String, Answer>,
+    /// The path of the most recently visited step of a lesson or a challenge.
     pub(crate) last_step: Option<String>,
 }
 
@@ -26,7 +31,8 @@ impl Progress {
         serde_json::to_string(self).expect("all keys are strings")
     }
 
-    /// Keeps the finished steps of both. `self` wins conflicts.
+    /// Adds the finished steps and answers of `other`. Where both have an answer to the same task,
+    /// or a last step, the one in `self` is kept.
     pub(crate) fn merge(&mut self, other: Self) {
         self.done.extend(other.done);
         for (path, answer) in other.answers {
@@ -49,6 +55,7 @@ impl Progress {
         let last = self.last_step.as_ref().and_then(|path| library.step(path));
         let mut lessons = library.lessons();
         let position = last.and_then(|last| lessons.iter().position(|id| id == last.id));
+        // The search starts at the current lesson and wraps around to the earlier ones.
         lessons.rotate_left(position.unwrap_or(0));
         let starts = lessons.iter().filter_map(|id| library.step(id));
         last.into_iter().chain(starts).find(|it| !self.is_complete(library, it.id))

@@ -1,4 +1,6 @@
-//! The lists of lessons and challenges, with the learner's progress.
+//! The home page of the course and the list of design challenges. Both show one card for each
+//! document, with the learner's progress. The home page groups its lessons into the tracks of
+//! `index.md`.
 
 use leptos::prelude::*;
 use shardlab_course::{Document, Section};
@@ -9,6 +11,7 @@ use crate::model::library::{Library, summary, track_lessons};
 use crate::prose::inline;
 use crate::store::{self, PROGRESS};
 
+/// The path and label of each index page that the home page links to.
 const INDEXES: [(&str, &str); 6] = [
     ("interview", "Interview questions"),
     ("challenges", "Design challenges"),
@@ -61,6 +64,7 @@ fn track(library: &'static Library, track: &'static Section) -> impl IntoView {
     }
 }
 
+/// Shows how many of the lessons in `ids` are complete.
 fn tally(library: &'static Library, ids: Vec<String>) -> impl IntoView {
     let text = move || {
         let complete = ids.iter().filter(|id| PROGRESS.read().is_complete(library, id)).count();
@@ -91,6 +95,7 @@ fn card(library: &'static Library, id: String) -> impl IntoView {
     view! { <li data-document=id.clone()><a href=href(&id)>{library.title(&id)}</a>{details}</li> }
 }
 
+/// Links to the lessons that a document builds on, or nothing if it requires none.
 pub(crate) fn prerequisites(
     library: &'static Library,
     document: &'static Document,

@@ -1,4 +1,5 @@
-//! The index pages of documents whose sections stand alone.
+//! The index pages of documents whose sections can be read in any order, such as the interview
+//! questions, the claims and the glossary. Each entry links to the page of its section.
 
 use leptos::prelude::*;
 
@@ -32,6 +33,8 @@ pub(super) fn interview(library: &'static Library) -> AnyView {
     frame("Interview questions", content.into_any())
 }
 
+/// Lists the questions of one interview document at `level`, or at all levels for `None`. A topic
+/// without such questions is omitted.
 fn topic(library: &'static Library, id: &str, level: Option<&str>) -> Option<AnyView> {
     let Some(first) = library.step(id) else {
         return Some(view! { <a href=href(id)>{format!("{id} could not be read")}</a> }.into_any());
@@ -43,6 +46,7 @@ fn topic(library: &'static Library, id: &str, level: Option<&str>) -> Option<Any
     }.into_any())
 }
 
+/// The index page of the document that begins with the step `first`.
 pub(super) fn document(first: Step) -> AnyView {
     let intro = &first.document.intro;
     let entries = match first.id {
@@ -69,6 +73,7 @@ fn row(step: Step) -> impl IntoView {
     view! { <li>{link(step)}{seen}{tag(step.section())}</li> }
 }
 
+/// The table of published claims, each with its source and its verdict.
 fn ledger(first: Step) -> AnyView {
     let row = |step: Step| {
         let source = step.section().meta.source.as_deref().map(inline);

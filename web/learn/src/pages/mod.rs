@@ -1,4 +1,8 @@
 //! Routing within the course, and the parts that its pages share.
+//!
+//! `open` chooses the page for a path. `home` lists the lessons and challenges, `indexes` lists the
+//! sections of the other documents, and the crate's `step` module shows a single section. The error
+//! pages and the viewer for cited source files are here.
 
 mod home;
 mod indexes;
@@ -13,11 +17,14 @@ pub(crate) use home::prerequisites;
 use crate::model::library::Library;
 use crate::{bundle, href, step};
 
+/// Builds the page for a path within the course. The empty path is the course's home page.
 pub(crate) fn open(library: &'static Library, path: &str) -> AnyView {
     let path = if path.is_empty() { "index" } else { path };
     if let Some(file) = path.strip_prefix("source/") {
         return source(file.to_owned());
     }
+    // The path names either a document or a step of one, so both possible IDs are checked for a
+    // parse error.
     for id in [path, path.rsplit_once('/').unwrap_or_default().0] {
         if let Some(Err(reason)) = library.documents.get(id) {
             return error("This document has an error", format!("static/course/{id}.md, {reason}"));
@@ -49,6 +56,7 @@ pub(crate) fn heading(title: &str) -> AnyView {
     view! { <h1 id="learn-heading" tabindex="-1">{title.to_owned()}</h1> }.into_any()
 }
 
+/// Puts the breadcrumb and the heading above a page's content.
 fn frame(title: &str, content: AnyView) -> AnyView {
     view! {
         <div class="learn-page">
@@ -76,6 +84,7 @@ pub(crate) fn load_error() -> AnyView {
     frame("The course could not be loaded", content.into_any())
 }
 
+/// The page that shows a source file cited by the course, with its comments muted.
 fn source(path: String) -> AnyView {
     let title = path.clone();
     let file = LocalResource::new(move || bundle::source_file(path.clone()));

@@ -1,4 +1,6 @@
-//! Predictions, hidden answers and mistake switches.
+//! The small interactive blocks within a step's prose: predictions, the button that reveals an
+//! interview answer, and mistake switches. The first two report to the step through `on_answer`,
+//! which uncovers the text that follows.
 
 use leptos::prelude::*;
 use shardlab_app::panels::verdicts::Verdicts;
@@ -10,6 +12,8 @@ use web_sys::Event;
 use super::run::Run;
 use crate::prose::{Prose, inline};
 
+/// A multiple-choice question about the run. Only the first click counts. The correct choice is the
+/// one that has an `expect`.
 pub(super) fn prediction(
     prediction: &'static Prediction,
     prose: &mut Prose,
@@ -46,6 +50,7 @@ pub(super) fn prediction(
     .into_any()
 }
 
+/// The button that shows the answer to an interview question.
 pub(super) fn reveal(on_answer: Callback<()>) -> AnyView {
     let is_revealed = RwSignal::new(false);
     let reveal = move |()| {
@@ -61,6 +66,7 @@ pub(super) fn reveal(on_answer: Callback<()>) -> AnyView {
     }.into_any()
 }
 
+/// A toggle that reloads the scenario with or without a mistake, above the run's verdicts.
 pub(super) fn switch(switch: &'static Switch, run: Run) -> AnyView {
     let player = run.player;
     player.verdicts_revealed.set(true);

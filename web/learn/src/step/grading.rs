@@ -1,4 +1,12 @@
-//! Grades an answer in the web worker, and shows the result of each goal.
+//! Grades the answer to a task in the web worker, and shows the result of each goal.
+//!
+//! One run could meet a goal by luck, so the worker runs the scenario once for each of several
+//! seeds. An answer passes if every run passes and its cost fits the budget. Grading uses the
+//! chosen settings rather than the player's scenario, so changes made through the picture have no
+//! effect on it.
+//!
+//! For a missed goal, the learner can load the first run that missed it and see the relevant
+//! moment.
 
 use leptos::prelude::*;
 use shardlab_course::{Answer, GoalResult, SeedResult, Task};
@@ -13,6 +21,7 @@ use crate::model::library::Step;
 use crate::prose::{Prose, inline};
 use crate::store;
 
+/// The state of grading for one task: the worker and the results that it has returned so far.
 #[derive(Clone, Copy)]
 pub(super) struct Grading {
     step: Step,
@@ -20,7 +29,8 @@ pub(super) struct Grading {
     answer: RwSignal<Answer>,
     run: Run,
     worker: Worker,
-    /// Always those of the current answer: changing a setting resets them.
+    /// One result for each finished seed. The results always belong to the current answer, because
+    /// changing a setting resets them.
     results: RwSignal<Vec<SeedResult>>,
 }
 
@@ -44,6 +54,7 @@ impl Grading {
         }
     }
 
+    /// Stores the result of one seed. After the last seed, a passing answer marks the step as done.
     fn record(self, result: SeedResult) {
         self.results.write().push(result);
         if self.has_passed() {
@@ -109,7 +120,8 @@ impl Grading {
         }.into_any()
     }
 
-    /// The first seed that misses the goal, or else the first seed.
+    /// The seed and the result to show for a goal once grading has finished: the first seed that
+    /// misses the goal, or else the first seed.
     fn deciding_result(self, goal: usize) -> Option<(u64, GoalResult)> {
         let results = self.is_finished().then(|| self.results.get())?;
         let by_seed =
@@ -147,6 +159,7 @@ impl Grading {
         }.into_any()
     }
 
+    /// Loads the graded run with this seed into the picture, paused at the given time.
     fn show_moment(self, seed: u64, micros: u64) {
         let player = self.run.player;
         player.pause();

@@ -1,4 +1,11 @@
 //! The page of one section: prose beside the picture of its run.
+//!
+//! `run` owns the simulation, which `picture` displays. `blocks` and `task` render the interactive
+//! blocks within the prose, `grading` checks the answer to a task, and `navigation` links to the
+//! other steps.
+//!
+//! A learner should commit to a prediction before seeing the result. So the blocks after a question
+//! stay hidden until it is answered, and the run waits for the last answer.
 
 mod blocks;
 mod grading;
@@ -16,7 +23,8 @@ use crate::prose::{Prose, inline};
 use crate::store;
 use run::Run;
 
-/// A step's predictions, and its interview question, are answered in order.
+/// Counts how many of a step's questions have been answered. The questions are its predictions and,
+/// on an interview page, the interview question. They are answered in order.
 #[derive(Clone, Copy)]
 struct Questions {
     total: usize,
@@ -28,6 +36,7 @@ impl Questions {
         self.answered.get() < self.total
     }
 
+    /// Records one answer, and starts the run if that was the last question.
     fn answer(self, run: Option<Run>) {
         *self.answered.write() += 1;
         if let Some(run) = run.filter(|_| self.answered.get_untracked() == self.total) {
@@ -67,6 +76,8 @@ fn is_interview(step: Step) -> bool {
     step.id.starts_with("interview/")
 }
 
+/// Saves where the learner is, and marks the step as done once it has been read. A step with a task
+/// is marked only when the task is passed.
 fn record_visit(step: Step, is_read: bool) {
     store::update(|progress| {
         if step.is_sequential() {
@@ -85,12 +96,13 @@ fn introduction(step: Step) -> impl IntoView {
     })
 }
 
-/// A question's level or a claim's verdict.
+/// The badge that shows a claim's verdict or an interview question's level.
 pub(crate) fn tag(section: &'static Section) -> Option<impl IntoView> {
     let text = section.meta.verdict.as_deref().or(section.meta.level.as_deref())?;
     Some(view! { <span class="learn-tag" data-tag=text>{text}</span> })
 }
 
+/// Renders the section's blocks. Each is hidden until all questions before it are answered.
 fn body(step: Step, run: Option<Run>, questions: Questions) -> Vec<AnyView> {
     let mut prose = Prose::new(&step.library.glossary, run);
     let on_answer = Callback::new(move |()| questions.answer(run));

@@ -1,4 +1,6 @@
-//! The links above and below a step.
+//! The links above and below a step. The breadcrumb above shows the step's place in its document.
+//! The footer leads to the neighbouring steps or the next lesson, and offers ways to share the step
+//! or to open its scenario in the playground.
 
 use leptos::prelude::*;
 use shardlab_ui::export::copy_to_clipboard;
@@ -12,6 +14,7 @@ use crate::model::library::Step;
 use crate::store::PROGRESS;
 use crate::{href, url_state};
 
+/// The breadcrumb, with a link to each step if the document is read in order.
 pub(super) fn position(step: Step) -> impl IntoView {
     let link = |other: Step| {
         let label = format!("Step {}: {}", other.index + 1, other.section().title);
@@ -37,6 +40,7 @@ pub(super) fn footer(step: Step, run: Option<Run>, questions: Questions) -> impl
     let previous = step.index.checked_sub(1).and_then(|index| step.sibling(index));
     let next = step.sibling(step.index + 1);
     let is_pending = move || questions.are_pending();
+    // While the run is still at its start, "Watch the run" is highlighted instead of "Continue".
     let is_unwatched = Memo::new(move |_| {
         step.section().task().is_none() && run.is_some_and(|it| it.player.clock.get() == 0)
     });
@@ -65,6 +69,8 @@ fn watch_button(run: Run, is_primary: Memo<bool>) -> impl IntoView {
     view! { <button type="button" class="button" class:main=is_primary data-role="watch" on:click=watch><Icon name="play" />"Watch the run"</button> }
 }
 
+/// Links to the next lesson, or to the home page if there is none. The challenges follow the last
+/// lesson.
 fn next_lesson(step: Step) -> impl IntoView {
     let library = step.library;
     let mut sequence = library.lessons().into_iter().chain(library.ids_in("challenges/"));

@@ -1,4 +1,8 @@
-//! The lab's stage and playback controls. `learn-step.css` hides the editors on it.
+//! The picture beside a step's prose, which reuses the lab's stage and playback controls.
+//! `learn-step.css` hides the editors on it.
+//!
+//! The picture is *held* while a question is unanswered, so that it cannot give the answer away,
+//! and *live* afterwards.
 
 use leptos::prelude::*;
 use shardlab_app::lab::inspector::Inspector;
@@ -43,7 +47,8 @@ pub(super) fn picture(step: Step, run: Run, questions: Questions) -> AnyView {
     }.into_any()
 }
 
-/// Shows the run at its current time.
+/// Scrolls to the picture and focuses it. The results view is replaced by the nodes, so that the
+/// run is shown at its current time.
 pub(super) fn bring_into_view(player: Player) {
     if player.stage_mode.get_untracked() == StageMode::Results {
         player.stage_mode.set(StageMode::Nodes);
@@ -56,7 +61,9 @@ pub(super) fn bring_into_view(player: Player) {
     focus("stage");
 }
 
-/// The starting state alone: the timeline and the other stage modes show the future.
+/// The picture while a question is unanswered. It shows only the starting state, because the
+/// timeline and the other stage modes show the future. Even that state is hidden for an interview
+/// question, or if it would reveal the answer.
 fn held(step: Step, player: Player) -> AnyView {
     let is_shown = Memo::new(move |_| {
         player.revision.track();
@@ -88,6 +95,7 @@ fn reveals_answer(session: &Session, section: &Section) -> bool {
             .any(|metric| metric.value != 0 && words.contains(&metric.keyword))
 }
 
+/// The full picture: playback controls, timeline, stage, captions and inspector.
 fn live(run: Run) -> AnyView {
     let player = run.player;
     let selected_series =

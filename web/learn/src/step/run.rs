@@ -1,4 +1,8 @@
-//! The run that a step shows.
+//! The simulation that a step shows, and the figures measured on it.
+//!
+//! The learner can change a run through the picture, for example by injecting a fault. The prose
+//! describes the unchanged scenario, so a `Run` keeps that text in order to detect such changes and
+//! to undo them.
 
 use leptos::prelude::*;
 use shardlab_app::pages::lab::open_player;
@@ -10,9 +14,10 @@ use shardlab_ui::url::UrlState;
 use crate::model::library::Step;
 use crate::store::PROGRESS;
 
-/// Shorter than in the lab, because a step shows one idea.
+/// The target length of the playback. It is shorter than in the lab, because a step shows one idea.
 const PLAYBACK_SECONDS: f64 = 12.0;
 
+/// A step's player, together with the scenario that the step loaded into it.
 #[derive(Clone, Copy)]
 pub(crate) struct Run {
     pub(super) player: Player,
@@ -20,11 +25,14 @@ pub(crate) struct Run {
     authored: RwSignal<String>,
 }
 
+/// The settings that the learner last chose for this step's task, or an empty answer.
 pub(super) fn saved_answer(step: Step) -> Answer {
     PROGRESS.read_untracked().answers.get(&step.path()).cloned().unwrap_or_default()
 }
 
 impl Run {
+    /// Opens the scenario of the step's task, its switch or its `lab` block. Returns `None` if the
+    /// step has none of these.
     pub(super) fn open(step: Step) -> Option<Self> {
         let section = step.section();
         let text = match (section.task(), section.switch()) {
@@ -43,7 +51,7 @@ impl Run {
         Some(Self { player, authored: RwSignal::new(player.text.get_untracked()) })
     }
 
-    /// Replaces the scenario, keeping the current time.
+    /// Replaces the scenario, keeping the current time. The new text counts as authored.
     pub(super) fn load(self, text: &str) {
         self.player.clear_selection();
         self.player.replace_scenario(text);
@@ -64,7 +72,8 @@ impl Run {
         self.load(&self.authored.get_untracked());
     }
 
-    /// A metric at the end of the authored run.
+    /// Shows a metric at the end of the authored run, or an ellipsis until that is known. The first
+    /// value measured is kept, so later changes to the run do not alter the prose.
     pub(crate) fn figure(self, name: String) -> impl IntoView {
         let value = Memo::new(move |known: Option<&Option<String>>| {
             known.cloned().flatten().or_else(|| {

@@ -1,4 +1,7 @@
-//! The form of a task: goals, controls, budget and hints.
+//! The form of a task: its controls, budget, goals and hints.
+//!
+//! Changing a control discards any grading results, replays the scenario with the new settings and
+//! saves the answer. The answer is graded only on request, by the `grading` module.
 
 use leptos::prelude::*;
 use shardlab_course::{Answer, Control, Setting, Task, TaskKind};
@@ -40,6 +43,7 @@ pub(super) fn form(step: Step, task: &'static Task, run: Run, prose: &mut Prose)
     .into_any()
 }
 
+/// A group of radio buttons for one of the task's controls.
 fn control(
     task: &'static Task,
     control: &'static Control,
