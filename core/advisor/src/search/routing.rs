@@ -25,24 +25,14 @@ enum Site {
     FirstShard,
     /// The statement gives the key. Separate parameters for the keys of one group are assumed to be
     /// equal.
-    Keyed {
-        group: usize,
-        fanout: Fanout,
-    },
+    Keyed { group: usize, fanout: Fanout },
     /// A global index finds the shard.
-    Indexed {
-        access: usize,
-    },
+    Indexed { access: usize },
     /// The key has no value but is in an equality class. Every shard is asked, but tables of one
     /// group and class are joined locally.
-    Joined {
-        group: usize,
-        class: usize,
-    },
+    Joined { group: usize, class: usize },
     /// Every shard is asked, and no other reference shares the site.
-    Scattered {
-        access: usize,
-    },
+    Scattered { access: usize },
 }
 
 impl Site {

@@ -40,9 +40,7 @@ pub(super) enum CommitPhase {
     /// Every shard that was written to has prepared, so the commit timestamp can be requested.
     Prepared,
     /// Awaits the timestamp with which to send `Commit` to the primary.
-    AwaitTimestamp {
-        one_phase: bool,
-    },
+    AwaitTimestamp { one_phase: bool },
     /// PREPARE TRANSACTION with this global identifier.
     Register(String),
     /// The session is done with the transaction, and no shard needs to be told.

@@ -45,10 +45,7 @@ pub(super) enum Continuation {
     /// Check all rows of a table against an altered domain.
     ValidateType(Box<PendingTypeChange>),
     /// Summarize a sample of `table`, then analyze the `remaining` tables.
-    Analyze {
-        table: Rc<Table>,
-        remaining: Vec<Rc<Table>>,
-    },
+    Analyze { table: Rc<Table>, remaining: Vec<Rc<Table>> },
     /// Validate or rewrite a table, given all its rows.
     EditSchema(Box<PendingEdit>),
     /// Complete the rows before running the wrapped continuation.
@@ -58,18 +55,10 @@ pub(super) enum Continuation {
     /// Lock the rows before running the wrapped continuation.
     LockRows(Box<RowLocker>),
     /// Insert the rows; `positions` gives the target column of each value.
-    Insert {
-        table: Rc<Table>,
-        positions: Vec<usize>,
-        options: WriteOptions,
-    },
+    Insert { table: Rc<Table>, positions: Vec<usize>, options: WriteOptions },
     /// Each row holds the old values, the row ID, new values for the columns at `positions`, and
     /// the columns of FROM tables, for RETURNING.
-    Update {
-        table: Rc<Table>,
-        positions: Vec<usize>,
-        options: WriteOptions,
-    },
+    Update { table: Rc<Table>, positions: Vec<usize>, options: WriteOptions },
     /// Each row holds the shard key and row ID, or the whole row if
     /// `WriteOptions::reads_full_rows`.
     Delete(Rc<Table>, WriteOptions),
@@ -78,10 +67,7 @@ pub(super) enum Continuation {
     /// Finish building the index. For a global, partial or expression index, the rows are the whole
     /// table. For other indexes they are the duplicate keys found, and any such row fails the
     /// statement.
-    CreateIndex {
-        table: Rc<Table>,
-        index_name: String,
-    },
+    CreateIndex { table: Rc<Table>, index_name: String },
 }
 
 /// The purpose of a read, which limits the plans that the distributed planner may choose.

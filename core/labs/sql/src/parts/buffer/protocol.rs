@@ -73,16 +73,9 @@ impl FlushOutcome {
 pub(super) enum Message {
     /// Asks the worker that started at `epoch` to buffer an increment. The client no longer waits
     /// for any ID below `floor`, so the worker may forget those results.
-    Add {
-        increment: Rc<Increment>,
-        epoch: Option<Time>,
-        floor: u64,
-    },
+    Add { increment: Rc<Increment>, epoch: Option<Time>, floor: u64 },
     /// The result that the workload should get for the increment `id`.
-    Done {
-        id: u64,
-        result: PartResult,
-    },
+    Done { id: u64, result: PartResult },
     /// The worker's start time, in reply to an increment that names another.
     Epoch(Time),
 }

@@ -36,18 +36,11 @@ use shardlab_sql::{SqlError, SqlState};
 #[derive(Clone, Copy, Debug)]
 enum FeedEvent {
     /// The worker is about to commit a batch. An attempt is identified by its start time.
-    Committing {
-        attempt: Time,
-        checksum: Checksum,
-    },
+    Committing { attempt: Time, checksum: Checksum },
     /// The worker has learned that the batch committed.
-    Committed {
-        attempt: Time,
-    },
+    Committed { attempt: Time },
     /// A standby has replaced its source, which last answered a probe at `source_seen_at`.
-    Promoted {
-        source_seen_at: Time,
-    },
+    Promoted { source_seen_at: Time },
 }
 
 impl Payload for FeedEvent {

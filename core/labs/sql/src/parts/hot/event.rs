@@ -60,10 +60,7 @@ pub(super) fn whole_number(value: &Value) -> Option<i64> {
 #[derive(Debug)]
 pub(super) enum HotEvent {
     /// The detector has counted a request for `key`, which is stored on `shard`.
-    Counted {
-        shard: usize,
-        key: Value,
-    },
+    Counted { shard: usize, key: Value },
     /// A statement may have used any key, so the detector has not counted it.
     Uncounted,
     /// A detection window has ended with these hot keys, hottest first.

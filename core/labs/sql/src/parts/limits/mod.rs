@@ -52,17 +52,11 @@ impl Access {
 #[derive(Debug)]
 pub(crate) enum LimitEvent {
     /// A round that has been answered or has timed out, timed by the gateway's clock.
-    Served {
-        accesses: BTreeSet<Access>,
-        period: Range<Time>,
-    },
+    Served { accesses: BTreeSet<Access>, period: Range<Time> },
     /// A statement was rejected because its request to this shard exceeded a limit.
     Throttled(u16),
     /// The gateway now has `count` connections to the shard.
-    Connected {
-        shard: u16,
-        count: u64,
-    },
+    Connected { shard: u16, count: u64 },
     /// A statement has left the pool's queue after waiting this long.
     Waited(Duration),
 }

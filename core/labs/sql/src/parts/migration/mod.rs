@@ -339,7 +339,10 @@ enum Event {
     Started(Step),
     /// A restarted worker continues this step from its checkpoint, beginning at this shard.
     Resumed(Step, u64),
-    Backfilled { shard: u64, rows: u64 },
+    Backfilled {
+        shard: u64,
+        rows: u64,
+    },
     Retried,
     MissingColumn,
 }
