@@ -22,7 +22,7 @@ use core::mem::take;
 
 const MAX_SAMPLED_TRANSACTIONS: usize = 5_000;
 const MAX_SAMPLE_BYTES: usize = 6 << 20;
-/// A sampled transaction keeps only the calls that fit.
+/// A sampled transaction records no further calls once it has exceeded this size.
 const MAX_TRANSACTION_BYTES: usize = 128 << 10;
 const MAX_SESSIONS: usize = 4_096;
 const MAX_TEMPLATES: usize = 20_000;

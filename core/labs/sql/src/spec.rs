@@ -22,7 +22,7 @@ pub enum HedgePolicy {
     Quantile(u32),
 }
 
-/// Options that are `None` are derived from the others, or from the network's latency.
+/// An option that is `None` is off or unlimited, or is derived from the others or the latency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// The initial number of logical shards.
