@@ -13,7 +13,7 @@ use core::marker::PhantomData;
 use shardlab_base::{NodeTable, Time};
 use shardlab_sim::World;
 
-/// Bounds the cost of looking ahead in a busy cluster to about a second of computation.
+/// Bounds the cost of looking ahead. A busy cluster reaches this limit before the requested time.
 const MAX_EVENTS: usize = 300_000;
 
 /// A private copy of the simulation, seen from one cluster of lab `L`.

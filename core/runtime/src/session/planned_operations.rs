@@ -1,4 +1,11 @@
-//! Lists the operations that a scenario's clients will issue, for checkers that must look ahead.
+//! Lists the kinds of operation that a scenario's clients will issue, and until when.
+//!
+//! Whether a cluster is available depends on what its clients ask of it. A leaderless store with one
+//! replica left can serve a read at `ONE`, but not a write at `QUORUM`. The trace shows only past
+//! requests, so this module reads the future ones from the scenario's statements.
+//!
+//! For example, traffic of gets and puts that is stopped at 5 s yields two entries that last until
+//! 5 s. A statement that an event triggers may run at any time, so its entry never ends.
 
 use super::name::resolve_prefix;
 use super::script::Script;
