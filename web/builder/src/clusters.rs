@@ -6,15 +6,23 @@
 //! `group`, a `region` or a statement that names another cluster too is extended instead: `a.n1`
 //! becomes `a.n1 b.n1`.
 //!
+//! A statement such as `when a.n1 crashed …` and the `after` statements that follow it form a chain
+//! that is timed from an event in `a`. Their copies must be timed from the same event in `b`, so
+//! they form a chain of their own after the original one.
+//!
 //! Removing a cluster deletes the statements that name only that cluster and the expectations that
 //! name it at all. The remaining statements lose just their references to it.
 
+use std::mem::take;
 use std::ops::Range;
 
+use shardlab_base::Duration;
 use shardlab_base::text::token::{Token, TokenKind};
+use shardlab_runtime::lab::Registry;
 
 use crate::controls::Kind;
 use crate::statement::{Splice, Statement, insertion, span, splice, statements};
+use crate::timing;
 
 /// A cluster's name within a token, as in `a.n1`, `moved(a)`, `load a:` or `on a`.
 struct Reference<'t> {
@@ -76,50 +84,76 @@ fn duplicate_named(text: &str, name: &str) -> Result<String, String> {
     let statements = statements(text);
     let names = cluster_names(&statements);
     let mut splices = Vec::new();
-    for statement in statements.iter().filter(|it| !it.starts_with("expect")) {
-        let (own, others): (Vec<_>, Vec<_>) =
-            references(statement, &names).into_iter().partition(|it| it.name == name);
-        if !others.is_empty() || statement.starts_with("group") || statement.starts_with("region") {
-            splices.extend(own.iter().map(|Reference { token, .. }| {
-                insertion(
-                    token.end() as usize,
-                    format!(" {}", token.raw.replacen(name, &new_name, 1)),
-                )
-            }));
-        } else if !own.is_empty() {
-            splices.push(renamed_copy(text, statement, &own, &new_name));
+    for chain in statements.chunk_by(|_, next| next.starts_with("after")) {
+        let has_own_trigger = is_triggered_by(&chain[0], name);
+        let mut since_last_copy = Duration::ZERO;
+        for statement in chain.iter().filter(|statement| !statement.starts_with("expect")) {
+            since_last_copy = since_last_copy + statement.delay().unwrap_or_default();
+            let (own, others): (Vec<_>, Vec<_>) = references(statement, &names)
+                .into_iter()
+                .partition(|reference| reference.name == name);
+            let is_node_set = statement.starts_with("group") || statement.starts_with("region");
+            if !others.is_empty() || is_node_set {
+                splices.extend(own.iter().map(|Reference { token, .. }| {
+                    let copy = token.raw.replacen(name, &new_name, 1);
+                    insertion(token.end() as usize, format!(" {copy}"))
+                }));
+            } else if !own.is_empty() {
+                // `after` is relative to the previous statement. For a copy, that is the previous
+                // copy in a chain of its own, and otherwise the original.
+                let (predecessor, delay) = if has_own_trigger {
+                    (&chain[chain.len() - 1], take(&mut since_last_copy).to_string())
+                } else {
+                    (statement, "0ms".to_owned())
+                };
+                let copy = renamed_copy(text, statement, &own, &new_name, &delay);
+                splices.push(insertion(predecessor.bytes.end, copy));
+            }
         }
     }
     Ok(splice(text, splices))
 }
 
-/// Inserts a copy of the statement after it, with each of `references` replaced by `name`.
+/// Whether the statement waits for an event on a node of this cluster, as `when a.n1 crashed` does.
+fn is_triggered_by(statement: &Statement<'_>, cluster: &str) -> bool {
+    let qualifier = format!("{cluster}.");
+    statement.starts_with("when")
+        && statement.tokens.get(1).is_some_and(|node| node.raw.starts_with(&qualifier))
+}
+
+/// The statement's text, with each of `references` replaced by `name` and the time of an `after`
+/// clause replaced by `delay`.
 fn renamed_copy(
     text: &str,
     statement: &Statement<'_>,
     references: &[Reference<'_>],
     name: &str,
-) -> Splice {
+    delay: &str,
+) -> String {
     let Range { start, end } = statement.bytes;
-    let renames = references.iter().map(|it| (it.bytes.clone(), name));
-    // `after` is relative to the previous statement, which for the copy is the original.
-    let delay = statement.starts_with("after").then(|| (span(&statement.tokens[1..2]), "0ms"));
+    let renames = references.iter().map(|reference| (reference.bytes.clone(), name));
+    let delay = statement.starts_with("after").then(|| (span(&statement.timing()[1..]), delay));
     let splices =
         renames.chain(delay).map(|(at, new)| (at.start - start..at.end - start, new.to_owned()));
-    insertion(end, splice(&text[start..end], splices))
+    splice(&text[start..end], splices)
 }
 
 /// Removes the cluster's declaration and, if the cluster has a name, every reference to it.
-pub(crate) fn remove(text: &str, cluster: &Statement<'_>) -> String {
-    let Some(name) = cluster.name() else { return splice(text, [cluster.delete()]) };
+pub(crate) fn remove(
+    labs: Registry,
+    text: &str,
+    cluster: &Statement<'_>,
+) -> Result<String, String> {
+    let Some(name) = cluster.name() else { return Ok(splice(text, [cluster.delete()])) };
     let statements = statements(text);
     let names = cluster_names(&statements);
-    let mut splices = Vec::new();
+    let mut splices: Vec<Splice> = Vec::new();
+    let mut deleted = Vec::new();
     for statement in &statements {
         let (own, others): (Vec<_>, Vec<_>) =
             references(statement, &names).into_iter().partition(|it| it.name == name.raw);
         if !own.is_empty() && (others.is_empty() || statement.starts_with("expect")) {
-            splices.push(statement.delete());
+            deleted.push(statement.bytes.clone());
         } else {
             splices.extend(own.iter().map(|it| (span(&[it.token]), String::new())));
             // The nodes of a lone cluster have no qualified names, so `b.n1` becomes `n1` when only
@@ -134,5 +168,6 @@ pub(crate) fn remove(text: &str, cluster: &Statement<'_>) -> String {
             }
         }
     }
-    splice(text, splices)
+    splices.extend(timing::delete(labs, text, |statement| deleted.contains(&statement.bytes))?);
+    Ok(splice(text, splices))
 }

@@ -11,7 +11,7 @@ use crate::controls::{Kind, Words};
 use crate::field::Field;
 use crate::form::SectionId;
 use crate::statement::{Statement, insertion, join, splice, statements};
-use crate::{clusters, regions};
+use crate::{clusters, regions, timing};
 
 /// An action of the user on one section of the form.
 #[derive(Clone, Copy, Debug)]
@@ -78,8 +78,11 @@ fn rewrite(
         Change::Set { label, value } => set(text, id, label, value),
         Change::Add => Ok(add_lines(text, id.kind.template())),
         Change::Duplicate => clusters::duplicate(text, &find(text, id)?),
-        Change::Remove if id.kind.is_cluster() => Ok(clusters::remove(text, &find(text, id)?)),
-        Change::Remove => Ok(splice(text, [find(text, id)?.delete()])),
+        Change::Remove if id.kind.is_cluster() => clusters::remove(labs, text, &find(text, id)?),
+        Change::Remove => {
+            let chosen = find(text, id)?.bytes;
+            Ok(splice(text, timing::delete(labs, text, |statement| statement.bytes == chosen)?))
+        }
     }
 }
 

@@ -11,7 +11,8 @@
 //! `statement` splits the text into statements and applies splices. `controls` lists the controls
 //! of each kind of statement, and `field` finds their values among the tokens. On top of these,
 //! `form` reads the sections and `edit` applies a change, using `clusters` and `regions` for
-//! changes that span several statements. `matrix` and `parts` read and edit statements that have no
+//! changes that span several statements. Every deletion goes through `timing`, which keeps the
+//! remaining statements at their times. `matrix` and `parts` read and edit statements that have no
 //! section, and `presets` holds the scenarios from which a user starts.
 
 mod clusters;
@@ -24,6 +25,7 @@ pub mod parts;
 pub mod presets;
 mod regions;
 mod statement;
+mod timing;
 
 pub use controls::Kind;
 pub use edit::{Change, Edited, apply, validate};

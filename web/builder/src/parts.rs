@@ -5,9 +5,11 @@
 //! keywords. The functions here do not validate the text that they return.
 
 use shardlab_base::text::token::Token;
+use shardlab_runtime::lab::Registry;
 
 use crate::controls::Kind;
 use crate::statement::{Statement, insertion, join, span, splice, statements};
+use crate::timing;
 
 /// Scenarios are untrusted, so the form is bounded.
 const MAX_PARTS: usize = 64;
@@ -76,9 +78,17 @@ pub fn read(text: &str, keywords: &[&str]) -> Vec<Part> {
 }
 
 /// Changes the part at `index` in the result of [`read`].
-#[must_use]
-pub fn change(text: &str, keywords: &[&str], index: usize, change: PartChange<'_>) -> String {
-    let Some(statement) = find(text, keywords).nth(index) else { return text.to_owned() };
+///
+/// # Errors
+/// Refuses to remove a part if the remaining statements could not keep their times.
+pub fn change(
+    labs: Registry,
+    text: &str,
+    keywords: &[&str],
+    index: usize,
+    change: PartChange<'_>,
+) -> Result<String, String> {
+    let Some(statement) = find(text, keywords).nth(index) else { return Ok(text.to_owned()) };
     let set = |position, new: &str| {
         let new = new.replace('\n', " ");
         match statement.options().nth(position) {
@@ -100,10 +110,10 @@ pub fn change(text: &str, keywords: &[&str], index: usize, change: PartChange<'_
                 statement.options().nth(position + 1).map(|it| insertion(span(it).end, new)),
             )
         }
-        PartChange::Arrange(order) => return arrange(text, &statement, order),
-        PartChange::Remove => vec![statement.delete()],
+        PartChange::Arrange(order) => return Ok(arrange(text, &statement, order)),
+        PartChange::Remove => timing::delete(labs, text, |other| other.bytes == statement.bytes)?,
     };
-    splice(text, splices)
+    Ok(splice(text, splices))
 }
 
 fn arrange(text: &str, statement: &Statement<'_>, order: &[usize]) -> String {
@@ -147,12 +157,14 @@ pub fn with_requirement(text: &str, cluster: &str, option: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use shardlab::LABS;
+
     use super::*;
 
     #[test]
     fn edits_only_the_chosen_option() {
         let text = "cache a\nat 1s b: cache posts, ttl 1s,\n  leases # note\n";
-        let edit = |it| change(text, &["cache"], 1, it);
+        let edit = |it| change(LABS, text, &["cache"], 1, it).unwrap();
         assert_eq!(edit(PartChange::SetOption(0, "ttl 2s")), text.replace("ttl 1s", "ttl 2s"));
         assert_eq!(edit(PartChange::SetOption(2, "x")), text.replace("leases", "leases, x"));
         assert_eq!(edit(PartChange::RemoveOption(0)), text.replace(" ttl 1s,", ""));
@@ -164,7 +176,7 @@ mod tests {
     fn compensation_stays_with_its_step() {
         let text = "saga t, step a, poll 1s, step b, undo y\n";
         let order = read(text, &["saga"])[0].regroup(&["step", "undo"], |it| it.swap(0, 1));
-        let edit = |it| change(text, &["saga"], 0, it).replace(OPTION_SEPARATOR, ", ");
+        let edit = |it| change(LABS, text, &["saga"], 0, it).unwrap().replace(OPTION_SEPARATOR, ", ");
         assert_eq!(edit(PartChange::Arrange(&order)), "saga t, poll 1s, step b, undo y, step a\n");
         assert_eq!(edit(PartChange::InsertAfter(0, "undo x")), text.replace("a,", "a, undo x,"));
     }

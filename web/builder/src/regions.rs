@@ -17,6 +17,7 @@ use crate::controls::Values;
 use crate::edit::add_lines;
 use crate::form::ControlView;
 use crate::statement::{Statement, splice, statements};
+use crate::timing;
 
 const NAMES: [&str; 3] = ["east", "west", "north"];
 /// The one-way latency between regions. A round trip must fit within every lab's default timeouts.
@@ -39,11 +40,11 @@ pub(crate) fn control(statements: &[Statement<'_>]) -> ControlView {
 pub(crate) fn set(labs: Registry, text: &str, count: usize) -> Result<String, String> {
     let statements = statements(text);
     let names = names(&statements);
-    let is_regional = |it: &&Statement<'_>| {
+    let is_regional = |it: &Statement<'_>| {
         it.starts_with("region")
             || (it.starts_with("link") || it.starts_with("egress")) && it.has_any(&names)
     };
-    let text = splice(text, statements.iter().filter(is_regional).map(Statement::delete));
+    let text = splice(text, timing::delete(labs, text, is_regional)?);
     if count < 2 {
         return Ok(text);
     }

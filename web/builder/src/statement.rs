@@ -6,6 +6,9 @@
 
 use std::ops::Range;
 
+use shardlab_base::Duration;
+use shardlab_base::text::parse_quantity;
+use shardlab_base::text::quantity::is_unit;
 use shardlab_base::text::token::{Token, tokenize};
 
 /// One replacement in the scenario text: a byte range and its new text. An empty range inserts, and
@@ -29,9 +32,20 @@ pub(crate) fn statements(text: &str) -> Vec<Statement<'_>> {
     lines.filter_map(|(line, end)| Statement::new(line.tokens, line.start as usize..end)).collect()
 }
 
+/// The number of tokens in a leading `at` or `after` clause. The unit may be a token of its own, as
+/// in `after 100 ms`.
+fn timing_length(tokens: &[Token<'_>]) -> usize {
+    let word = |index: usize| tokens.get(index).map_or("", |token| token.raw);
+    if !matches!(word(0), "at" | "after") {
+        return 0;
+    }
+    let has_separate_unit = !word(1).ends_with(char::is_alphabetic) && is_unit(word(2));
+    2 + usize::from(has_separate_unit)
+}
+
 impl<'t> Statement<'t> {
     fn new(tokens: Vec<Token<'t>>, bytes: Range<usize>) -> Option<Self> {
-        let timing = if matches!(tokens.first()?.raw, "at" | "after") { 2 } else { 0 };
+        let timing = timing_length(&tokens);
         let has_subject = tokens.get(timing + 1).is_some_and(|it| it.raw == ":");
         let keyword_index = if has_subject { timing + 2 } else { timing };
         (keyword_index < tokens.len()).then_some(Self { tokens, bytes, keyword_index })
@@ -39,6 +53,18 @@ impl<'t> Statement<'t> {
 
     pub(crate) fn keyword(&self) -> Token<'t> {
         self.tokens[self.keyword_index]
+    }
+
+    /// The tokens of the `at` or `after` clause, if the statement has one.
+    pub(crate) fn timing(&self) -> &[Token<'t>] {
+        &self.tokens[..timing_length(&self.tokens)]
+    }
+
+    /// The time in a valid `after` clause.
+    pub(crate) fn delay(&self) -> Option<Duration> {
+        let words = self.starts_with("after").then(|| &self.timing()[1..])?;
+        let time: String = words.iter().map(|token| token.raw).collect();
+        u64::try_from(parse_quantity(&time)?.millionths).ok().map(Duration)
     }
 
     /// The tokens before the keyword: the timing and the subject.

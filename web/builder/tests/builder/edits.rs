@@ -56,6 +56,46 @@ fn a_duplicate_gets_the_same_data_and_faults() {
 }
 
 #[test]
+fn removal_keeps_the_times_of_later_statements() {
+    let (first, rest) = ("ring a: 3 nodes\n", "ring b: 3 nodes\n");
+    let remove = |script: &str| {
+        let text = format!("{first}{rest}{script}");
+        let edited = apply(LABS, &text, sections(&text)[0].id, Change::Remove);
+        edited.map(|edited| edited.text.replace(rest, ""))
+    };
+    for (script, expected) in [
+        (
+            "after 1s crash a.n1\nafter 0ms crash b.n1\nafter 1s heal\n",
+            "at 1s crash n1\nafter 1s heal\n",
+        ),
+        ("at 1s crash a.n1\nend 9s\nafter 500 ms heal\n", "end 9s\nat 1.5s heal\n"),
+        (
+            "when crashed heal\nafter 1s restart a.n1\nafter 2s restart b.n1\n",
+            "when crashed heal\nafter 3s restart n1\n",
+        ),
+        ("when a.n1 crashed heal\nafter 1s caption \"Healed.\"\n", ""),
+    ] {
+        assert_eq!(remove(script).unwrap(), expected);
+    }
+    let error = remove("when a.n1 crashed heal\nafter 1s crash b.n1\n").unwrap_err();
+    assert!(error.contains("after 1s crash b.n1"), "{error}");
+
+    let text = "raft 3 nodes\nat 1s traffic web: 20/s\nafter 1s crash n1\n";
+    let traffic = sections(text).iter().position(|section| section.id.kind == Kind::Traffic);
+    assert_eq!(change(text, traffic.unwrap(), Change::Remove), "raft 3 nodes\nat 2s crash n1\n");
+}
+
+#[test]
+fn a_duplicate_waits_for_its_own_events() {
+    let text = "ring a: 3 nodes\nring z: 3 nodes\n\
+                when a.n1 crashed crash a.n2\nafter 1s heal\nafter 2s restart a.n2\n";
+    let both = change(text, 0, Change::Duplicate);
+    let copies = "after 2s restart a.n2\nwhen b.n1 crashed crash b.n2\nafter 3s restart b.n2\n";
+    assert!(both.ends_with(copies), "{both}");
+    assert_eq!(change(&both, 1, Change::Remove), text);
+}
+
+#[test]
 fn offers_only_applicable_settings() {
     let kinds = |text| Vec::from_iter(sections(text).iter().map(|it| it.id.kind));
     assert_eq!(kinds("engine btree"), [Kind::Storage]);

@@ -36,15 +36,21 @@ impl Editor {
     }
 
     pub(crate) fn submit(self, edit: impl FnOnce(&str) -> String) -> bool {
+        self.try_submit(|text| Ok(edit(text)))
+    }
+
+    fn try_submit(self, edit: impl FnOnce(&str) -> Result<String, String>) -> bool {
         let text = self.player.text.get_untracked();
-        let result = validate(self.player.labs.simulation_registry, &text, edit(&text));
+        let labs = self.player.labs.simulation_registry;
+        let result = edit(&text).and_then(|edited| validate(labs, &text, edited));
         self.error
             .set(result.as_ref().err().map(|it| format!("Not changed: {}.", it.replace('`', ""))));
         result.map(|edited| self.player.replace_scenario(&edited.text)).is_ok()
     }
 
     pub(super) fn change(self, index: usize, change: PartChange<'_>) -> bool {
-        self.submit(|text| parts::change(text, &keywords(), index, change))
+        let labs = self.player.labs.simulation_registry;
+        self.try_submit(|text| parts::change(labs, text, &keywords(), index, change))
     }
 
     pub(crate) fn feedback(self) -> impl IntoView {

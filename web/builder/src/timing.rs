@@ -1,0 +1,73 @@
+//! Deletes statements without changing when the remaining ones run.
+//!
+//! `after` is relative to the previous command, so deleting that command would move it. For example,
+//! in `at 1s crash a.n1` followed by `after 2s heal`, the network heals at 3s. If the crash is
+//! deleted, the second statement must therefore become `at 3s heal`.
+//!
+//! The times come from the parser, because only it knows which statements are commands.
+
+use shardlab_base::Duration;
+use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::{When, parse};
+
+use crate::statement::{Splice, Statement, join, span, statements};
+
+/// The splices that delete the chosen statements and correct the `after` clauses that follow them.
+///
+/// # Errors
+/// Refuses to delete a `when` statement from which a remaining command is timed, because no clause
+/// can express both an event and a delay. Captions only describe that event, so they are deleted.
+pub(crate) fn delete(
+    labs: Registry,
+    text: &str,
+    is_chosen: impl Fn(&Statement<'_>) -> bool,
+) -> Result<Vec<Splice>, String> {
+    let (scenario, _) = parse(labs, text);
+    let mut splices = Vec::new();
+    // The timing of the previous command, in the original text and in the edited text.
+    let (mut old_anchor, mut new_anchor) = (When::Start, When::Start);
+    for statement in statements(text) {
+        let start = statement.tokens[0].start;
+        let command = scenario.statements.iter().find(|command| command.span.0 == start);
+        let mut is_deleted = is_chosen(&statement);
+        if let Some(command) = command {
+            if !is_deleted && statement.starts_with("after") && old_anchor != new_anchor {
+                match clause(&new_anchor, &command.when) {
+                    Some(clause) => splices.push((span(statement.timing()), clause)),
+                    None if statement.keyword().raw == "caption" => is_deleted = true,
+                    None => return Err(lost_trigger(&statement)),
+                }
+            }
+            old_anchor = command.when.clone();
+            if !is_deleted {
+                new_anchor = command.when.clone();
+            }
+        }
+        splices.extend(is_deleted.then(|| statement.delete()));
+    }
+    Ok(splices)
+}
+
+/// The timing clause that means `when` in a command that follows one at `anchor`, if there is one.
+fn clause(anchor: &When, when: &When) -> Option<String> {
+    match (anchor, when) {
+        (_, When::At(time)) => Some(format!("at {time}")),
+        (When::On { delay: elapsed, .. }, When::On { node, event, repeats, from, delay }) => {
+            let same_trigger = When::On {
+                node: node.clone(),
+                event: event.clone(),
+                repeats: *repeats,
+                from: *from,
+                delay: *elapsed,
+            };
+            let remaining = Duration(delay.0.checked_sub(elapsed.0)?);
+            (*anchor == same_trigger).then(|| format!("after {remaining}"))
+        }
+        _ => None,
+    }
+}
+
+fn lost_trigger(statement: &Statement<'_>) -> String {
+    let line = join(&statement.tokens);
+    format!("the script line “{line}” is timed from a `when` line that would be removed")
+}
