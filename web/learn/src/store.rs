@@ -1,8 +1,8 @@
 //! Keeps the learner's progress in local storage, and in memory in case that fails.
 //!
-//! Several tabs can share the one stored value. Each update therefore merges that value into its
-//! own before writing, so that a step finished in another tab is kept. An imported file is merged
-//! in the same way.
+//! Several tabs can share the one stored value. Before an update writes, it therefore compares that
+//! value with the one that this tab last saw there, and adopts whatever another tab has changed.
+//! The rest of this tab's copy stays, because it may include changes that could not be saved.
 
 use std::sync::LazyLock;
 
@@ -21,7 +21,9 @@ const NOT_SAVED: &str = "Browser storage is full or blocked. Export your progres
 
 /// This tab's copy of the progress. Change it through `update`, which also saves it.
 pub(crate) static PROGRESS: LazyLock<ArcRwSignal<Progress>> =
-    LazyLock::new(|| ArcRwSignal::new(load()));
+    LazyLock::new(|| ArcRwSignal::new(LAST_STORED.get_untracked()));
+/// The stored progress as this tab last read or wrote it.
+static LAST_STORED: LazyLock<ArcRwSignal<Progress>> = LazyLock::new(|| ArcRwSignal::new(load()));
 /// The storage problem to report to the learner, if there is one.
 static WARNING: LazyLock<ArcRwSignal<Option<&str>>> = LazyLock::new(|| {
     ArcRwSignal::new(stored().filter(|json| Progress::decode(json).is_none()).map(|_| CORRUPT))
@@ -43,10 +45,11 @@ fn load() -> Progress {
 /// memory and a warning is shown.
 pub(crate) fn update(change: impl FnOnce(&mut Progress)) {
     let mut progress = PROGRESS.get_untracked();
-    // Another tab may have saved in the meantime.
-    progress.merge(load());
+    let stored = load();
+    progress.adopt_changes(&LAST_STORED.get_untracked(), &stored);
     change(&mut progress);
     let is_saved = storage().is_some_and(|it| it.set_item(KEY, &progress.encode()).is_ok());
+    LAST_STORED.set(if is_saved { progress.clone() } else { stored });
     WARNING.set((!is_saved).then_some(NOT_SAVED));
     PROGRESS.set(progress);
 }

@@ -41,6 +41,19 @@ impl Progress {
         self.last_step = self.last_step.take().or(other.last_step);
     }
 
+    /// Applies the changes that turned `old` into `new`, and keeps everything else.
+    pub(crate) fn adopt_changes(&mut self, old: &Self, new: &Self) {
+        self.done.extend(new.done.iter().cloned());
+        for (path, answer) in &new.answers {
+            if old.answers.get(path) != Some(answer) {
+                self.answers.insert(path.clone(), answer.clone());
+            }
+        }
+        if new.last_step.is_some() && new.last_step != old.last_step {
+            self.last_step.clone_from(&new.last_step);
+        }
+    }
+
     pub(crate) fn is_done(&self, step: Step) -> bool {
         self.done.contains(&step.path())
     }
@@ -85,6 +98,19 @@ mod tests {
         let mut progress = finished("a");
         progress.merge(finished("b"));
         assert_eq!((progress.done.len(), progress.last_step.as_deref()), (2, Some("a")));
+    }
+
+    #[test]
+    fn a_stale_copy_adopts_newer_answers_and_keeps_its_unsaved_ones() {
+        let answered = |step: &str, first: &str, second: &str| {
+            let answer = |setting: &str| Answer::from([("nodes".to_owned(), setting.to_owned())]);
+            let answers = [("x".to_owned(), answer(first)), ("y".to_owned(), answer(second))];
+            Progress { answers: answers.into(), ..finished(step) }
+        };
+        let mut progress = answered("a", "old", "unsaved");
+        progress.adopt_changes(&answered("a", "old", "old"), &answered("b", "newer", "old"));
+        assert_eq!(progress.answers, answered("b", "newer", "unsaved").answers);
+        assert_eq!((progress.done.len(), progress.last_step.as_deref()), (2, Some("b")));
     }
 
     #[test]
