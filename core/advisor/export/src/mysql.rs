@@ -147,6 +147,7 @@ pub(crate) fn add_foreign_key(relation: &Relation, parent: &PlannedTable) -> Str
         index.and_then(|index| index.columns.iter().position(|it| *it == pair.1))
     });
     let (columns, parent_columns) = pairs.into_iter().unzip();
+    // The plan has reported the clauses that InnoDB lacks. Any others restate its default behavior.
     let known =
         ["ON DELETE CASCADE", "ON DELETE SET NULL", "ON UPDATE CASCADE", "ON UPDATE SET NULL"];
     let actions =

@@ -13,7 +13,7 @@ mod terminal;
 use cases::{HOSTILE, fixture};
 use serde_json::Value;
 use shardlab_advisor::export::refused_constraints;
-use shardlab_advisor::model::{Options, Target};
+use shardlab_advisor::model::{Options, Placement, TableDesign, Target};
 
 fn repair(target: Target, table: &str, constraint: &str) -> Option<String> {
     let case = fixture("");
@@ -53,6 +53,30 @@ fn foreign_key_is_widened_only_if_related_rows_must_share_the_key() {
     assert!(keys.contains(r#"FOREIGN KEY ("author", "post")"#));
     assert!(!keys.contains(r#"FOREIGN KEY ("fan", "post")"#));
     assert!(repair(Target::Citus, "likes", "(post)").unwrap().starts_with("Drop"));
+}
+
+#[test]
+fn vitess_reports_the_foreign_key_clauses_that_mysql_lacks() {
+    let mut case = fixture("");
+    for table in &mut case.design.tables {
+        *table = TableDesign {
+            table: table.table.clone(),
+            placement: Placement::Unsharded,
+            key: Vec::new(),
+            group: String::new(),
+            backfill: None,
+            global_indexes: Vec::new(),
+        };
+    }
+    let lost = ["MATCH FULL", "ON DELETE SET DEFAULT", "DEFERRABLE INITIALLY DEFERRED"];
+    let jobs = case.schema.tables.iter_mut().find(|table| table.name == "jobs").unwrap();
+    jobs.foreign_keys[0].actions = format!("{} {} ON UPDATE SET NULL {}", lost[0], lost[1], lost[2]);
+    let options = Options { target: Target::Vitess, ..Options::default() };
+    let refused = refused_constraints(&case.schema, &case.design, &options);
+    for clause in lost {
+        assert!(refused.iter().any(|refusal| refusal.constraint.ends_with(clause)), "{clause}");
+    }
+    assert!(case.file(Target::Vitess, "after-load.sql").contains("(`id`) ON UPDATE SET NULL;"));
 }
 
 #[test]

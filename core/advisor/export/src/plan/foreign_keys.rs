@@ -30,6 +30,8 @@ enum Decision {
 }
 
 const LACKS_KEY: &str = "A foreign key between sharded tables must match their shard keys.";
+const WITHOUT_ACTION: &str = "Keep the foreign key without this action. The change to the parent \
+                              fails until the application has dealt with the referencing rows.";
 
 pub(super) fn repair(plan: &mut Plan) {
     let positions: BTreeMap<String, usize> =
@@ -46,6 +48,9 @@ pub(super) fn repair(plan: &mut Plan) {
             let table = &mut plan.tables[at];
             if let Some(mut kept) = apply(table, relation, decision) {
                 repair_actions(table, &mut kept, is_reference_to_local, plan.target);
+                if plan.target == Target::Vitess {
+                    repair_for_mysql(table, &mut kept);
+                }
                 table.foreign_keys.push(kept);
             }
         }
@@ -190,13 +195,47 @@ fn repair_actions(
         _ if has_key => (1, "The action could change the shard key without moving the row."),
         _ => return,
     };
-    let (allowed, refused) = WRITING_ACTIONS.split_at(allowed);
-    let lost = join_actions(relation, refused);
-    if !lost.is_empty() {
-        let repair = "Keep the foreign key without this action. The change to the parent fails \
-                      until the application has dealt with the referencing rows.";
-        table.refuse(&format!("{} {lost}", describe(relation)), reason, repair);
-        let kept = [allowed, &["DEFERRABLE INITIALLY DEFERRED"]].concat();
-        relation.actions = join_actions(relation, &kept);
+    refuse_clauses(table, relation, &WRITING_ACTIONS[allowed..], reason, WITHOUT_ACTION);
+}
+
+/// Removes the clauses that MySQL's InnoDB does not implement from a kept foreign key.
+fn repair_for_mysql(table: &mut PlannedTable, relation: &mut Relation) {
+    refuse_clauses(
+        table,
+        relation,
+        &["ON DELETE SET DEFAULT", "ON UPDATE SET DEFAULT"],
+        "InnoDB does not support SET DEFAULT.",
+        WITHOUT_ACTION,
+    );
+    refuse_clauses(
+        table,
+        relation,
+        &["DEFERRABLE", "INITIALLY DEFERRED"],
+        "InnoDB checks a foreign key as each row is written.",
+        "Keep the foreign key without this clause. The application must write the parent first.",
+    );
+    refuse_clauses(
+        table,
+        relation,
+        &["MATCH FULL"],
+        "InnoDB accepts a reference in which only some columns are NULL.",
+        "Keep the foreign key without this clause. The application must refuse such references.",
+    );
+}
+
+/// Removes those of `clauses` that the foreign key has, and reports them as one repair.
+fn refuse_clauses(
+    table: &mut PlannedTable,
+    relation: &mut Relation,
+    clauses: &[&str],
+    reason: &str,
+    repair: &str,
+) {
+    let lost = join_actions(relation, clauses);
+    if lost.is_empty() {
+        return;
     }
+    table.refuse(&format!("{} {lost}", describe(relation)), reason, repair);
+    let kept = clauses.iter().fold(relation.actions.clone(), |kept, lost| kept.replace(lost, ""));
+    relation.actions = Vec::from_iter(kept.split_whitespace()).join(" ");
 }
