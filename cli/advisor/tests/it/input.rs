@@ -245,6 +245,20 @@ fn redaction_keeps_only_the_equality_and_order_of_values() {
 }
 
 #[test]
+fn redaction_keeps_signs_in_statistics_and_statements() {
+    let script = "create table t (k int, v numeric);
+        insert into t values (-70, -9.5), (-70, -9.5), (8, 1.5);
+        select * from t where k = -70 and v = -9.5;";
+    let input = redact(&read(&[script]).unwrap());
+    let histogram =
+        |column: usize| &input.schema.tables[0].columns[column].stats.as_ref().unwrap().histogram;
+    assert_eq!(*histogram(0), ["-2", "-2", "1"]);
+    assert_eq!(*histogram(1), ["-0.0002", "-0.0002", "0.0001"]);
+    let mut calls = input.workload.sample.iter().flatten();
+    assert!(calls.any(|call| call.arguments == ["-2", "-0.0002"]));
+}
+
+#[test]
 fn damaged_input_does_not_panic() {
     for text in [PRIVATE_SCRIPT, &csvlog(0..2)] {
         for ((position, _), noise) in text

@@ -5,6 +5,9 @@
 //! statements that named the same customer still do. A rank depends on all other values, so the
 //! caller makes two passes: `observe` each value, `assign` the ranks, and then look them up with
 //! `of`.
+//!
+//! A minus sign stays, and only the magnitude is replaced. SQL text has the sign as a token of its
+//! own, so this gives -17 the same pseudonym in a statement as in the statistics.
 
 use super::formats::starts_with_date;
 use super::statistics::{array_elements, numeric_order};
@@ -18,12 +21,12 @@ use alloc::vec::Vec;
 const KEYWORDS: [&str; 10] = ["", "0", "t", "f", "true", "false", "null", "utc", "now", "infinity"];
 const MAX_ARRAY_ELEMENTS: usize = 16;
 const MAX_TEXT_WIDTH: usize = 4;
+const MIN_FRACTION_DIGITS: usize = 4;
 
 /// The apparent type of a value. A pseudonym has the same form, so that it fits the same column.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Form {
-    Positive,
-    Negative,
+    Integer,
     Decimal,
     Date,
     Time,
@@ -45,8 +48,7 @@ impl Form {
             number.parse::<f64>().is_ok() && TIME_UNITS.iter().any(|it| unit.starts_with(&it[..3]))
         };
         match text.parse::<i128>() {
-            Ok(..0) => Self::Negative,
-            Ok(_) => Self::Positive,
+            Ok(_) => Self::Integer,
             _ if text.parse().is_ok_and(f64::is_finite) => Self::Decimal,
             _ if starts_with_date(text) => Self::Date,
             _ if text.len() == 36 && is_made_of("-") => Self::Uuid,
@@ -60,12 +62,19 @@ impl Form {
         }
     }
 
-    /// `rank` starts at 1.
-    fn render(self, rank: usize) -> String {
+    fn is_signed(self) -> bool {
+        matches!(self, Self::Integer | Self::Decimal | Self::Interval)
+    }
+
+    /// `rank` runs from 1 to `count`.
+    fn render(self, rank: usize, count: usize) -> String {
         match self {
-            Self::Positive => format!("{rank}"),
-            Self::Negative => format!("-{rank}"),
-            Self::Decimal => format!("0.{rank:04}"),
+            Self::Integer => format!("{rank}"),
+            Self::Decimal => {
+                // All fractions need the same length, or ranks 1,000 and 10,000 would both be 0.1.
+                let digits = (count.ilog10() as usize + 1).max(MIN_FRACTION_DIGITS);
+                format!("0.{rank:0digits$}")
+            }
             Self::Date => {
                 format!("{}-{:02}-{:02}", 2000 + rank / 28 / 12, rank / 28 % 12 + 1, rank % 28 + 1)
             }
@@ -93,11 +102,14 @@ fn letters(mut number: usize, width: usize) -> String {
     text
 }
 
-/// Maps a scalar, or the elements of an array. Keywords stay.
+/// Maps a scalar, or the elements of an array. Keywords and minus signs stay.
 fn map_scalars(value: &str, mut map: impl FnMut(&str) -> String) -> String {
     let mut scalar = |text: &str| {
+        let magnitude = text.strip_prefix('-').filter(|rest| Form::of(rest).is_signed());
+        let sign = if magnitude.is_some() { "-" } else { "" };
+        let text = magnitude.unwrap_or(text);
         let is_keyword = KEYWORDS.iter().chain(&TIME_UNITS).any(|it| it.eq_ignore_ascii_case(text));
-        if is_keyword { text.into() } else { map(text) }
+        if is_keyword { format!("{sign}{text}") } else { format!("{sign}{}", map(text)) }
     };
     let Some(elements) = value.starts_with('{').then(|| array_elements(value)).flatten() else {
         return scalar(value);
@@ -123,12 +135,13 @@ impl Pseudonyms {
         let mut entries: Vec<_> = self
             .0
             .iter_mut()
-            .map(|(value, name)| (Form::of(value), numeric_order(value).abs(), name))
+            .map(|(value, name)| (Form::of(value), numeric_order(value), name))
             .collect();
         entries.sort_by_key(|it| (it.0, it.1));
         for group in entries.chunk_by_mut(|a, b| a.0 == b.0) {
+            let count = group.len();
             for ((form, _, name), rank) in group.iter_mut().zip(1..) {
-                **name = form.render(rank);
+                **name = form.render(rank, count);
             }
         }
     }
