@@ -176,7 +176,8 @@ mod tests {
     fn compensation_stays_with_its_step() {
         let text = "saga t, step a, poll 1s, step b, undo y\n";
         let order = read(text, &["saga"])[0].regroup(&["step", "undo"], |it| it.swap(0, 1));
-        let edit = |it| change(LABS, text, &["saga"], 0, it).unwrap().replace(OPTION_SEPARATOR, ", ");
+        let edit =
+            |it| change(LABS, text, &["saga"], 0, it).unwrap().replace(OPTION_SEPARATOR, ", ");
         assert_eq!(edit(PartChange::Arrange(&order)), "saga t, poll 1s, step b, undo y, step a\n");
         assert_eq!(edit(PartChange::InsertAfter(0, "undo x")), text.replace("a,", "a, undo x,"));
     }

@@ -124,6 +124,32 @@ fn hot_tenant_shows_in_load_and_data() {
 }
 
 #[test]
+fn estimated_and_measured_skew_both_leave_out_reference_tables() {
+    let mut input = input(&[(BY_SHOP, 200)]);
+    for table in &mut input.schema.tables {
+        table.rows = Some(if table.name == "jobs" { 1_000 } else { 10 });
+    }
+    let orders = input.schema.tables.iter_mut().find(|table| table.name == "orders").unwrap();
+    let common_values = vec![("777777".into(), 0.5)];
+    orders.rows = Some(1_000);
+    orders.columns[1].stats =
+        Some(ColumnStats { distinct: 200.0, common_values, ..Default::default() });
+    let pin = |table: &str, key: Option<&str>| Pin {
+        table: table.into(),
+        placement: key.is_none().then_some(Placement::Reference),
+        key: key.map(|column| vec![column.into()]),
+        global_indexes: Some(Vec::new()),
+    };
+    let pins = vec![pin("orders", Some("shop_id")), pin("jobs", None)];
+    let advisor = Advisor::new(input, Options { pins, ..Options::default() }).unwrap();
+    let best = &advisor.ranking.candidates[0];
+    let measured = simulate::measure(&advisor, &best.design).metrics;
+    for metrics in [&best.estimated, &measured] {
+        assert!(metrics.data_skew > Some(2.0), "{metrics:?}");
+    }
+}
+
+#[test]
 fn scenario_states_the_origin_of_its_traffic() {
     for (templates, origin) in
         [(&[][..], "assumed"), (&[(ADD_LINE, 1), (BY_CODE, 2)], "100 % of your calls")]

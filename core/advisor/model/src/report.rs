@@ -72,7 +72,7 @@ pub struct Metrics {
     pub shards_per_call: Option<f64>,
     /// The share of the transactions that touch several shards.
     pub cross_shard_share: Option<f64>,
-    /// Rows on the fullest shard over the mean.
+    /// Rows on the fullest shard over the mean, not counting reference tables.
     pub data_skew: Option<f64>,
     /// Calls on the busiest shard over the mean.
     pub load_skew: Option<f64>,

@@ -76,6 +76,8 @@ impl CostModel<'_> {
     }
 
     /// The distribution of rows; `None` if too few of the sharded rows have key statistics.
+    /// Reference tables are left out, as in the simulation, because their copies would hide the
+    /// imbalance of the other tables.
     fn row_load(&self, state: &[usize]) -> Option<Load> {
         let mut load = Load::default();
         let mut known = 0.0;
@@ -89,11 +91,9 @@ impl CostModel<'_> {
                 }
             } else if self.choice(state, at).placement == Placement::Unsharded {
                 load.first_shard += rows;
-            } else {
-                load.total += rows * self.space.profile.shards();
             }
         }
-        load.total += load.population + load.first_shard;
+        load.total = load.population + load.first_shard;
         (load.population > 0.0 && known >= MIN_KNOWN_SHARE * load.population).then_some(load)
     }
 

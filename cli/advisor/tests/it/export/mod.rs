@@ -70,7 +70,8 @@ fn vitess_reports_the_foreign_key_clauses_that_mysql_lacks() {
     }
     let lost = ["MATCH FULL", "ON DELETE SET DEFAULT", "DEFERRABLE INITIALLY DEFERRED"];
     let jobs = case.schema.tables.iter_mut().find(|table| table.name == "jobs").unwrap();
-    jobs.foreign_keys[0].actions = format!("{} {} ON UPDATE SET NULL {}", lost[0], lost[1], lost[2]);
+    jobs.foreign_keys[0].actions =
+        format!("{} {} ON UPDATE SET NULL {}", lost[0], lost[1], lost[2]);
     let options = Options { target: Target::Vitess, ..Options::default() };
     let refused = refused_constraints(&case.schema, &case.design, &options);
     for clause in lost {
