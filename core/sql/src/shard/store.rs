@@ -116,6 +116,12 @@ impl ShardStore {
         Rc::make_mut(history).record(change.row_id, change.timestamp, change);
     }
 
+    /// The `Change::seq` of the latest change to a row, even if garbage collection has removed it.
+    #[must_use]
+    pub fn last_change_seq(&self) -> u64 {
+        self.state.last_seq
+    }
+
     /// The version of the latest schema change that has committed here.
     #[must_use]
     pub fn schema_version(&self) -> Timestamp {

@@ -5,6 +5,7 @@ use super::commits::CommitChecker;
 use super::compare::format_row;
 use super::final_state::{FinalState, ShardCopies};
 use super::history::History;
+use super::logs::ShardCommit;
 use super::versions::TableVersions;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -27,6 +28,26 @@ pub(super) struct Audit {
     pub(super) has_metadata: bool,
     /// The tables whose stored rows differ from the committed ones, or did so earlier.
     pub(super) damaged_tables: BTreeSet<String>,
+}
+
+impl Audit {
+    /// Marks the tables of the `missing` commits as damaged. A loss that the rows or the logs have
+    /// already revealed is not reported again.
+    pub(super) fn check_missing_commits(
+        &mut self,
+        missing: &[ShardCommit],
+        commits: &CommitChecker,
+    ) -> Check {
+        let mut check = Ok(());
+        for &ShardCommit { txn, shard } in missing {
+            for (_, change) in commits.changes(txn).filter(|(other, _)| *other == shard) {
+                if self.damaged_tables.insert(String::from(&*change.table)) && check.is_ok() {
+                    check = Err(format!("s{shard} lost transaction {txn} after committing it"));
+                }
+            }
+        }
+        check
+    }
 }
 
 /// `commits` must have been settled on `copies`. A loss of data is attributed to `disk_fault_seq`.

@@ -143,9 +143,14 @@ impl CommitChecker {
     fn on_effects(&mut self, txn: TxnId, shard: usize, effects: &Effects) -> Check {
         let Some(outcome) = effects.ended else { return Ok(()) };
         if !effects.changes.is_empty() && self.lost.remove(&ShardCommit { txn, shard }) {
-            // The history has the changes already.
+            // The history has the changes already, but the shard has numbered them anew.
             self.in_flight.remove(&(txn, shard));
-            return self.report(txn, outcome, Some(shard)).map(|_| ());
+            let record = self.report(txn, outcome, Some(shard))?;
+            if let Some((_, changes)) = record.applied.iter_mut().find(|(other, _)| *other == shard)
+            {
+                *changes = effects.changes[..].into();
+            }
+            return Ok(());
         }
         // A shard that holds only locks may release them without learning of a commit.
         if !self.in_flight.remove(&(txn, shard)) && outcome == Outcome::Aborted {
@@ -191,6 +196,28 @@ impl CommitChecker {
 
     pub(super) fn on_rolled_back(&mut self, txn: TxnId) -> Check {
         self.report(txn, Outcome::Aborted, None).map(|_| ())
+    }
+
+    /// The commits that a shard has applied but one of its `copies` lacks, other than those in `lost`.
+    ///
+    /// `Logs` notices a loss only at the group's next entry, which an idle shard never writes. The
+    /// rows need not show the loss either, for example if one commit undid the other. A shard numbers
+    /// its changes, however, so a copy lacks all that are beyond its counter. This must be checked
+    /// before `settle`, which advances the counters.
+    pub(super) fn missing_commits(&self, copies: &ShardCopies) -> Vec<ShardCommit> {
+        let mut missing = Vec::new();
+        for (txn, record) in self.records.values().flat_map(|page| page.iter()) {
+            for (shard, changes) in &record.applied {
+                let (Some(last), Some(stores)) = (changes.last(), copies.get(shard)) else {
+                    continue;
+                };
+                if stores.iter().any(|store| store.last_change_seq() < last.seq) {
+                    missing.push(ShardCommit { txn: *txn, shard: *shard });
+                }
+            }
+        }
+        missing.retain(|commit| !self.lost.contains(commit));
+        missing
     }
 
     /// Completes the commits that were in flight at the end of the run, both on `copies` and in the

@@ -403,14 +403,16 @@ impl Monitor<Process> for Checkers {
             let check = settled.on_applied(&applied);
             settled.violations.record(None, check);
         }
+        let missing_commits = settled.missing_commits(&copies);
         settled.settle(&mut copies);
         let kept_writes = self.logs.check_writes(&settled);
         settled
             .damaged_tables
             .extend(kept_writes.is_err().then(|| String::from(commits::UNKNOWN_TABLE)));
-        let audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
+        let mut audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
         let kept_schema = audit::check_schema_versions(&settled.history, &copies);
-        settled.violations.record(self.disk_fault_seq, kept_writes.and(kept_schema));
+        let kept_commits = audit.check_missing_commits(&missing_commits, &settled);
+        settled.violations.record(self.disk_fault_seq, kept_writes.and(kept_schema).and(kept_commits));
         let mut violations = core::mem::take(&mut settled.violations);
         self.row_locks.check(&settled, &mut violations);
         self.results.finish(&settled);
