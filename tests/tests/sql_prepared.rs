@@ -72,6 +72,28 @@ fn execute(cluster: &mut Cluster, session: usize, sql: &str) -> String {
     }
 }
 
+/// PostgreSQL fails in each case too, although it has another reason for the first.
+#[test]
+fn failed_end_of_a_block_rolls_back_its_rows_and_variables() {
+    let child = "create table child (id int references t deferrable initially deferred)";
+    let cases = [
+        ("insert into child values (9)", "prepare transaction 'new'"),
+        ("insert into child values (9)", "commit"),
+        ("update t set n = 1", "prepare transaction 'taken'"),
+    ];
+    for (write, ending) in cases {
+        let mut cluster = cluster(3, &format!("{TABLE}; {child}"));
+        let script = format!(
+            "1 set application_name = 'before'; 2 begin; 2 prepare transaction 'taken';
+            1 begin; 1 set application_name = 'during'; 1 {write}; 1 savepoint s; 1 {ending} > !;
+            1 select count(*) from child > 0; 1 SUM > 0; 1 show application_name > before"
+        );
+        for (session, sql, expected) in steps(&script) {
+            assert_eq!(execute(&mut cluster, session, &sql), expected, "{sql} in {script}");
+        }
+    }
+}
+
 #[test]
 fn scripts_give_expected_results() {
     for (script, shards) in SCRIPTS.into_iter().flat_map(|it| [(it, 1), (it, 3)]) {

@@ -34,7 +34,10 @@ impl Gateway {
                 self.session.trace.txn = txn.id;
                 "COMMIT"
             }
+            // As in PostgreSQL, PREPARE TRANSACTION ends the block even if it fails.
             Control::Prepare(_) if !failed && !txn.deferred_checks.is_empty() => {
+                txn.in_block = false;
+                self.session.trace.txn = txn.id;
                 return Err(unsupported("PREPARE TRANSACTION with deferred constraints"));
             }
             Control::Commit if !failed => {

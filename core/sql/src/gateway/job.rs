@@ -209,7 +209,9 @@ impl Job {
                 *txn = Transaction::default();
             }
             gateway.fail_statement();
-            is_in_doubt || self.awaits_cancellation || self.trace.commit.is_some()
+            let may_commit = is_in_doubt || self.awaits_cancellation || self.trace.commit.is_some();
+            gateway.session.release_saved_variables(!may_commit);
+            may_commit
         })
     }
 
@@ -254,6 +256,7 @@ impl Job {
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
             self.trace = gateway.session.take_trace();
+            gateway.session.release_saved_variables(step.is_err());
         }
         step
     }

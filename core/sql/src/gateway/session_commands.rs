@@ -60,6 +60,18 @@ impl Session {
         })
     }
 
+    /// Drops the saved variables after the statement that ends a block. They are needed until then,
+    /// because a COMMIT or PREPARE TRANSACTION that fails rolls the block back.
+    pub(super) fn release_saved_variables(&mut self, is_rolled_back: bool) {
+        if self.txn.in_block {
+            return;
+        }
+        if let Some(saved) = self.saved_variables.first().filter(|_| is_rolled_back) {
+            Rc::make_mut(&mut self.variables).restore(saved);
+        }
+        self.saved_variables.clear();
+    }
+
     fn reset_all(&mut self) {
         self.options = SessionOptions::default();
         Rc::make_mut(&mut self.variables).restore(&Variables::default());
@@ -138,7 +150,6 @@ impl Gateway {
             Rc::make_mut(variables).restore(saved);
         }
         if !txn.in_block {
-            saved_variables.clear();
             return Ok(state);
         }
         if saved_variables.is_empty() {
