@@ -43,24 +43,30 @@ pub(super) fn filter_partition(table: &Table, scan: LogicalPlan) -> SqlResult<Lo
 impl Binder<'_> {
     /// Compiles an immutable expression on the rows of `table`.
     pub(crate) fn bind_row_expr(
-        mut self,
+        self,
         table: &Table,
         expr: &ast::Expr,
     ) -> SqlResult<(PhysicalExpr, Type)> {
+        self.bind_if_immutable(table, expr)?.ok_or_else(|| {
+            let message = "functions in this expression must be marked IMMUTABLE";
+            SqlError::at(SqlState::InvalidObjectDefinition, expr.span, message)
+        })
+    }
+
+    /// Like `bind_row_expr`, but returns `None` if the expression is volatile or reads the clock.
+    pub(crate) fn bind_if_immutable(
+        mut self,
+        table: &Table,
+        expr: &ast::Expr,
+    ) -> SqlResult<Option<(PhysicalExpr, Type)>> {
         let (plan, scope) =
             self.bind_dml_target(&Rc::new(table.clone()), /* alias */ None, &[])?;
         let bound = self.bind_scalar(expr, &scope)?;
         if self.reads_clock || has_volatile_call(&bound) {
-            return Err(SqlError::at(
-                SqlState::InvalidObjectDefinition,
-                expr.span,
-                "functions in this expression must be marked IMMUTABLE",
-            ));
+            return Ok(None);
         }
-        Ok((
-            compile_scalar(&bound, &plan.columns[..table.columns.len()])?,
-            self.infer_type(&bound).unwrap_or(Type::Text),
-        ))
+        let compiled = compile_scalar(&bound, &plan.columns[..table.columns.len()])?;
+        Ok(Some((compiled, self.infer_type(&bound).unwrap_or(Type::Text))))
     }
 
     pub(crate) fn check_default(mut self, expr: &ast::Expr, column: &Column) -> SqlResult<()> {

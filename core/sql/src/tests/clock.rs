@@ -71,6 +71,17 @@ fn index_predicate_cannot_depend_on_the_time() {
 }
 
 #[test]
+fn type_change_that_is_not_immutable_is_unsupported_rather_than_invalid() {
+    for conversion in ["timestamptz using now()", "float8 using random()"] {
+        let sql = alloc::format!(
+            "create table t (id int, v int); alter table t alter v type {conversion}"
+        );
+        let error = cluster(1, Dialect::Postgres).run(&sql).unwrap_err();
+        assert_eq!(error.state, SqlState::FeatureNotSupported, "{conversion}");
+    }
+}
+
+#[test]
 fn statement_time_advances_within_a_transaction() {
     let db = &mut cluster(2, Dialect::Postgres);
     run_at(db, 0, "create table t (id int, elapsed interval default (clock_timestamp() - now()))");

@@ -206,7 +206,12 @@ impl SchemaEdit<'_> {
             span: name.span,
             height: 1,
         };
-        let (expr, source) = self.binder().bind_row_expr(table, using.unwrap_or(&itself))?;
+        let using = using.unwrap_or(&itself);
+        let (expr, source) = self.binder().bind_if_immutable(table, using)?.ok_or_else(|| {
+            unsupported("ALTER COLUMN TYPE with a USING expression that is not immutable")
+                .with_span(using.span)
+                .hint("convert with an immutable expression, and then UPDATE the column")
+        })?;
         if expr.literal().is_none()
             && !source.can_cast_to(target.data_type, CastContext::Assignment)
         {
