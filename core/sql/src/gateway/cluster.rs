@@ -7,7 +7,7 @@
 use super::{Gateway, Job, JobStep, Reply, Responses, Round, Settings};
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
 use crate::parse::{parse, statement::Statement};
-use crate::shard::ShardStore;
+use crate::shard::{Effects, ShardStore};
 use crate::txn::Timestamp;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::rc::Rc;
@@ -246,7 +246,8 @@ impl Cluster {
             } else {
                 self.may_have_garbage = true;
                 store.close(self.service.clock());
-                let (response, effects) = store.apply(&round.context, request);
+                let mut effects = Effects::without_lists();
+                let response = store.apply_into(&round.context, request, &mut effects);
                 (response, effects.rows_processed)
             };
             self.rows_processed += rows_processed;

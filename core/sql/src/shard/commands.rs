@@ -29,6 +29,15 @@ pub struct Effects {
     pub uncommitted_rows: Vec<Row>,
     /// The row locks that the command was granted.
     pub locks: Vec<RowLock>,
+    /// Leaves the three lists empty, so that a caller without checkers does not pay for them.
+    pub(super) skips_lists: bool,
+}
+
+impl Effects {
+    /// For a caller that needs only the cost of a command.
+    pub(crate) fn without_lists() -> Self {
+        Self { skips_lists: true, ..Self::default() }
+    }
 }
 
 /// A granted lock on a row.
@@ -48,12 +57,22 @@ impl ShardStore {
         context: &TxnContext,
         request: &ShardRequest,
     ) -> (ShardResponse, Effects) {
+        let mut effects = Effects::default();
+        let response = self.apply_into(context, request, &mut effects);
+        (response, effects)
+    }
+
+    /// Like `apply`, but records into the caller's `effects`.
+    pub(crate) fn apply_into(
+        &mut self,
+        context: &TxnContext,
+        request: &ShardRequest,
+        effects: &mut Effects,
+    ) -> ShardResponse {
         self.state.applied_commands += 1;
         self.close(context.snapshot);
         let context = &*self.resolve_snapshot(context);
-        let mut effects = Effects::default();
-        let response = self.apply_once(context, request, &mut effects);
-        (response.unwrap_or_else(ShardResponse::Failed), effects)
+        self.apply_once(context, request, effects).unwrap_or_else(ShardResponse::Failed)
     }
 
     fn apply_once(
@@ -225,6 +244,7 @@ impl ShardStore {
         }
         if let LockTarget::Row { row_id, table } = target
             && blockers.is_empty()
+            && !effects.skips_lists
         {
             let table = Rc::clone(table);
             effects.locks.push(RowLock { table, row_id: *row_id, mode: *mode, seq: *seq });
@@ -357,7 +377,9 @@ impl ShardStore {
                 self.state.last_seq += 1;
                 let (seq, table, after) = (self.state.last_seq, Rc::clone(table), write.clone());
                 let change = Rc::new(Change { seq, timestamp, table, row_id, before, after });
-                effects.changes.push(Rc::clone(&change));
+                if !effects.skips_lists {
+                    effects.changes.push(Rc::clone(&change));
+                }
                 self.record_change(change);
             }
         }
@@ -373,6 +395,23 @@ impl ShardStore {
         for (table, rows) in &txn.imported {
             effects.rows_processed +=
                 self.partition_mut(table).map_or(0, |it| it.load(rows.values())) as u64;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn granted_lock_is_listed_only_on_request() {
+        let target = LockTarget::Row { row_id: 1, table: "t".into() };
+        let request = LockRequest { target, mode: LockMode::Update, seq: 1, is_for_write: false };
+        for (mut effects, listed) in [(Effects::default(), 1), (Effects::without_lists(), 0)] {
+            let mut store = ShardStore::default();
+            store.lock(&TxnContext::default(), &request, /* wait */ false, &mut effects);
+            assert_eq!(store.lock_count(), 1);
+            assert_eq!(effects.locks.len(), listed);
         }
     }
 }

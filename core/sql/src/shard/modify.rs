@@ -129,7 +129,7 @@ impl ShardStore {
             ));
         }
         effects.rows_processed += rows.len() as u64;
-        if !modification.commit {
+        if !modification.commit && !effects.skips_lists {
             effects
                 .uncommitted_rows
                 .extend(write.rows.iter().filter_map(|(_, new)| new.row()).cloned());
