@@ -14,7 +14,8 @@
 //!
 //! Slow work can stand still for just as long, for instance behind a disk that takes seconds to sync.
 //! Before it reports such work, the checker therefore lets a copy of the cluster run on for up to a
-//! minute. Whatever ends in the copy belongs to the third class.
+//! minute. Whatever ends in the copy belongs to the third class. So does work that is visibly waiting
+//! for something that ends by itself, such as a throttle or a backup, because that can take longer.
 //!
 //! A migration that never began leaves nothing behind either, so the invariant is also untested if
 //! the controllers did not execute an operator's command. The same goes for a replica that has not
@@ -81,12 +82,9 @@ pub(super) struct CleanupChecker {
     /// The latest fault, repair or decision on a prepared transaction. Any of them may start a
     /// cleanup, which then needs its time.
     disturbed_at: Time,
-    /// When a shard last ended a transaction.
-    last_release: Option<Time>,
-    /// When a script last continued an open transaction. One that only reads is unknown to the shards.
-    last_continuation: Option<Time>,
-    /// When a schema change was last seen to wait for something that ends by itself.
-    last_finite_wait: Option<Time>,
+    /// When any transaction last made progress on a shard.
+    last_txn_progress: Option<Time>,
+    has_ended_txn: bool,
     has_migrated: bool,
     /// When a migration last copied a chunk, plus the pause that `throttle-moves` imposes after it.
     next_copy: Option<Time>,
@@ -102,7 +100,7 @@ pub(super) struct CleanupChecker {
 impl CleanupChecker {
     /// Whether any transaction or migration has been cleaned up.
     pub(super) fn has_evidence(&self) -> bool {
-        self.last_release.is_some() || self.has_migrated
+        self.has_ended_txn || self.has_migrated
     }
 
     pub(super) fn on_disturbance(&mut self, now: Time) {
@@ -115,15 +113,7 @@ impl CleanupChecker {
         self.on_disturbance(now);
     }
 
-    pub(super) fn observe(
-        &mut self,
-        event: &SqlEvent,
-        now: Time,
-        cluster: &ClusterView<'_, Process>,
-    ) {
-        if self.progress.contains_key(&Work::SchemaChange) && self.is_wait_finite(cluster) {
-            self.last_finite_wait = Some(now);
-        }
+    pub(super) fn observe(&mut self, event: &SqlEvent, now: Time) {
         match event {
             SqlEvent::Sharding(ShardingEvent::Applied { result, .. }) => {
                 self.on_applied(result, now);
@@ -132,9 +122,6 @@ impl CleanupChecker {
                 let script = self.scripts.entry(Rc::clone(client)).or_default();
                 script.is_running = true;
                 let open_txn = script.open_txn;
-                if open_txn.is_some() {
-                    self.last_continuation = Some(now);
-                }
                 self.touch(open_txn, now);
             }
             SqlEvent::Completed(outcome) => {
@@ -158,18 +145,18 @@ impl CleanupChecker {
         }
     }
 
-    /// Whether a schema change is waiting for its own copy of rows, or for a transaction of the
-    /// workload or of a part, such as a backup. Unlike a script, these end however long they take.
+    /// Whether a schema change is waiting for a transaction that ends by itself. Those of the workload
+    /// and of parts do, however long they take, whereas an idle script has to be told to go on.
     fn is_wait_finite(&self, cluster: &ClusterView<'_, Process>) -> bool {
         let mut awaited = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
             Process::Server(server) => server.handler.awaited_txn(),
             _ => None,
         });
-        let ends_by_itself = |txn: TxnId| {
+        awaited.any(|txn| {
             let request = latest_request(cluster, txn);
-            request.is_none_or(|request| !self.scripts.contains_key(&*request.client))
-        };
-        is_copying_rows(cluster) || awaited.any(ends_by_itself)
+            let script = request.and_then(|request| self.scripts.get(&*request.client));
+            script.is_none_or(|script| script.is_running)
+        })
     }
 
     /// Notes progress of a transaction on all of its shards.
@@ -189,9 +176,10 @@ impl CleanupChecker {
                 let txn = &applied.call.context.txn;
                 let work = Work::Txn(txn.id, applied.call.shard.index());
                 self.touch(Some(txn.id), now);
+                self.last_txn_progress = Some(now);
                 if applied.effects.ended.is_some() {
                     self.progress.remove(&work);
-                    self.last_release = Some(now);
+                    self.has_ended_txn = true;
                 } else {
                     self.progress.insert(work, now);
                 }
@@ -268,38 +256,14 @@ impl CleanupChecker {
         };
         let (now, active_time) = (cluster.now(), config.ticks(ACTIVE_TICKS));
         let is_recent = |at: Time| now.since(at) <= active_time;
-        // A queue is stuck only if the work at its head is. On a slow disk or link, that work may
-        // well take more than a few ticks for each step.
-        let may_advance = |at: Time| now.since(at) <= cleanup_time(config);
-        let is_active_txn =
-            |(work, at): (&Work, &Time)| matches!(work, Work::Txn(..)) && may_advance(*at);
-        let is_long_txn_advancing =
-            self.last_continuation.is_some_and(may_advance) || is_computing(cluster);
-        let are_txns_advancing = is_long_txn_advancing
-            || self.last_release.is_some_and(may_advance)
-            || self.progress.iter().any(is_active_txn);
-        let is_schema_wait_finite =
-            self.last_finite_wait.is_some_and(may_advance) || self.is_wait_finite(cluster);
         let mut overdue = BTreeMap::new();
         for Unfinished { work, owner, description } in unfinished_work(state) {
             let progress = self.progress.get(&work).copied().unwrap_or_default();
             let is_undisturbed = self.disturbed_at <= progress;
-            let is_overdue = !may_advance(progress.max(self.disturbed_at));
-            // Work can wait for long in a queue that is moving, of locks or of migrations.
-            let is_queued = match work {
-                Work::Txn(..) => owner.is_some_and(|txn| {
-                    let is_schema_change = txn.primary.is_none();
-                    is_schema_change && is_schema_wait_finite
-                        || are_txns_advancing && is_running(cluster, txn)
-                }),
-                // A schema change waits only for older transactions, so newer ones do not excuse it.
-                Work::SchemaChange => is_long_txn_advancing || is_schema_wait_finite,
-                Work::Migration(_) => self.next_copy.is_some_and(may_advance),
-                Work::Prepared(_) => false,
-            };
+            let is_overdue = now.since(progress.max(self.disturbed_at)) > cleanup_time(config);
             if self.is_left_open(&work, is_undisturbed, prepared) {
                 cleanup.leftovers.record(None, Err(description));
-            } else if is_overdue && !is_queued {
+            } else if is_overdue && !self.may_outlast_lookahead(&work, owner, config, cluster) {
                 overdue.insert(work, description);
             } else if is_undisturbed && is_recent(progress) {
                 cleanup.in_progress += 1;
@@ -325,6 +289,33 @@ impl CleanupChecker {
             }
         }
         cleanup
+    }
+
+    /// Whether the work is waiting for something that advances. The lookahead cannot decide these
+    /// cases: they may take more than its minute, and a busy cluster uses up its events much sooner.
+    fn may_outlast_lookahead(
+        &self,
+        work: &Work,
+        owner: Option<&TxnRef>,
+        config: &ClusterConfig,
+        cluster: &ClusterView<'_, Process>,
+    ) -> bool {
+        // A queue, of locks or of migrations, is stuck only if the work at its head is.
+        let is_queue_moving = |last_step: Option<Time>| {
+            last_step.is_some_and(|at| cluster.now().since(at) <= cleanup_time(config))
+        };
+        match (work, owner) {
+            (Work::Prepared(_), _) => false,
+            (Work::Migration(_), _) => is_queue_moving(self.next_copy),
+            (Work::Txn(..), Some(txn)) if txn.primary.is_some() => {
+                is_running(cluster, txn)
+                    && (is_queue_moving(self.last_txn_progress) || is_computing(cluster))
+            }
+            // A schema change waits only for older transactions, so newer ones do not excuse it.
+            (Work::SchemaChange | Work::Txn(..), _) => {
+                self.is_wait_finite(cluster) || is_copying_rows(cluster) || is_computing(cluster)
+            }
+        }
     }
 
     /// Whether only a client could end the work, and its script has nothing more to say. After a

@@ -183,7 +183,7 @@ impl Checkers {
             };
             self.commits.lost.extend(lost);
         }
-        self.progress.observe(event, meta.at, cluster);
+        self.progress.observe(event, meta.at);
         match event {
             SqlEvent::Sharding(ShardingEvent::Applied { group, result, .. }) => match result {
                 ApplyResult::Service(LogOutput::Shard(call)) => {
@@ -409,10 +409,13 @@ impl Monitor<Process> for Checkers {
         settled
             .damaged_tables
             .extend(kept_writes.is_err().then(|| String::from(commits::UNKNOWN_TABLE)));
-        let mut audit = audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
+        let mut audit =
+            audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
         let kept_schema = audit::check_schema_versions(&settled.history, &copies);
         let kept_commits = audit.check_missing_commits(&missing_commits, &settled);
-        settled.violations.record(self.disk_fault_seq, kept_writes.and(kept_schema).and(kept_commits));
+        settled
+            .violations
+            .record(self.disk_fault_seq, kept_writes.and(kept_schema).and(kept_commits));
         let mut violations = core::mem::take(&mut settled.violations);
         self.row_locks.check(&settled, &mut violations);
         self.results.finish(&settled);
