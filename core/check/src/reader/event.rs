@@ -23,6 +23,28 @@ pub(super) struct Event<'f> {
     pub(super) has_error: bool,
 }
 
+impl Event<'_> {
+    /// Refuses an event of a transaction or batch if a part of it would otherwise be ignored or
+    /// guessed. The value of such an event is a list of `[function key value]`.
+    pub(super) fn validate_access_list(&self) -> Result<(), String> {
+        // The field might name one of several independent databases, whose keys must not be mixed.
+        if self.key.is_some_and(|key| *key != Form::Nil) {
+            return Err("a transaction or batch cannot have a `key` field, because its operations \
+                        name their own keys; put independent histories in separate files"
+                .into());
+        }
+        let is_malformed_read = |access: &Form<'_>| {
+            let parts = access.elements();
+            let function = parts.first().and_then(Form::name);
+            function.map(Function::parse) == Some(Ok(Function::Get)) && parts.len() != 3
+        };
+        if self.kind == EventType::Ok && self.value.elements().iter().any(is_malformed_read) {
+            return Err("expected a read with a key and its result, such as `[r x 1]`".into());
+        }
+        Ok(())
+    }
+}
+
 /// The `type` field of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EventType {
@@ -48,6 +70,9 @@ impl EventType {
 
 /// The process that injects faults. Its events are not client operations.
 pub(super) const NEMESIS: &str = "nemesis";
+
+/// The fields in which other tools record what an operation returned.
+const RESULT_FIELDS: [&str; 3] = ["result", "output", "return"];
 
 /// The notation of a file of EDN or JSON values, or `None` for a log.
 pub(super) fn notation_of(text: &str) -> Option<Notation> {
@@ -94,13 +119,7 @@ fn event_from_map<'f>(line: u32, map: &'f Form<'f>) -> Result<Option<Event<'f>>,
     let is_set = |field: &str| map.field(field).is_some_and(|value| *value != Form::Nil);
     let kind = EventType::parse(required("type")?)?;
     let function = map.field("f").and_then(Form::name);
-    // If the file calls the field something else, every operation would write and read nil, and any
-    // history would be linearizable.
-    let is_write =
-        matches!(function.map(Function::parse), Some(Ok(Function::Put | Function::Append)));
-    if is_write && kind == EventType::Invoke && map.field("value").is_none() {
-        return Err("missing event field `value`".into());
-    }
+    validate_value_field(map, kind, function.and_then(|name| Function::parse(name).ok()))?;
     Ok(Some(Event {
         line,
         process,
@@ -110,4 +129,45 @@ fn event_from_map<'f>(line: u32, map: &'f Form<'f>) -> Result<Option<Event<'f>>,
         value: map.field("value").unwrap_or(&Form::Nil),
         has_error: is_set("error") || is_set("exception"),
     }))
+}
+
+/// Refuses an event that has the value which it wrote or read anywhere but in `value`. The
+/// operation would seem to write or read nil, so the verdict would be about another history.
+fn validate_value_field(
+    map: &Form<'_>,
+    kind: EventType,
+    function: Option<Function>,
+) -> Result<(), String> {
+    let value = map.field("value");
+    match (kind, function) {
+        (EventType::Invoke, Some(Function::Put | Function::Append)) if value.is_none() => {
+            Err("missing event field `value`".into())
+        }
+        (EventType::Ok, Some(Function::Get)) if value.is_none() => {
+            Err("missing event field `value`, which must hold the result of a read, even if nil"
+                .into())
+        }
+        (EventType::Ok, Some(Function::Get | Function::Transaction | Function::Batch) | None) => {
+            match conflicting_result_field(map) {
+                Some(field) => Err(format!(
+                    "the event fields `{field}` and `value` differ; the result of a read must be \
+                     in `value`"
+                )),
+                None => Ok(()),
+            }
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Finds a field that gives another result than `value` does. A completion often starts as a copy
+/// of its invocation, so its `value` may be a mere placeholder.
+fn conflicting_result_field(map: &Form<'_>) -> Option<&'static str> {
+    let value = map.field("value").unwrap_or(&Form::Nil);
+    let conflicts = |result: &Form<'_>| {
+        // The result of a keyed read is the second half of a `[key value]` pair.
+        let is_in_pair = matches!(value.elements(), [_, second] if second == result);
+        *result != Form::Nil && result != value && !is_in_pair
+    };
+    RESULT_FIELDS.into_iter().find(|field| map.field(field).is_some_and(conflicts))
 }

@@ -15,6 +15,7 @@
 //!   Knossos. Only `Format::Etcd` follows Porcupine instead, for which a failed CAS without an
 //!   error shows that the value was not the expected one.
 //! - Keys and values are equal if they are in Clojure, so `1`, `1.0`, `"1"` and `:1` all differ.
+//! - The result of a read is in `value`. A history that omits it or has it elsewhere is refused.
 //! - If every operation is invoked with a `[key value]` pair, the keys are independent registers.
 //!
 //! `Format::read` treats a transaction as one opaque operation, which suffices to display it. Use

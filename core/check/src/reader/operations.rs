@@ -96,6 +96,9 @@ impl OperationReader {
         {
             return Err("missing event field `key`".into());
         }
+        if function == Function::Batch {
+            event.validate_access_list()?;
+        }
         match (function, event.kind) {
             (Function::Batch, EventType::Invoke) => self.call_batch(event),
             (Function::Batch, _) => self.complete_batch(event),

@@ -240,6 +240,50 @@ fn a_write_without_a_value_is_refused() {
 }
 
 #[test]
+fn a_read_with_its_result_outside_value_is_refused() {
+    let error_line = |function: &str, argument: &str, fields: &str| {
+        let text = format!(
+            "{{:process 0, :type :invoke, :f :{function}, :value {argument}}}\n\
+             {{:process 0, :type :ok, :f :{function}, {fields}}}"
+        );
+        Format::Jepsen.read(text.as_bytes()).err().map(|error| error.line)
+    };
+    for fields in ["", ":val 1", ":result 1", ":value nil, :result 1", ":value 0, :output 1"] {
+        assert_eq!(error_line("read", "nil", fields), Some(2), "{fields}");
+    }
+    for fields in [":value nil, :node 1", ":value 1, :result 1", ":value 1, :result nil"] {
+        assert_eq!(error_line("read", "nil", fields), None, "{fields}");
+    }
+    assert_eq!(error_line("read", "[7 nil]", ":value [7 nil], :result 1"), Some(2));
+    assert_eq!(error_line("read", "[7 nil]", ":value [7 1], :result 1"), None);
+    assert_eq!(error_line("write", "1", ":result :done"), None);
+}
+
+#[test]
+fn no_part_of_a_transaction_or_batch_is_ignored() {
+    for (completion, expected_line) in [
+        (":value [[:r :x 1]]", None),
+        (":value [[:r :x nil]], :key nil", None),
+        (":value [[:r :x 1]], :key 7", Some(2)),
+        (":value [[:r :x]]", Some(2)),
+        (":value [[:r :x nil 1]]", Some(2)),
+        (":value [[:r :x nil]], :result [1]", Some(2)),
+    ] {
+        let batch = format!(
+            "{{:process 0, :type :invoke, :f :batch, :value [[:r :x]]}}\n\
+             {{:process 0, :type :ok, :f :batch, {completion}}}"
+        );
+        let transaction = batch.replace(":batch", ":txn");
+        for error in [
+            Format::Jepsen.read(batch.as_bytes()).err(),
+            parse_transactions(transaction.as_bytes(), /* is_list_append */ false).err(),
+        ] {
+            assert_eq!(error.map(|error| error.line), expected_line, "{completion}");
+        }
+    }
+}
+
+#[test]
 fn a_failed_write_has_no_effect_whatever_its_value() {
     for value in ["1", "true", ":a"] {
         let text = sequential_edn(&[["write", value, "fail", value], ["read", "nil", "ok", value]]);

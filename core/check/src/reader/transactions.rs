@@ -29,6 +29,7 @@ pub fn parse_transactions(
 ) -> Result<TxnHistory, HistoryParseError> {
     let mut reader = TransactionReader { is_list_append, ..TransactionReader::default() };
     let last_line = for_each_event(decode(bytes)?, &mut |event| {
+        event.validate_access_list()?;
         reader.time += 1;
         match event.kind {
             EventType::Invoke => reader.begin(&event),
