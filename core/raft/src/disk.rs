@@ -130,6 +130,14 @@ impl<P: Payload> Durable<P> {
         METADATA_BYTES + snapshot + self.log.bytes()
     }
 
+    /// Whether corruption would cost the node a part of its log at the next restart. A corrupt hard
+    /// state does not, and neither does a corrupt entry that the snapshot covers.
+    #[must_use]
+    pub fn loses_entries_on_recovery(&self) -> bool {
+        self.corruption != Corruption::default()
+            && self.recover().durable.log.last().index < self.log.last().index
+    }
+
     /// Whether the log or the snapshot includes the entry, ignoring corruption.
     #[must_use]
     pub fn covers(&self, entry_id: EntryId) -> bool {

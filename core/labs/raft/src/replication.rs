@@ -4,12 +4,12 @@
 //! a little behind. For example, a follower that is 80 ms away lacks the writes of the last 80 ms
 //! whenever the run ends during traffic. That says nothing about replication, so the invariant is
 //! then untested. A member that is down, cut off, or more than an election timeout behind violates it.
+//! So does one whose log is corrupt, because a node notices and repairs that only when it restarts.
 
 use super::Process;
 use super::replica::Replica;
 use alloc::collections::{BTreeSet, VecDeque};
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_raft::disk::Corruption;
 use shardlab_raft::{Index, Role};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ReplicaLedger;
@@ -87,6 +87,13 @@ pub(crate) fn under_replicated(
     members(cluster, ledger)?.into_iter().map(missing_keys).max()
 }
 
+/// Like the ledger, this counts the writes that a lying disk has yet to sync.
+fn has_intact_log(cluster: ClusterView<'_, Process>, node: NodeId) -> bool {
+    let unsynced = cluster.acked_unsynced_state(node);
+    let disk = unsynced.as_ref().or(cluster.durable(node));
+    disk.is_some_and(|disk| !disk.loses_entries_on_recovery())
+}
+
 /// Whether some members lack writes, but only recent ones that the leader is able to send them.
 pub(crate) fn lacks_only_recent_writes(
     cluster: ClusterView<'_, Process>,
@@ -104,7 +111,7 @@ pub(crate) fn lacks_only_recent_writes(
     let is_keeping_up = |node: NodeId| {
         cluster.running_machine(node).is_some()
             && (node == leader_id || !cluster.are_disconnected(leader_id, node))
-            && cluster.durable(node).is_some_and(|disk| disk.corruption == Corruption::default())
+            && has_intact_log(cluster, node)
             && ledger.durable_index(node).is_some_and(|last| last >= overdue_upto.0)
     };
     let mut lagging =

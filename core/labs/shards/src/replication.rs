@@ -9,7 +9,8 @@
 //!
 //! Raft acknowledges a write once a majority has it, so a run that ends under load usually catches
 //! some follower a few entries behind. That is no failure to replicate if the write is recent and all
-//! members of its group are running and connected.
+//! members of its group are running and connected. Their logs must also be intact, because a node
+//! notices and repairs corruption only when it restarts.
 
 use super::configuration::CONTROLLER;
 use super::data::ShardData;
@@ -49,6 +50,14 @@ pub(super) fn is_fully_connected(
         members.iter().all(|to| to == from || !cluster.are_disconnected(*from, *to))
     };
     members.len() >= replicas && members.iter().all(reaches_all)
+}
+
+/// Whether some running replica of the group has a log that corruption has cut short.
+fn has_corrupt_log(cluster: ClusterView<'_, Process>, group: GroupId) -> bool {
+    let running = cluster.nodes().filter(|node| cluster.running_machine(*node).is_some());
+    let mut replicas =
+        running.filter_map(|node| cluster.durable(node)).flat_map(|disk| &disk.groups);
+    replicas.any(|(id, storage)| *id == group && storage.disk.loses_entries_on_recovery())
 }
 
 /// The Raft membership in the most up-to-date log of the group's running or paused replicas; `None`
@@ -99,17 +108,18 @@ pub(super) fn under_replicated(
         // The value that replaced a misplaced write may be older and yet have a higher version.
         (!has_enough || ledger.is_reported_lost(key)) && (!is_deleted || has_value(key))
     };
-    let connected: Vec<GroupId> = groups
+    let healthy: Vec<GroupId> = groups
         .keys()
         .copied()
         .filter(|group| is_fully_connected(cluster, *group, replicas))
+        .filter(|group| !has_corrupt_log(cluster, *group))
         .collect();
     let describe = |(key, version): (&Key, Version)| {
         let has_version =
             |group: &GroupId| groups[group].iter().any(|state| stores(state, key, version));
         UnderReplicatedKey {
             written_at: ledger.latest_ack(key).map_or(Time::ZERO, |ack| ack.last_write_start),
-            replicating_groups: connected.iter().copied().filter(has_version).collect(),
+            replicating_groups: healthy.iter().copied().filter(has_version).collect(),
         }
     };
     Some(ledger.acked_versions().filter(lacks_copies).map(describe).collect())
