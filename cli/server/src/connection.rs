@@ -14,7 +14,7 @@ use crate::extended::Portal;
 use crate::interrupt::has_passed;
 use crate::response::{error_response, protocol_error, unsupported};
 use crate::transaction::Transaction;
-use crate::transport::Transport;
+use crate::transport::{Transport, is_cancelable};
 use crate::types::{Field, Format};
 use bytes::BytesMut;
 use pgwire::messages::PgWireFrontendMessage as Request;
@@ -56,6 +56,8 @@ pub(crate) struct Connection<'e> {
     /// The session number in the cluster.
     pub(crate) id: u32,
     pub(crate) transport: Transport,
+    /// The number of the latest Query or Execute message that was taken from `transport`.
+    pub(crate) message_number: u64,
     /// Encoded messages that have not yet been handed to the writer thread.
     pub(crate) output: BytesMut,
     pub(crate) transaction: Transaction,
@@ -77,6 +79,7 @@ impl<'e> Connection<'e> {
             engine,
             id: transport.client.id,
             transport,
+            message_number: 0,
             output: BytesMut::new(),
             transaction: Transaction::default(),
             portals: BTreeMap::new(),
@@ -139,7 +142,7 @@ impl<'e> Connection<'e> {
         let mut has_yielded = false;
         std::thread::current().unpark();
         wait_for(|| std::mem::replace(&mut has_yielded, true).then_some(())).await;
-        wait_for(|| match self.transport.input.try_recv() {
+        let request = wait_for(|| match self.transport.input.try_recv() {
             Ok(request) => Some(request),
             Err(TryRecvError::Disconnected) => Some(Err(protocol_error("invalid message"))),
             Err(TryRecvError::Empty) => has_passed(deadline).then(|| {
@@ -147,7 +150,9 @@ impl<'e> Connection<'e> {
                 Err(SqlError::new(SqlState::IdleInTransactionSessionTimeout, message))
             }),
         })
-        .await
+        .await;
+        self.message_number += u64::from(is_cancelable(&request));
+        request
     }
 
     /// Applies the settings in the startup message, accepts the client without authentication, and

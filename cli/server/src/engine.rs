@@ -72,8 +72,11 @@ impl<'e> Connection<'e> {
     pub(crate) async fn run_on_cluster(&self, statement: &Statement) -> SqlResult<Reply> {
         let now = (SystemTime::UNIX_EPOCH + CLOCK_EPOCH).elapsed().unwrap_or_default();
         self.cluster().set_wall_clock(Time(now.as_micros() as u64));
-        let client = Arc::clone(&self.transport.client);
-        let interrupt = Interrupt { client, deadline: self.deadline("statement_timeout") };
+        let interrupt = Interrupt {
+            client: Arc::clone(&self.transport.client),
+            message_number: self.message_number,
+            deadline: self.deadline("statement_timeout"),
+        };
         let start = || self.cluster().start(self.id, statement);
         let is_interruptible = !statement.changes_schema()
             && matches!(
@@ -85,10 +88,15 @@ impl<'e> Connection<'e> {
                     | Statement::Execute(_)
                     | Statement::Explain(..)
             );
+        // A short statement would finish before the executor noticed a cancel request that arrived
+        // while the statement was queued, or while a COPY was receiving its data.
+        if is_interruptible && let Some(error) = interrupt.take_cancel() {
+            return Err(error);
+        }
         match if is_interruptible { interrupt.watch(start) } else { start() } {
             // The executor does not know why it was interrupted, so report the actual reason.
             Progress::Done(Err(error)) if error.state == SqlState::QueryCanceled => {
-                Err(interrupt.error().unwrap_or(error))
+                Err(interrupt.take_error().unwrap_or(error))
             }
             Progress::Done(result) => result,
             Progress::Blocked => {
@@ -108,7 +116,7 @@ impl<'e> Connection<'e> {
         if let Some(result) = self.engine.borrow_mut().resumed.remove(&self.id) {
             return Some(result);
         }
-        let error = interrupt.error().or_else(|| {
+        let error = interrupt.take_error().or_else(|| {
             let message = "canceling statement due to lock timeout";
             has_passed(lock_deadline).then(|| SqlError::new(SqlState::LockNotAvailable, message))
         })?;

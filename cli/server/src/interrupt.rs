@@ -5,8 +5,8 @@
 //! much time has passed. This module gives that budget a fake clock, which stands still until the
 //! statement should end and then jumps past every limit.
 //!
-//! For example, when a user presses Ctrl-C in psql, a socket thread sets the client's `is_canceled`
-//! flag. Each later reading of the clock advances it by an hour, and the query fails.
+//! For example, when a user presses Ctrl-C in psql, a socket thread records the cancel request in
+//! the `Client`. Each later reading of the clock advances it by an hour, and the query fails.
 
 use crate::transport::Client;
 use shardlab_base::ExecutionBudget;
@@ -29,7 +29,7 @@ thread_local! {
 
 /// The budget's clock stands still until the running query is interrupted.
 fn clock(_rows: u32) -> u32 {
-    if RUNNING.with_borrow(|it| it.as_ref().and_then(Interrupt::error).is_some()) {
+    if RUNNING.with_borrow(|running| running.as_ref().is_some_and(Interrupt::is_pending)) {
         CLOCK_MS.set(CLOCK_MS.get().wrapping_add(CLOCK_JUMP_MS));
     }
     CLOCK_MS.get()
@@ -48,21 +48,34 @@ pub(crate) fn has_passed(deadline: Option<Instant>) -> bool {
 #[derive(Clone)]
 pub(crate) struct Interrupt {
     pub(crate) client: Arc<Client>,
+    /// The number of the Query or Execute message that the statement belongs to.
+    pub(crate) message_number: u64,
     /// The time at which `statement_timeout` expires, if it is set.
     pub(crate) deadline: Option<Instant>,
 }
 
 impl Interrupt {
-    /// The error with which the statement must end now, or `None` if it may continue.
-    pub(crate) fn error(&self) -> Option<SqlError> {
-        let reason = if self.client.is_canceled.load(Ordering::Relaxed) {
-            "user request"
-        } else if self.client.is_closed.load(Ordering::Relaxed) {
-            "a closed connection"
-        } else {
-            has_passed(self.deadline).then_some("statement timeout")?
-        };
-        Some(SqlError::new(SqlState::QueryCanceled, format!("canceling statement due to {reason}")))
+    /// Whether the statement must end now.
+    fn is_pending(&self) -> bool {
+        self.client.is_canceled(self.message_number)
+            || self.client.is_closed.load(Ordering::Relaxed)
+            || has_passed(self.deadline)
+    }
+
+    /// Uses up a cancel request for the statement, if there is one, and returns its error.
+    pub(crate) fn take_cancel(&self) -> Option<SqlError> {
+        self.client.take_cancel(self.message_number).then(|| canceled_by("user request"))
+    }
+
+    /// The error with which the statement must end now, or `None` if it may continue. The caller
+    /// must report the error, because this uses up a cancel request.
+    pub(crate) fn take_error(&self) -> Option<SqlError> {
+        self.take_cancel().or_else(|| {
+            if self.client.is_closed.load(Ordering::Relaxed) {
+                return Some(canceled_by("a closed connection"));
+            }
+            has_passed(self.deadline).then(|| canceled_by("statement timeout"))
+        })
     }
 
     /// Makes the executor check the conditions periodically during `run`.
@@ -74,4 +87,8 @@ impl Interrupt {
         RUNNING.set(None);
         result
     }
+}
+
+fn canceled_by(reason: &str) -> SqlError {
+    SqlError::new(SqlState::QueryCanceled, format!("canceling statement due to {reason}"))
 }

@@ -5,8 +5,15 @@
 //! the engine's thread, so a client that sends too much or reads too little stalls only itself.
 //!
 //! To cancel a statement, a client opens a second connection and sends the process ID and secret
-//! key that it received at startup. That connection's reader sets a flag on the target `Client`, so
-//! cancellation works even while the engine's thread is busy with the statement.
+//! key that it received at startup. That connection's reader records the request in the target
+//! `Client`, so cancellation works even while the engine's thread is busy with the statement.
+//!
+//! A cancel request does not name a statement, and a client may have sent several without waiting.
+//! The reader and the engine therefore both number the Query and Execute messages, starting at 1.
+//! For example, if a cancel request arrives after messages 1 to 3, of which the first has finished,
+//! it ends the second. The third then runs normally.
+//!
+//! Invariant: a cancel request ends at most one statement, and none that arrived after it.
 
 use crate::response::{error_response, protocol_error};
 use bytes::BytesMut;
@@ -20,7 +27,7 @@ use shardlab_sql::{SqlError, SqlResult, SqlState, limits};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread::{self, Thread};
@@ -48,10 +55,37 @@ pub(crate) struct Client {
     pub(crate) id: u32,
     /// The random key that a cancel request must present along with `id`.
     pub(crate) secret: i32,
-    /// A cancel request has arrived since the reader last saw a Query or Execute message.
-    pub(crate) is_canceled: AtomicBool,
+    /// The number of the last Query or Execute message that the reader has seen.
+    last_received: AtomicU64,
+    /// The value of `last_received` when the pending cancel request arrived; 0 if there is none.
+    canceled_upto: AtomicU64,
     /// The reader has stopped, because the socket closed or a message was malformed.
     pub(crate) is_closed: AtomicBool,
+}
+
+impl Client {
+    fn cancel(&self) {
+        self.canceled_upto.store(self.last_received.load(Ordering::Relaxed), Ordering::Relaxed);
+    }
+
+    /// Whether a pending cancel request applies to the message with this number.
+    pub(crate) fn is_canceled(&self, message_number: u64) -> bool {
+        message_number <= self.canceled_upto.load(Ordering::Relaxed)
+    }
+
+    /// Like `is_canceled`, but uses the request up, so that it spares the following messages.
+    pub(crate) fn take_cancel(&self, message_number: u64) -> bool {
+        let is_canceled = self.is_canceled(message_number);
+        if is_canceled {
+            self.canceled_upto.store(0, Ordering::Relaxed);
+        }
+        is_canceled
+    }
+}
+
+/// Whether a message runs statements, and therefore gets a number for cancel requests.
+pub(crate) fn is_cancelable(request: &SqlResult<Request>) -> bool {
+    matches!(request, Ok(Request::Query(_) | Request::Execute(_)))
 }
 
 /// The live clients, for enforcing the connection limit and for routing cancel requests.
@@ -75,7 +109,7 @@ impl Registry {
             if request.pid == client.id as i32
                 && request.secret_key == SecretKey::I32(client.secret)
             {
-                client.is_canceled.store(true, Ordering::Relaxed);
+                client.cancel();
             }
         }
     }
@@ -156,10 +190,8 @@ impl Reader {
     fn run(mut self, requests: &SyncSender<SqlResult<Request>>) {
         let mut request = self.read_startup();
         while request.is_ok() {
-            // A cancel request that arrived while the session was idle must not affect this
-            // statement.
-            if matches!(request, Ok(Request::Query(_) | Request::Execute(_))) {
-                self.client.is_canceled.store(false, Ordering::Relaxed);
+            if is_cancelable(&request) {
+                self.client.last_received.fetch_add(1, Ordering::Relaxed);
             }
             if requests.send(request).is_err() {
                 return;

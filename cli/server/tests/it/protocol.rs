@@ -1,6 +1,6 @@
 //! Transactions, malformed input and dropped connections, without a client library.
 
-use crate::harness::{TestServer, frame, query};
+use crate::harness::{Client, TestServer, frame, query};
 use std::net::Shutdown;
 use std::thread;
 use std::time::Duration;
@@ -14,6 +14,10 @@ fn extended(sql: &str, argument: &[u8], max_rows: u8) -> Vec<u8> {
     let bind = [&[0, 0, 0, 1, 0, 1, 0, 1][..], &length, argument, &[0, 0]].concat();
     let parse = frame("P", format!("\0{sql}\0\0\0").as_bytes());
     [parse, frame("B", &bind), frame("E", &[0, 0, 0, 0, max_rows])].concat()
+}
+
+fn cancel_request(client: &Client) -> Vec<u8> {
+    frame("", &[&80_877_102_u32.to_be_bytes(), &client.key[..]].concat())
 }
 
 #[test]
@@ -123,7 +127,7 @@ fn waits_end_by_timeout_cancellation_or_commit() {
         waiter.run(&format!("set local statement_timeout = 20; {slow}")),
         "SET, 57014, idle"
     );
-    let cancel = frame("", &[&80_877_102_u32.to_be_bytes(), &waiter.key[..]].concat());
+    let cancel = cancel_request(&waiter);
     thread::scope(|scope| {
         let blocked = scope.spawn(|| waiter.run("delete from t"));
         while !blocked.is_finished() {
@@ -135,6 +139,37 @@ fn waits_end_by_timeout_cancellation_or_commit() {
     waiter.send(&query("update t set n = n + 1 where id = 1 returning n"));
     holder.run("commit");
     assert_eq!(waiter.receive(), "2, UPDATE 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_cancel_request_ends_only_one_of_several_queued_queries() {
+    let server = TestServer::start();
+    let (mut holder, mut waiter) = (server.connect(), server.connect());
+    holder.run(LOCK_ROW);
+    // The large row is flushed at once, which shows that the first query has started.
+    let first = query("select repeat('x', 70000); delete from t");
+    waiter.send(&[first, query("update t set n = 5 where id = 2")].concat());
+    waiter.socket.peek(&mut [0]).unwrap();
+    assert_eq!(server.open().exchange(&cancel_request(&waiter)), "closed");
+    assert!(waiter.receive().ends_with("57014, idle"));
+    assert_eq!(waiter.receive(), "UPDATE 1, idle");
+    server.stop();
+}
+
+#[test]
+fn a_later_query_neither_clears_nor_receives_a_cancel_request() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    let (cancel, count) = (cancel_request(&client), query("select count(*) from t"));
+    assert_eq!(client.run("copy t from stdin"), "copying");
+    assert_eq!(server.open().exchange(&cancel), "closed");
+    client.send(&[frame("d", b"30\t5\n"), frame("c", &[]), count.clone()].concat());
+    assert_eq!(client.receive(), "57014, idle");
+    assert_eq!(client.receive(), "20, SELECT 1, idle");
+    // The session is idle now, so there is nothing to cancel.
+    assert_eq!(server.open().exchange(&cancel), "closed");
+    assert_eq!(client.exchange(&count), "20, SELECT 1, idle");
     server.stop();
 }
 
