@@ -137,7 +137,7 @@ impl Connection<'_> {
                 format!("portal \"{name}\" already exists"),
             ));
         }
-        if self.portals.len() >= MAX_SESSION_OBJECTS {
+        if !name.is_empty() && self.portals.len() >= MAX_SESSION_OBJECTS {
             let message = format!("session has {MAX_SESSION_OBJECTS} portals");
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }

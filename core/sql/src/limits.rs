@@ -78,7 +78,8 @@ pub const MAX_ROW_COMPARISONS: usize = 2_000;
 
 /// Per statement; the wire protocol counts them in 16 bits.
 pub const MAX_PARAMETERS: usize = 65_535;
-/// Applies separately to the prepared statements, portals and custom variables of a session.
+/// Applies separately to the prepared statements, portals and custom variables of a session. The
+/// unnamed statement and the unnamed portal are accepted even at the limit.
 pub const MAX_SESSION_OBJECTS: usize = 10_000;
 /// Logical shards per cluster.
 pub const MAX_SHARDS: usize = 512;

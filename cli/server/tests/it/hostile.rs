@@ -1,6 +1,7 @@
 //! One client must not leave the server unusable for the others.
 
 use crate::harness::{TestServer, frame};
+use shardlab_sql::limits::MAX_SESSION_OBJECTS;
 
 #[test]
 fn a_timeout_interrupts_a_write() {
@@ -63,5 +64,26 @@ fn suspended_portals_share_one_memory_budget() {
         assert!(fetch_one_row(portal).ends_with("suspended, in block"));
     }
     assert_eq!(fetch_one_row("e"), "53200, failed");
+    server.stop();
+}
+
+#[test]
+fn the_unnamed_statement_and_portal_work_at_the_limit() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    let parse = |name: &str, sql: &str| frame("P", format!("{name}\0{sql}\0\0\0").as_bytes());
+    let bind = |name: &str| frame("B", format!("{name}\0{name}\0\0\0\0\0\0\0").as_bytes());
+    let (execute, sync) = (frame("E", &[0; 5]), frame("S", &[]));
+    client.run("begin");
+    for number in 0..MAX_SESSION_OBJECTS {
+        let name = number.to_string();
+        client.send(&[parse(&name, ""), bind(&name)].concat());
+    }
+    let unnamed = [parse("", "select 7"), bind(""), execute, sync.clone()].concat();
+    // The second round replaces the statement and the portal of the first.
+    for _ in 0..2 {
+        assert_eq!(client.exchange(&unnamed), "7, SELECT 1, in block");
+    }
+    assert_eq!(client.exchange(&[parse("extra", ""), sync].concat()), "54000, failed");
     server.stop();
 }

@@ -29,9 +29,11 @@ impl Event<'_> {
     pub(super) fn validate_access_list(&self) -> Result<(), String> {
         // The field might name one of several independent databases, whose keys must not be mixed.
         if self.key.is_some_and(|key| *key != Form::Nil) {
-            return Err("a transaction or batch cannot have a `key` field, because its operations \
+            return Err(
+                "a transaction or batch cannot have a `key` field, because its operations \
                         name their own keys; put independent histories in separate files"
-                .into());
+                    .into(),
+            );
         }
         let is_malformed_read = |access: &Form<'_>| {
             let parts = access.elements();

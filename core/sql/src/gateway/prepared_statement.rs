@@ -53,13 +53,14 @@ impl PreparedStatement {
 pub struct PreparedStatements(BTreeMap<String, Rc<PreparedStatement>>);
 
 impl PreparedStatements {
-    /// Stores a statement. Only the unnamed statement, whose name is empty, can be replaced.
+    /// Stores a statement. Only the unnamed statement, whose name is empty, can be replaced. It
+    /// is never refused, because a driver needs it for any query, even for DEALLOCATE.
     pub fn insert(&mut self, name: &str, statement: PreparedStatement) -> SqlResult<()> {
         if !name.is_empty() && self.0.contains_key(name) {
             let message = format!("prepared statement \"{name}\" already exists");
             return Err(SqlError::new(SqlState::DuplicatePreparedStatement, message));
         }
-        if self.0.len() >= MAX_SESSION_OBJECTS {
+        if !name.is_empty() && self.0.len() >= MAX_SESSION_OBJECTS {
             let message = format!("session has {MAX_SESSION_OBJECTS} prepared statements");
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }
