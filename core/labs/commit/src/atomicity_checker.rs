@@ -2,13 +2,15 @@
 //! told the truth.
 //!
 //! The checker keeps a record of what each shard did with each recent attempt. Events alone are not
-//! enough, because a shard that loses its disk reports nothing. After every fault, the checker
-//! therefore asks the `GlobalLedger` whether the shards still remember what they prepared and
-//! committed. For example, if n1 and n2 commit a transfer and n2 is then wiped, no shard has
-//! aborted, but half of the transfer is gone. A crash can also swallow the event of a commit or abort
-//! that is nonetheless durable, so the outcomes that are still missing at the end are read from the
-//! shards' state. A transfer that no node is still working on must then be on all of its shards or on
-//! none, because a shard that never heard of it reports no abort either.
+//! enough, because a shard that loses its disk reports nothing. For example, if n1 and n2 commit a
+//! transfer and n2 is then wiped, no shard has aborted, but half of the transfer is gone. After
+//! every fault, the checker therefore asks the `GlobalLedger` whether the shards still remember
+//! what they prepared and committed.
+//!
+//! A crash can also lose the event of a commit or abort that is nonetheless durable. At the end of
+//! the run, the missing outcomes are therefore read from the shards' state. A shard that never
+//! heard of a transfer reports no abort either, so the checker finally requires that each transfer
+//! on which no node is still working is on all of its shards or on none.
 //!
 //! Each *attempt* at a transfer is a separate transaction. A saga runs each leg as a separate *step*.
 //! A replicated shard is identified by its `group_address`, the ID of its first replica.
@@ -24,7 +26,8 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Beyond this many records of a client, finished attempts are evicted once later ones supersede them.
+/// Once a client has this many records, its finished attempts may be evicted. `is_superseded_by`
+/// decides which of them are no longer needed.
 const MAX_TRACKED_ATTEMPTS: usize = 32;
 
 #[derive(Clone, Debug, Default)]
@@ -119,9 +122,10 @@ impl TransferRecord {
         participants.iter().all(|shard| self.applied_shards.contains(shard))
     }
 
-    /// Whether a shard cannot lose this transfer without losing one of the `later` ones, which would
-    /// violate the same invariants. A log loses its newest records first, so it suffices to remember
-    /// each shard's latest transfers.
+    /// Whether this record is redundant, because a shard that lost this transfer would also lose
+    /// one of the `later` ones. A log loses its newest records first, so it suffices to remember
+    /// each shard's latest transfers. The later transfer must be acknowledged if this one is, and
+    /// must span shards if this one does, so that its loss violates the same invariants.
     fn is_superseded_by<'r>(&self, later: &(impl Iterator<Item = &'r Self> + Clone)) -> bool {
         let is_acked = |record: &Self| record.reported_committed == Some(true);
         let spans_shards = |record: &Self| {
@@ -146,14 +150,15 @@ fn is_saga(protocol: Protocol) -> bool {
     matches!(protocol, Protocol::Saga | Protocol::Queued)
 }
 
-/// The first violations of the two invariants, and the evidence that they were exercised.
+/// The first partial commit and the first false response to a client, and the evidence that the run
+/// could have produced either.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AtomicityChecker {
     /// Recent transfers of each client, with their attempt numbers.
     transfers: BTreeMap<u32, VecDeque<(u32, TransferRecord)>>,
     /// Some shard has applied its part of a transfer that spans shards.
     pub(super) has_cross_shard_commit: bool,
-    /// The outcome of such a transfer is known on all its shards.
+    /// Some transfer that spans shards and has committed on one of them has a known outcome on all.
     pub(super) has_cross_shard_outcome: bool,
     /// Some transfer was reported as committed and applied on all its shards.
     pub(super) has_confirmed_commit: bool,
@@ -318,7 +323,8 @@ impl AtomicityChecker {
                 return;
             }
             checker.has_cross_shard_outcome |= record.is_cross_shard_commit(ledger);
-            // Until now, a step or compensation that the lost coordinator had sent could still arrive.
+            // A partly applied saga is reported only at the end of the run, because a step or
+            // compensation could still arrive after its coordinator was lost.
             if record.is_partly_applied_saga(txn, ledger) {
                 let description = "was abandoned while partly applied";
                 report(&mut checker.partial_commit, record.last_seq, txn, description);
@@ -333,7 +339,8 @@ impl AtomicityChecker {
         });
     }
 
-    /// A shard that voted no, or was never asked, has nothing to abort and so emits no event.
+    /// Reports a commit that some shard never applied. No event reveals this, because a shard that
+    /// voted no, or was never asked, has nothing to abort.
     fn report_missing_commit(&mut self, seq: u32, txn: AttemptId, record: &TransferRecord) {
         if !record.applied_shards.is_empty() {
             let description = if record.is_forced {

@@ -118,7 +118,8 @@ pub(super) struct AuditChecker {
     pub(super) drained_shards: BTreeSet<usize>,
     pub(super) coverage: AuditCoverage,
     has_applied_write: bool,
-    /// Number of audits that ended after some shard had applied a write. No other can be fractured.
+    /// Number of audits that ended after some shard had applied a write. An earlier audit cannot be
+    /// fractured, so it is no evidence.
     pub(super) audits_after_write: u64,
     /// Number of audits that are still running, or that a crash of their auditor interrupted.
     pub(super) unanswered_audits: u64,

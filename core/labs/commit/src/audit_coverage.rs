@@ -1,10 +1,13 @@
 //! Decides whether a run's audits cover everything that happened in it.
 //!
 //! An audit says nothing about what follows it. For example, if an audit at 1 s is correct and a
-//! transfer commits at 2 s, a later audit might well have missed that transfer. The audit invariants
-//! are therefore untested unless a completed audit began after the last commit, after the last loss
-//! of a disk, and after the start of the last audit that failed. It must also follow the last crash of
-//! the auditors' node, because an audit that is due while that node is down is skipped.
+//! transfer commits at 2 s, a later audit might well have missed that transfer. The audit
+//! invariants are therefore untested unless a completed audit began after each of these events:
+//!
+//! - The last commit and the last loss of a disk, because both change the data.
+//! - The start of the last audit that failed, because that audit might have found a violation.
+//! - The last crash of the auditors' node, because an audit that is due while that node is down is
+//!   skipped.
 //!
 //! A transfer can commit without any event that says so, for example once all shards have prepared it
 //! under parallel commits. An attempt therefore counts as a commit until its client learns otherwise.

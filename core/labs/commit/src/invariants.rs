@@ -21,7 +21,8 @@ use shardlab_runtime::lab::{CheckInput, Invariant};
 /// Event sequence number and description of an invariant's first violation.
 pub(super) type FirstViolation = Option<(u32, String)>;
 
-/// An older lock counts as leaked, provided that it has also outlived its recovery time.
+/// A lock counts as leaked if it is older than this, and if recovery has also had enough time to
+/// release it.
 const MAX_LOCK_AGE: Duration = Duration::seconds(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,9 +5,9 @@
 //! than as holding.
 //!
 //! A *hint* is a write that a stand-in node keeps for an unreachable replica (hinted handoff). A
-//! key's holders are the nodes that store it, and a *copy* of a write is one node's stored
-//! instance of it. In events, `read_quorum` is the quorum size R or W, and the `copies` field counts
-//! the replicas that responded.
+//! key's holders are the nodes that store it, and a *copy* of a write is one node's stored instance
+//! of it. In events, `read_quorum` is the quorum size R, and `copies` counts the replicas that
+//! responded.
 
 mod deliveries;
 mod disks;
@@ -149,7 +149,8 @@ impl QuorumChecker {
         let coverage = self.coverage;
         let (count, message) = match invariant {
             QuorumInvariant::ReadsLatestWrite => (coverage.checked_reads, NO_INTERSECTING_READS),
-            // The invariant promises nothing about such a write, but it must not vouch for the run.
+            // Losing every acknowledged copy to disk faults is no violation, but a run that lost a
+            // write must not be reported as durable either.
             QuorumInvariant::Durability if coverage.excused_lost_writes > 0 => {
                 return Some("disk faults destroyed every acknowledged copy of a write");
             }
@@ -198,7 +199,8 @@ impl QuorumChecker {
             reads_after_delete,
             ..
         } = self.coverage;
-        // No quorum can meet a write that is on no disk, so reads may miss it unnoticed.
+        // No read quorum can include a write that is on no disk, so the checker requires no read to
+        // return it.
         let unchecked = match excused_lost_writes {
             0 => String::new(),
             count => format!(

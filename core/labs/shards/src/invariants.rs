@@ -33,8 +33,8 @@ pub enum ShardInvariant {
     OneOwner,
     /// At the end, every group has the latest configuration and all migrations have finished.
     Settled,
-    /// A snapshot read sees exactly the writes up to its timestamp, and no write later commits
-    /// below that timestamp.
+    /// A snapshot read sees exactly the writes up to its timestamp, and no write to a key that it
+    /// covered later commits at or below that timestamp.
     SnapshotConsistency,
     /// A transaction, which in this lab writes a primary and a secondary key as in Percolator,
     /// writes both at one timestamp or neither.
@@ -48,8 +48,9 @@ type CheckerInput<'p> = CheckInput<'p, ShardCheckers, ShardMetrics>;
 /// A healthy cluster has adopted a configuration and migrated a small shard within this time.
 const SETTLING_TIME: Duration = Duration::seconds(1);
 
-/// Whether the target serves the shard but still lacks some of its keys, as under `on-demand`. The
-/// deletion of the source's copy does not prove otherwise, because the source may delete too early.
+/// Whether the target of a migration serves the shard but still lacks some of its keys, as under
+/// `on-demand`. This can be so even after the source has deleted its copy, because a faulty source
+/// may delete too early.
 fn is_target_fetching(record: &MigrationRecord) -> bool {
     record.target_started_at.is_some()
         && record.cancelled_at.is_none()
@@ -121,8 +122,9 @@ fn convergence_failure(input: CheckerInput<'_>) -> Option<String> {
     if let Some(group) = group_on_drained_node.or(undeleted_replica.map(|(group, _)| *group)) {
         return Some(format!("g{} still has a replica on a drained node", group.0));
     }
-    // A migration that the groups skipped never ends, although it leaves no copy behind. After a
-    // skipped configuration, only the disks can therefore tell, and they are examined below.
+    // A migration that the groups skipped never ends, although it leaves no copy behind. Once a
+    // group has skipped a configuration, an unfinished migration record thus proves nothing, and
+    // only the check of the disks below applies.
     if !input.monitor.has_skipped_configuration
         && let Some(undeleted) = metrics.migrations.iter().find(|record| record.ended_at.is_none())
     {

@@ -6,8 +6,9 @@
 //! checker takes the longest prefix that agrees with the recovered rows. If the disk kept anything
 //! else, some row differs from the history, and `recovered` fails.
 //!
-//! Responses wait for earlier writes too, so a crash can keep a commit and lose the events of its
-//! statements. The history then learns the transaction's writes from the commit itself.
+//! The response to a statement also waits until earlier writes are durable. A crash can therefore
+//! preserve a commit although some statements of its transaction were never answered, and so are
+//! missing from the trace. The history then learns the transaction's writes from the commit itself.
 
 use super::history::History;
 use super::log::RowWrites;

@@ -78,8 +78,9 @@ fn isolation_untested_reason(
         Some("no transaction began after another had committed")
     } else {
         (!has_conflict(&metrics.history)).then_some(
-            "no committed transaction shared a row with another, with either writing it; an open \
-             transaction counts only if it waited or wrote first",
+            "no committed transaction shared a row with another where at least one of them wrote \
+             it; a transaction that is still open counts only if it had to wait or wrote the row \
+             first",
         )
     }
 }

@@ -1,10 +1,12 @@
 //! Isolation checking of the generated workload's transactions, as opposed to the scripted ones that
 //! the UI displays.
 //!
-//! A workload commits far too many transactions to search its whole history after each. The last
-//! transaction of a cycle to commit must serialize before an earlier one, however, and
-//! `serial_order` shows for most transactions that they do not or safely can. Only the remaining
-//! *suspects* and dirty reads trigger an exact check, which reaches back as far as their cycle could.
+//! A workload commits far too many transactions to search its whole history after each. A search is
+//! rarely needed, though. A new transaction can close a cycle only if it must be serialized before
+//! one that has already committed. For most transactions, `serial_order` shows either that this is
+//! not so, or that the transaction fits into that earlier position without a cycle. Only the
+//! remaining *suspects* and dirty reads trigger an exact check, which covers the transactions that
+//! their cycle could contain.
 //!
 //! Two limits bound the work: the checker retains a window of `WINDOW_SIZE` transactions, and
 //! examines `CHECK_BUDGET` in total. If either keeps it from clearing a suspect, the levels that the

@@ -2,8 +2,9 @@
 //!
 //! The invariants compare every commit with the first one at its index. A group that has violated
 //! them carries on, though, and to tell which disks hold its writes one needs the log that it uses
-//! now. For example, if all disks forget entry 3@1 and a new leader commits 3@2 and 4@2, a disk with
-//! these two entries holds write 4, although it disagrees with the first history.
+//! now. For example, suppose that all disks forget entry 3 of term 1, and a leader of term 2
+//! commits new entries 3 and 4. A disk with these two entries holds write 4, although it disagrees
+//! with the first history.
 
 use super::RaftChecker;
 use super::terms::TermRuns;

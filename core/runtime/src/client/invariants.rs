@@ -39,7 +39,8 @@ pub enum ClientInvariant {
 pub struct ClientObservations<'p> {
     pub common: &'p CommonMetrics,
     pub client: &'p ClientMetrics,
-    /// For counting replicas, which is too costly to do for every invariant.
+    /// Gives access to the counts of replicas, which are computed on demand because they are too
+    /// costly to compute for every invariant.
     pub input: &'p ErasedCheckInput<'p>,
 }
 
@@ -105,8 +106,9 @@ impl ClientInvariant {
         }
     }
 
-    /// Whether the cluster may have recovered unnoticed. Only a correct operation makes
-    /// `holds_again` true, so a failure up to `deadline` lingers until a client tries again.
+    /// Whether the cluster may have recovered without any client noticing. `holds_again` stays
+    /// false until an operation succeeds, so it proves nothing if the last violation came no later
+    /// than `deadline` and no client has tried since.
     #[must_use]
     pub fn may_have_recovered(self, cluster: &ClientObservations<'_>, deadline: Time) -> bool {
         let is_outdated = |violation: Option<Time>| violation.is_none_or(|at| at <= deadline);

@@ -26,7 +26,8 @@ impl EventMeta {
     }
 }
 
-/// The events that monitors observe. Messages, timers and requests are excluded.
+/// The events that `Monitor::observe` receives. Monitors see no messages or timers, and learn of
+/// requests through `Monitor::observe_request`.
 #[derive(Debug)]
 pub enum Observation<'e, LabEvent> {
     Client(&'e client::ClientEvent),

@@ -11,9 +11,10 @@
 //! `idle`, and invariants that limit the age of a lock, also change while nothing happens, so they
 //! are sampled between events too.
 //!
-//! An assertion is *vacuous* while nothing has exercised it, and such a state is withheld from the
-//! monitor if it would mislead. For example, if the first operation is answered at 2 s, the time
-//! before says nothing about `p99`, and `eventually p99 < 1s within 100ms` is untested.
+//! An assertion is *vacuous* while nothing has exercised it, and its value may then mislead. For
+//! example, if the first operation is answered at 2 s, `p99` has no samples before that time. Such
+//! states are withheld from the monitor, so `eventually p99 < 1s within 100ms` is untested instead
+//! of passing on an empty histogram.
 //!
 //! `assertion` evaluates a single state, and `verdict` draws the conclusion.
 
@@ -55,7 +56,8 @@ pub struct ExpectationChecker {
     /// One per expectation; tracks its temporal operator, such as `always`.
     temporal_monitors: Vec<PropertyMonitor>,
     /// Like `temporal_monitors`, but these assume that a cluster has recovered unless something
-    /// shows otherwise. They follow only `eventually` expectations.
+    /// shows otherwise. They follow only `eventually` expectations. If only the optimistic monitor
+    /// passes, no client tested the recovery in time, and the verdict is untested.
     optimistic_monitors: Vec<PropertyMonitor>,
     /// One entry per expectation; `None` for metric assertions.
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
@@ -157,7 +159,8 @@ impl ExpectationChecker {
         let Some(span) = last_tick.checked_sub(first_tick) else { return };
         let stride = span / MAX_SAMPLES_PER_GAP + 1;
         let mut invariant_tick = source.now.0 / INVARIANT_SAMPLE_INTERVAL.0;
-        // Counting back from the last tick includes it, and a growing metric peaks there.
+        // The samples are counted back from the last tick, so that this tick is always sampled. A
+        // metric that grows during the gap has its highest value there.
         for remaining in (0..=span / stride).rev() {
             let now = Time((last_tick - remaining * stride) * SAMPLE_INTERVAL.0);
             let are_invariants_due = now.0 / INVARIANT_SAMPLE_INTERVAL.0 > invariant_tick;
@@ -188,9 +191,11 @@ impl ExpectationChecker {
             || operands(assertion).any(|metric| source.has_failed_statement(metric));
         let holds = match evaluate(source, assertion, resolved) {
             Some(holds) => holds,
-            // A query that finds no row has returned neither an expected number nor a forbidden one.
+            // A query that finds no row has returned no number. That satisfies `result != 5`, but
+            // no other comparison.
             None if has_empty_answer() => forbids_one_number(assertion),
-            // A failed statement interrupts a series of correct results, but is no wrong result.
+            // A failed statement does not show that the results are correct again, but neither is
+            // it a wrong result. The two monitors therefore disagree about it.
             None if matches!(operator, TemporalOperator::Eventually(_))
                 && has_failed_statement() =>
             {
@@ -350,7 +355,8 @@ fn is_evidence(
     {
         return false;
     }
-    // Only `eventually` is immune to an early outlier, because it ignores the states that pass.
+    // A throughput that rests on a few answers may be far off. One such sample could decide
+    // `always` or `sometimes`, whereas `eventually` tolerates early states.
     if !matches!(operator, TemporalOperator::Eventually(_))
         && operands(assertion).any(|metric| source.is_early_throughput(metric))
     {
@@ -370,7 +376,8 @@ fn is_evidence(
     }
 }
 
-/// Whether an assertion may depend on `cluster`, because it does not name only other clusters.
+/// Whether an assertion may depend on `cluster`. That is so unless all of its subjects lie in other
+/// clusters.
 fn concerns(scenario: &Scenario, assertion: &Assertion, cluster: usize) -> bool {
     let is_included = |subject: &Option<String>| {
         // A subject such as `a.n1` lies in cluster `a`.
@@ -392,7 +399,8 @@ fn temporal_operator(
     resolved: Option<&ResolvedInvariant>,
 ) -> TemporalOperator {
     match expectation.quantifier {
-        // An audit has no earlier results to follow. The verdict accounts for the operator.
+        // A final audit runs only once, so there are no earlier results to follow. `unaudited_past`
+        // decides what that one result says about the temporal operator.
         _ if resolved.is_some_and(|resolved| resolved.invariant.is_final_audit()) => {
             TemporalOperator::AtEnd
         }

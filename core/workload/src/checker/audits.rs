@@ -8,13 +8,14 @@
 //! For example, suppose that an audit passes at 0.5 s, a disk is wiped at 1 s, and all later audits
 //! time out. The first audit says nothing about the rows that are left, so it cannot make a pass.
 //!
-//! A `final-audit` need only hold once the traffic has stopped, and the end of the run stops it too.
-//! The exception is a request of several transactions, which the end may have cut in half. While
-//! such a request is open, a `final-audit` that fails on the final state proves nothing.
+//! A `final-audit` is a condition that need only hold once the traffic has stopped. The end of the
+//! run also stops the traffic, so the condition normally applies to the final state. The exception
+//! is a request of several transactions, which the end may have cut in half. While such a request
+//! is open, a `final-audit` that fails on the final state proves nothing.
 //!
-//! A write buffer, a consumer, a standby, a saga or a column migration finishes the workload's writes
-//! after the traffic has stopped. With such a part, a `final-audit` that fails right after the traffic
-//! is repeated on the final state.
+//! A write buffer, a consumer, a standby, a saga or a column migration may still be finishing the
+//! workload's writes after the traffic has stopped. A `final-audit` that fails at that moment may
+//! merely be too early, so with such a part it is repeated on the final state.
 //!
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that the
 //! audit does not read, such as a promoted standby (see `diversion`).
@@ -40,14 +41,16 @@ struct Subject {
     commits: u64,
     /// A complete audit has passed, and nothing has changed since it began.
     is_audited: bool,
-    /// These templates passed their final audit and the next set-up has begun, so later changes do
-    /// not concern them.
+    /// This workload of templates passed its final audit, and the next workload has begun its
+    /// set-up. Later changes to the tables therefore do not invalidate that audit.
     is_closed: bool,
-    /// The reason of the first diversion under which the workload committed, unseen by its audit.
+    /// Set once the workload has committed while a part was sending its writes to a place that its
+    /// audit does not read. The text explains this to the user.
     diversion: Option<&'static str>,
     /// The failure of the latest audit.
     failure: Option<EvidenceGap>,
-    /// A discrepancy that need not be the database's fault.
+    /// A discrepancy that followed a write from outside the workload, and so need not be the
+    /// database's fault.
     doubt: Option<EvidenceGap>,
 }
 
@@ -335,7 +338,7 @@ impl Audits {
         }
         if all_commits > commits {
             let unaudited = pluralize(all_commits - commits, "commit");
-            text += &format!("; {unaudited} of workloads without an audit unchecked");
+            text += &format!("; not checked: {unaudited} of workloads without an audit");
         }
         text
     }

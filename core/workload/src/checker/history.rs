@@ -24,7 +24,8 @@ use shardlab_check::isolation::{
 };
 use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 
-/// Recording stops here to bound memory. The prefix can still show a violation, but not a pass.
+/// Recording stops at this many accesses, to bound memory. A violation in the recorded prefix still
+/// counts, but without one the invariant is untested.
 const MAX_ACCESSES: usize = 2_000_000;
 
 /// A period in which the workloads used one dataset at one level.
@@ -155,7 +156,7 @@ impl Histories {
             verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
             if self.commits_without_accesses > 0 {
                 let count = pluralize(self.commits_without_accesses, "commit");
-                verdict.passed.push(format!("{count} without a recorded history unchecked"));
+                verdict.passed.push(format!("not checked: {count} without a recorded history"));
             }
             verdict
         })
@@ -169,7 +170,8 @@ impl Histories {
         }
         verdict.passed.is_empty().then(|| {
             EvidenceGap::new(
-                "no two transactions of bank, append, SmallBank or YCSB committed, of which one wrote",
+                "no bank, append, SmallBank or YCSB workload committed a write and at least one \
+                 other transaction",
             )
         })
     }

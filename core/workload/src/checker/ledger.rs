@@ -1,7 +1,9 @@
 //! Compares audited totals with the outcomes that clients saw.
 //!
 //! An audit must include every transaction acknowledged before it began. It may include any other
-//! that asked to commit before it ended, unless that transaction is known to have failed.
+//! that asked to commit before it ended, unless that transaction is known to have failed. Each
+//! total must therefore lie in a range. For example, after an acknowledged deposit of 5 and a
+//! deposit of 3 whose commit timed out, the total must have grown by at least 5 and at most 8.
 
 use crate::{Effects, Outcome};
 use alloc::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Turns one phase of a history into a history of its own.
 //!
 //! A *phase* is a period in which one workload ran at one isolation level. Its transactions read
-//! versions that earlier phases wrote, which the isolation checker would take for values from
-//! nowhere. An earlier phase has drained before the next begins, so whatever it committed is part of
-//! the initial state. For example, if T1 is from an earlier phase, a read of T1's version becomes a
-//! read of version 0, and the list `[T1, T5]` becomes `[T5]`.
+//! versions that earlier phases wrote, which the isolation checker would report as values that
+//! nobody wrote. An earlier phase has finished before the next begins, so whatever it committed is
+//! part of the initial state. For example, if T1 is from an earlier phase, a read of T1's version
+//! becomes a read of version 0, and the list `[T1, T5]` becomes `[T5]`.
 //!
 //! An earlier transaction with an unknown outcome may still commit in the middle of the phase. A read
 //! of its version has no known place in the order, and is left out.

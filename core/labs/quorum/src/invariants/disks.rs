@@ -1,9 +1,16 @@
 //! Tracks disk contents to check durability and convergence.
 //!
-//! `Cells` holds a key's sibling values and causal context, and a *dot* identifies one write. A
-//! key's holders are the nodes that store it, and `superseded_dots` are its overwritten writes.
-//! `seq` is the sequence number of the trace event being checked.
-//! `coverage` counts the situations that a run exercised, to show that the checks were not vacuous.
+//! An acknowledged write must stay on some disk until a later write replaces it. No store can
+//! ensure that if enough disks fail, so the checker must tell the store's losses from those that
+//! the scenario forced. It mirrors the records and hints on every disk, and counts the copies of
+//! each write that faults destroy.
+//!
+//! For example, suppose that a write was acknowledged with two copies and is now on no disk. If two
+//! disks that held it were wiped, the loss is *excused*, and `no-lost-writes` is untested. If only
+//! one was wiped, the store itself dropped the other copy, which is a violation.
+//!
+//! `Cells` holds a key's sibling values and causal context, and a *dot* identifies one write. `seq`
+//! is the sequence number of the trace event being checked.
 
 use super::overlap::DiskCounts;
 use super::state::{

@@ -29,12 +29,14 @@ pub(crate) struct GossipMetrics {
 }
 
 impl GossipMetrics {
-    /// Whether a change is still spreading and is not overdue, so that its age says little.
+    /// Whether a crash or restart is still spreading and is younger than `detection_time`. The time
+    /// that gossip needs to spread it is then still unknown.
     pub(crate) fn is_undecided(&self, now: Time, detection_time: Duration) -> bool {
         self.spreading_since.is_some_and(|since| now.since(since) < detection_time)
     }
 
-    /// A change that is still spreading counts with its age.
+    /// The longest time that a crash or restart took to reach all running nodes. One that is still
+    /// spreading counts with its age so far.
     pub(crate) fn convergence_time(&self, now: Time) -> Duration {
         let age = self.spreading_since.map_or(Duration::ZERO, |since| now.since(since));
         age.max(self.longest_spread)

@@ -1,17 +1,21 @@
-//! Checks write acknowledgements against the modelled disk contents.
+//! Checks that the acknowledgement of a write tells the truth.
+//!
+//! A coordinator with a bug may acknowledge a write that too few replicas have stored. The checker
+//! therefore compares the number of copies that an acknowledgement claims with the quorum that the
+//! client asked for, and with the copies that exist in `records_by_node` or in hints. A *hint* is a
+//! write that another node holds for an unreachable replica.
+//!
+//! An acknowledged write also creates obligations, which this module records for later checks:
+//!
+//! - The write joins `acked_writes`. It must stay on some disk until a later write replaces it or
+//!   its tombstone is purged.
+//! - It becomes the key's `last_write` if no other write overlapped it. Until another write is
+//!   applied, a read whose quorum intersects this write's quorum must return it.
+//! - A delete also joins `deletes`, so that `reads` can notice if a deleted value comes back.
 //!
 //! A `Dot` (client, counter) identifies a write. `Cells` are a key's sibling values with their
 //! causal context. A write's `replaces` is the set of dots that it supersedes, or `None` under last
 //! write wins (`lww`). `seq` is the trace event at which a violation is reported.
-//!
-//! A *hint* is a write that another node holds for an unreachable replica. A key's `last_write` is
-//! its latest acknowledged write, provided that no other write overlapped it or has been applied
-//! since. A read whose quorum intersects that write's quorum must return it.
-//!
-//! An acknowledgement claims a number of copies, which must meet the quorum that the client asked
-//! for and must exist in `records_by_node` or in hints. The write then joins `acked_writes`, which
-//! must stay on some disk until a later write replaces them or their tombstone is purged. A delete
-//! also joins `deletes`, against which `reads` checks the values that later reads return.
 
 use super::overlap::WriteQuorum;
 use super::state::{
@@ -239,8 +243,9 @@ impl QuorumChecker {
         state.max_acked_version = state.max_acked_version.max(version);
         (state.last_write, state.lost_write, state.lost_delete) = (None, None, None);
         let is_delete = pending.attempts.iter().any(|attempt| attempt.is_delete);
-        // An unacknowledged write may vanish with its few copies, so it is known to have displaced
-        // this one only if no node stores this one.
+        // Find the highest version of the writes that ended before this one began. An
+        // unacknowledged one may still vanish with its few copies, so it is known to have displaced
+        // this write only if no node stores this write.
         let is_stored = |cells: &Cells| newest(cells).is_some_and(|cell| cell.version == version);
         let earlier = match pending.max_stored_at_start {
             Some(stored) if state.lww && state.nodes_holding(is_stored).is_empty() => {
@@ -291,9 +296,9 @@ impl QuorumChecker {
         self.check_durability(&pending.key, seq);
     }
 
-    /// Reports a write that last write wins discards in favor of one that had finished before
-    /// it began. That earlier write has the higher version, `earlier`, because of clock skew.
-    /// A delete that yields to an earlier delete loses nothing, since the key is absent either way.
+    /// Reports a write that is lost to clock skew. Under last write wins, a write that had finished
+    /// before this one began overrides it if its version, `earlier`, is higher. A delete that
+    /// yields to an earlier delete loses nothing, since the key is absent either way.
     fn check_write_order(
         &mut self,
         key: &Key,

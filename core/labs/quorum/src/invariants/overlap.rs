@@ -1,5 +1,13 @@
 //! Decides whether read and write quorums must intersect, allowing for lost copies.
 //!
+//! A read of R replicas must see a write that W of the N replicas acknowledged if R + W > N. That
+//! argument assumes that the W replicas still have the write. A replica that loses its copy without
+//! noticing goes on answering reads, so it lowers the effective W. For example, with N = 3 and R =
+//! W = 2, one such loss lets a correct read miss the write.
+//!
+//! A replica that knows of its loss, as after a wipe, rebuilds its data before it serves reads. It
+//! therefore still counts toward W, as long as one acknowledged copy is left to rebuild from.
+//!
 //! A `Dot` identifies one write, and `Cells` holds a key's sibling values and causal context.
 
 use crate::record::Cells;

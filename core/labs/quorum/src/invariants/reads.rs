@@ -1,12 +1,14 @@
 //! Checks the results of gets and scans against the writes that their quorums must have met.
 //!
-//! A read of R replicas meets a write that W of the N replicas acknowledged if R + W > N. Such a
-//! read must return the key's last write, if that was acknowledged before the read began and no
-//! other write is pending or has been applied since. Whatever else is being written, it must not
-//! return a value that such a delete removed.
+//! A read of R replicas *meets* a write that W of the N replicas acknowledged if R + W > N, because
+//! the two quorums then share a replica. Such a read must return the key's last write, provided
+//! that the write was acknowledged before the read began and that no other write is pending or has
+//! been applied since. A read that meets a delete must never return a value that the delete
+//! removed, even while other writes are in progress.
 //!
-//! For example, a client writes a and b and then deletes the key. The delete's causal context covers
-//! both values, so a replica that has missed everything but a must not bring a back either.
+//! For example, a client writes the values `a` and `b` and then deletes the key. The delete's
+//! causal context covers both values. A replica that received only `a` must therefore not bring it
+//! back, although `b` was the value that the delete replaced.
 //!
 //! The quorums are taken from the key's state when the read completes, because they shrink if a
 //! disk loses its copy during the read. A scan is checked as one read of each key in its range.
@@ -55,7 +57,9 @@ impl KeyRead<'_> {
         self.versions.contains(&last.version) || last.is_delete && !self.has_value
     }
 
-    /// Dots break ties between versions, so a tombstone can also hide a value of the same version.
+    /// Whether the scan found a sibling that hides the write of `version`. A scan that found
+    /// nothing may have found a tombstone. Dots break ties between versions, so a tombstone can
+    /// also hide a value of the same version.
     fn shows_higher_sibling(&self, version: Version, state: &KeyState) -> bool {
         match self.versions.first() {
             Some(found) => *found > version,
@@ -63,7 +67,9 @@ impl KeyRead<'_> {
         }
     }
 
-    /// Clients can assign the same version to different writes, so all of those must be deleted.
+    /// Whether the read returned a value that one of the `deletes` removed. Clients can assign the
+    /// same version to different writes, so a version counts only if all of its writes were
+    /// deleted.
     fn returns_deleted_value(&self, deletes: &[&AckedDelete], state: &KeyState) -> bool {
         self.versions.iter().any(|version| {
             let mut writes =
@@ -134,7 +140,8 @@ impl QuorumChecker {
             return;
         }
         let is_observed = read.observes(last);
-        // Behind a higher sibling, a scan shows neither that it met the write nor that it missed it.
+        // A scan returns only a key's highest sibling. If that is another write, the result does
+        // not show whether the scan saw the last write, so it is not checked.
         let shows_one_sibling = read.is_scan && !state.lww;
         if !is_observed && shows_one_sibling && read.shows_higher_sibling(last.version, state) {
             return;

@@ -47,7 +47,8 @@ pub(super) struct AckedDelete {
     /// The highest version that had been acknowledged when the delete began. Clock skew can put it
     /// above `version`, but the client was told that this value is deleted all the same.
     pub(super) max_acked_at_start: Version,
-    /// The values that had been applied before the acknowledgement. No other can come *back*.
+    /// The values that had been applied before the acknowledgement. Only these can be resurrected,
+    /// because a value that is applied later appears for the first time.
     pub(super) earlier_values: VersionVector,
     pub(super) quorum: WriteQuorum,
     /// The trace event of the acknowledgement.
@@ -110,7 +111,8 @@ pub(super) struct KeyState {
     pub(super) max_acked_version: Version,
     /// An acknowledged value that was found on no disk, until the key is written again.
     pub(super) lost_write: Option<AckedWrite>,
-    /// The same for a delete, whose loss matters only while an older value remains.
+    /// An acknowledged delete that was found on no disk. Its loss matters only while an older value
+    /// remains.
     pub(super) lost_delete: Option<AckedWrite>,
     /// The last result of `sibling_status` that was passed on to the ledger.
     pub(super) reported_sibling_status: SiblingStatus,
@@ -317,7 +319,8 @@ impl KeyState {
                 .any(|acked| !acked.is_delete && self.is_only_in_memory(acked))
     }
 
-    /// Looks for the acknowledged writes whose absence a comparison of versions would overlook.
+    /// Looks for acknowledged writes that are lost or under-replicated. The ledger compares only
+    /// the highest versions, so it would overlook a missing sibling with a lower version.
     pub(super) fn sibling_status(&self) -> SiblingStatus {
         if self.has_lost_write() {
             return SiblingStatus::Lost;

@@ -40,7 +40,7 @@ struct Secondary {
     commit: Option<PrimaryCommit>,
     /// The client has been told that the transaction committed.
     is_acknowledged: bool,
-    /// No disk had the lock when they were last examined.
+    /// No disk had the lock when the disks were last examined.
     is_missing: bool,
     /// The write has been added to `lost_writes`.
     is_lost: bool,

@@ -23,7 +23,8 @@ pub(super) struct FinalState {
     pub(super) stored_epochs: Option<BTreeMap<GroupId, u32>>,
     /// A group whose disks show a shard that it has yet to receive or to delete.
     pub(super) migrating_group: Option<GroupId>,
-    /// A group that has lost committed entries stores a lock, whose release may be among them.
+    /// Some group stores a lock but has lost committed log entries, one of which may have released
+    /// it.
     pub(super) has_doubtful_lock: bool,
     /// Groups of which no majority is running.
     pub(super) down_groups: Vec<GroupId>,

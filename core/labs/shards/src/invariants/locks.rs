@@ -25,7 +25,8 @@ use shardlab_raft::host::GroupId;
 /// Leaders look for expired locks four times a second. Resolving both locks of a transaction can take
 /// one such interval to notice them, and one for each lock.
 const MIN_GRACE_PERIOD: Duration = Duration::seconds(1);
-/// A commit or a resolution takes about three requests, each of which is also replicated.
+/// The round trips that the grace period allows for. Committing a transaction or resolving its
+/// locks takes about three requests, each of which is also replicated.
 const GRACE_ROUND_TRIPS: u64 = 8;
 
 #[derive(Clone, Debug)]

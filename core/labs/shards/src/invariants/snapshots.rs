@@ -41,7 +41,8 @@ pub(super) struct SnapshotChecker {
     /// Each answered read, the sequence number of its trace event, and the highest timestamp of
     /// that read and all earlier ones.
     pub(super) reads: CowLog<(Rc<SnapshotRead>, u32, MvccTimestamp)>,
-    /// Reads that covered a key which had been written. Any store answers the others correctly.
+    /// Reads that covered a key which had been written. Only these count as evidence, because even
+    /// a store that ignores timestamps finds nothing under any other key.
     pub(super) reads_of_written_keys: u64,
     /// Reads that were refused, because their versions had been garbage-collected.
     pub(super) refused_reads: u64,

@@ -1,4 +1,9 @@
 //! Compares the final state of the shards with the committed history.
+//!
+//! A shard can report every commit correctly and still lose the rows later, for example with its
+//! disk or in a migration. No client may ever read those rows. At the end of the run, the checker
+//! therefore compares every stored row and global index entry with its own copy of the database,
+//! and checks the unique and foreign keys in that copy.
 
 use super::Check;
 use super::commits::CommitChecker;
@@ -50,8 +55,9 @@ impl Audit {
     }
 }
 
-/// `commits` must have been settled on `copies`. A loss of data is attributed to `disk_fault_seq`.
-/// The cluster has `initial_shards` until its first catalog is committed.
+/// Audits the final state. `CommitChecker::settle` must already have completed the commits in
+/// flight on `copies`. A loss of data is attributed to the trace event `disk_fault_seq`. The
+/// cluster has `initial_shards` until its first catalog is committed.
 pub(super) fn run(
     state: &FinalState,
     copies: &ShardCopies,

@@ -1,4 +1,13 @@
 //! Checks that shards and clients agree on the outcome and timestamp of each transaction.
+//!
+//! A transaction is atomic only if all of its shards end it in the same way, and as its client was
+//! told. The checker records the first outcome that a shard or the client reports, and compares
+//! every later report with it. For example, it is a violation if s0 commits a transaction and s1,
+//! which had prepared it, aborts it.
+//!
+//! A client may be told of a commit before every shard has applied it. Such a commit is *in
+//! flight*, and the end of the run may interrupt it. `settle` then completes it on a copy of each
+//! shard, which reveals a shard that has lost the transaction.
 
 use super::final_state::ShardCopies;
 use super::history::History;
@@ -42,8 +51,9 @@ pub(super) struct CommitChecker {
     records: Rc<BTreeMap<(u32, u32), RecordPage>>,
     /// The shards that have yet to end a prepared or acknowledged transaction.
     in_flight: BTreeSet<(TxnId, usize)>,
-    /// The commits that the history has and a shard lacks, because the shard lost them with the end of
-    /// its log or because they were anticipated. A shard that still has the intents can apply them.
+    /// The commits that the history has and a shard lacks. Either the shard lost them with the end
+    /// of its log, or `anticipate` added them before the shard applied them. A shard that still has
+    /// the intents can apply them later.
     pub(super) lost: BTreeSet<ShardCommit>,
     /// The tables that have lost a committed write, even if a later write has replaced the row.
     pub(super) damaged_tables: BTreeSet<String>,
@@ -221,7 +231,8 @@ impl CommitChecker {
     }
 
     /// Completes the commits that were in flight at the end of the run, both on `copies` and in the
-    /// history, as the shards would have. A shard must still have the intents that it promised to keep.
+    /// history, as the shards would have. It is a violation if a shard no longer has the intents of
+    /// a transaction that it prepared or acknowledged.
     pub(super) fn settle(&mut self, copies: &mut ShardCopies) {
         if let Some((txn, _)) = self.history.current.author {
             let outcome = Outcome::Committed(self.history.current.catalog.version);

@@ -30,7 +30,8 @@ pub(super) struct EarlyAcks {
 }
 
 impl EarlyAcks {
-    /// Empty without the planted bug, because an entry that is not applied has then promised nothing.
+    /// Empty without the planted bug, because a correct shard acknowledges no entry before applying
+    /// it.
     pub(super) fn predict(logs: &Logs, cluster: &ClusterView<'_, Process>) -> Self {
         let mut prediction = Self::default();
         let config = cluster.nodes().find_map(|node| cluster.config(node));

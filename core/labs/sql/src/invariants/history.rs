@@ -32,7 +32,8 @@ pub(super) struct Epoch {
     pub(super) tables: BTreeMap<String, TableVersions>,
     /// The transaction and the client that committed the catalog.
     pub(super) author: Option<(TxnId, Rc<str>)>,
-    /// The table names under which the schema change did more than append columns.
+    /// The tables that the schema change affected in some other way than by appending columns. A
+    /// table that was renamed or dropped is also listed under its old name.
     pub(super) overwritten: Vec<String>,
     began_at: Time,
     first_commit: Option<Timestamp>,
@@ -80,7 +81,8 @@ pub(super) struct History {
     pub(super) pending: Rc<SchemaChange>,
     /// The controllers have stored an older catalog since they committed the current one.
     pub(super) is_catalog_lost: bool,
-    /// By table name, the latest schema change after which its rows were not the same values.
+    /// For each table name, the catalog version of the latest schema change that replaced or dropped
+    /// the table, added or dropped a column, or changed the values in its rows.
     pub(super) rewritten_at: BTreeMap<String, Timestamp>,
     pub(super) column_renames: Vec<ColumnRename>,
     /// The values that schema changes stored and that could not be predicted.
@@ -184,7 +186,8 @@ impl History {
         {
             self.current.overwritten.push(name.clone());
         }
-        // The old versions are not seen again.
+        // The audit at the end of the run sees only the current row versions, so the old ones are
+        // checked for duplicate keys now.
         derived.check.and(old.map_or(Ok(()), |old| old.check_unique(Timestamp::MAX)))
     }
 
@@ -206,8 +209,10 @@ impl History {
         self.past.iter_from(0).map(Rc::as_ref).chain([&self.current])
     }
 
-    /// The epoch of `snapshot`, and the previous one if a snapshot taken after `earliest` may still
-    /// have used it: a schema change gets its version before it commits.
+    /// The epoch to which `snapshot` belongs, and the previous epoch if the statement may have used
+    /// that one instead. A schema change gets its version before it commits, so a statement can
+    /// have a later snapshot and still see the old schema. The snapshot was taken no earlier than
+    /// `earliest`.
     pub(super) fn epochs_at(
         &self,
         snapshot: Timestamp,

@@ -1,18 +1,21 @@
 //! Tells the new entries of each Raft log from those that were seen before.
 //!
 //! A new or restarted leader applies old entries again, and the checkers must count each only once.
-//! The index alone does not identify an entry, because a disk that lies about fsync can lose the end of
-//! the log. For example, n1 applies entries 8 to 10, crashes, and recovers only up to 7. Its next
-//! entries reuse those indexes, but have a later term. Any commit among the old ones is lost. If the
-//! disk has lost the term too, the sign is a leader whose log lacks entries of its own term.
+//! The index alone does not identify an entry, because a disk that lies about fsync can lose the
+//! end of the log. For example, n1 applies entries 8 to 10, crashes, and recovers only up to 7. Its
+//! next entries reuse those indexes, but have a later term, which reveals the loss. If the disk has
+//! lost the term too, the new entries reuse that as well. The loss then shows as a leader whose log
+//! lacks entries of its own term.
 //!
-//! So is any write intent. The shard then commits what is left of the transaction without complaint,
-//! and its final state matches that commit. The writes of open transactions are therefore followed
-//! too: a transaction must not commit after losing one, unless it has repeated or rolled back the write.
-//! A staged schema change counts as a write, and is followed beyond its commit, which changes no row.
+//! The lost entries may have held commits, or write intents of a transaction that is still open. A
+//! lost intent is hard to notice: the shard commits what is left of the transaction without an
+//! error, and its final state matches that commit. This module therefore also tracks the writes of
+//! open transactions. A transaction must not commit after losing a write, unless it has repeated
+//! that write or rolled it back. A staged schema change counts as a write. It is tracked beyond its
+//! commit, because that commit changes no row whose loss could be noticed later.
 //!
-//! Following the writes also shows when a shard executes a part's write twice, which the part's observer
-//! cannot tell from the committed rows.
+//! Tracking the writes also shows when a shard executes a write of a part, such as a consumer,
+//! twice. The part's own checker cannot tell that from the committed rows.
 
 use super::Check;
 use super::commits::CommitChecker;

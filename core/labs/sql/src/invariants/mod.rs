@@ -132,7 +132,7 @@ pub struct Checkers {
     disk_fault_seq: Option<u32>,
     /// `None` until the run ends.
     audit: Option<audit::Audit>,
-    /// Why the final state denies `consistent-tables` a pass.
+    /// The reason why the final state leaves `consistent-tables` untested, if there is one.
     workload_gap: Option<EvidenceGap>,
 }
 

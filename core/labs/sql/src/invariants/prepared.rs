@@ -5,8 +5,9 @@
 //! that a later transaction can reuse. The shards agree with each other even if the wrong
 //! transaction was decided, so their agreement is not enough.
 //!
-//! For example, Ann commits 'x' and then prepares another transaction as 'x'. If a delayed duplicate
-//! of her first decision commits the second one, no request for that is outstanding: a violation.
+//! For example, Ann commits 'x' and then prepares another transaction as 'x'. A delayed duplicate
+//! of her first decision may now commit the second transaction. The checker reports this, because
+//! no client was asking for that commit at the time.
 //!
 //! A request whose outcome is unknown stays outstanding forever, because it may still arrive.
 
@@ -223,9 +224,10 @@ impl PreparedChecker {
         }
     }
 
-    /// Several transactions can explain a success if earlier outcomes under the identifier are unknown.
-    /// `committed` is the transaction whose commit the gateway reports. The shards may lag behind that
-    /// report, and `commits` holds them to it.
+    /// Checks that a successful COMMIT PREPARED or ROLLBACK PREPARED ended a matching transaction.
+    /// There may be several candidates if earlier transactions with this identifier have unknown
+    /// outcomes. `committed` is the transaction whose commit the gateway reports. The shards may
+    /// apply that commit later, and `commits` checks that they do.
     fn on_decided(
         &mut self,
         seq: u32,

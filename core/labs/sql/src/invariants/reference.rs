@@ -1,4 +1,9 @@
 //! Replays scripted statements on a single-shard database that holds one snapshot of the history.
+//!
+//! Sharding must not change the result of a statement. A database with one shard needs no routing,
+//! distributed plan or commit protocol, so its answer serves as the *reference* for the cluster's.
+//! It runs the same SQL engine, however, and so cannot reveal a bug that is independent of
+//! sharding.
 
 use super::commits::CommitChecker;
 use super::compare::check_same_rows;
@@ -201,8 +206,9 @@ impl Reference {
     }
 }
 
-/// The plan decides which of several errors in the data comes first, but not whether a statement is
-/// valid (class 42).
+/// Compares the errors of the cluster and the reference. If several rows can cause an error, two
+/// correct plans may report different ones. Whether the statement itself is valid (SQLSTATE class
+/// 42) does not depend on the plan, so the two must agree on that.
 fn compare_errors(actual: &SqlError, expected: &SqlError) -> Finding {
     let is_invalid = |error: &SqlError| error.state.code().starts_with("42");
     if actual.state == SqlState::InternalError {

@@ -1,12 +1,20 @@
 //! Decides which scripted statements can be checked, at which snapshot, and when.
 //!
-//! A query is checked at its own snapshot. From its first write or lock on, a transaction is replayed
-//! as a whole, up to the first write or lock that another transaction's commit may have affected. A
-//! query that such a commit may have affected is skipped. A check waits until the shards have applied
-//! the commits that it depends on.
+//! A result is checked by running its statement again on the *reference*, a single-node database
+//! that holds the snapshot which the statement read. A query that precedes its transaction's first
+//! write or lock needs only that snapshot. Later statements must also see the transaction's own
+//! writes, so they are replayed together, and the rows that the transaction commits are compared
+//! too.
 //!
-//! The rows that a transaction commits are compared too. If its client does not learn the outcome, as
-//! after PREPARE TRANSACTION or a timeout of COMMIT, the replay waits until the shards reveal it.
+//! The reference cannot reproduce concurrency. For example, under READ COMMITTED, the second UPDATE
+//! of a transaction may see a row that another transaction committed after the first. The replay
+//! therefore stops before the first write or lock that such a commit may have affected. A query
+//! that may have been affected is merely skipped, because it changes nothing for the later
+//! statements.
+//!
+//! A check waits until the shards have applied the commits that it depends on. If the client does
+//! not learn the outcome of its transaction, as after PREPARE TRANSACTION or a timeout of COMMIT,
+//! the check also waits until the shards reveal that outcome.
 
 use super::Violations;
 use super::client_state::ClientState;
@@ -65,7 +73,8 @@ pub(super) struct ResultChecker {
     clients: BTreeMap<Rc<str>, ClientState>,
     sessions: BTreeMap<Rc<str>, Session>,
     waiting: VecDeque<Rc<Replay>>,
-    /// The transactions that have left their sessions, and may or may not commit.
+    /// The transactions whose sessions have ended or moved on without learning whether they
+    /// committed.
     undecided: BTreeMap<TxnId, Replay>,
     /// The queries that were found correct, by snapshot and trace event.
     correct_queries: Rc<BTreeMap<(Timestamp, u32), Rc<Replay>>>,
@@ -258,7 +267,9 @@ impl ResultChecker {
         }
     }
 
-    /// A one-phase commit may fall below an earlier query's snapshot only if the result is the same.
+    /// Queues the queries at or above `timestamp` to be checked again. A one-phase commit may get a
+    /// timestamp below the snapshot of a query that has already been answered, which is correct
+    /// only if the commit does not change that query's result.
     pub(super) fn on_commit(&mut self, timestamp: Timestamp) {
         if self.correct_queries.range((timestamp, 0)..).next().is_some() {
             let affected = Rc::make_mut(&mut self.correct_queries).split_off(&(timestamp, 0));
@@ -332,8 +343,8 @@ impl ResultChecker {
         Some(findings)
     }
 
-    /// A statement like `select 1` reaches no shard, so it cannot vouch for a script whose other
-    /// statements were not checked.
+    /// Whether enough was checked for a pass. A statement like `select 1` reaches no shard, so its
+    /// correct result suffices only if no other statement went unchecked.
     pub(super) fn has_evidence(&self) -> bool {
         let is_all_checked = self.partial + self.unchecked + self.interrupted == 0;
         self.has_correct_reply_from_shard || self.has_correct_reply && is_all_checked

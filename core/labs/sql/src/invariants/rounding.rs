@@ -4,9 +4,11 @@
 //! of their magnitudes (Higham, "Accuracy and Stability of Numerical Algorithms", section 4.2). That
 //! is negligible unless the terms cancel, or a later expression magnifies it.
 //!
-//! To see whether an expression does, the checker evaluates it again with the sum nudged up and down.
-//! For example, `round(avg(x))` stays 3 if the average is 3.2, so any other answer is wrong. If the
-//! average is 3.5, the nudges give both 3 and 4, and the column is arbitrary. So is `sum(x)::text`.
+//! To see whether an expression magnifies the error, the checker evaluates it again with the sum
+//! *nudged*, that is, slightly increased and slightly decreased. For example, `round(avg(x))` stays
+//! 3 if the average is 3.2, so any other answer is wrong. If the average is 3.5, the nudges give
+//! both 3 and 4, so the column is arbitrary and is not compared. The same is true of
+//! `sum(x)::text`, which shows every digit.
 
 use super::compare::{are_identical, rows_match};
 use super::variation::{Analysis, Fold, Variation, operands};

@@ -326,5 +326,5 @@ fn check_staged(table: &str, staged: &Rows, expected: &Rows) -> Check {
     let [staged, expected] = [staged, expected].map(|rows| {
         rows.get(row_id).map_or_else(|| "no row".into(), |row| format_row(without_id(row)))
     });
-    Err(format!("a schema change gave {table} {staged} instead of {expected}"))
+    Err(format!("after a schema change, {table} has {staged} instead of {expected}"))
 }

@@ -71,7 +71,7 @@ impl<'a> Tables<'a> {
         self.commits.first_unapplied()
     }
 
-    /// Whether some shard has yet to apply its share of the acknowledged transaction `txn`.
+    /// Whether some shard has yet to end `txn`, which has been prepared or acknowledged.
     #[must_use]
     pub fn is_in_flight(self, txn: TxnId) -> bool {
         self.commits.is_in_flight(txn)

@@ -33,7 +33,8 @@ pub(super) struct Unfinished<'s> {
     pub(super) description: String,
 }
 
-/// Either kind of work would hold up every later schema change.
+/// The prepared transactions and the schema change that the metadata lists as unfinished. Either
+/// would hold up every later schema change.
 pub(super) fn metadata_work(metadata: &Metadata) -> impl Iterator<Item = Work> {
     let prepared = metadata.prepared_names().map(|gid| Work::Prepared(gid.into()));
     prepared.chain(metadata.is_changing_schema().then_some(Work::SchemaChange))

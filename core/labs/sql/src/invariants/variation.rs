@@ -6,11 +6,12 @@
 //! construct would hide real errors. The analysis therefore walks the plan from the leaves up, looks
 //! at the actual data of each operator, and marks only the columns that can vary.
 //!
-//! For example, in `select count(*), array_agg(id) from t` the array is arbitrary, but the count is
-//! not. If a varying column decides which rows exist, as in `having sum(x) = 0.3`, the whole result
-//! is open.
+//! For example, in `select count(*), array_agg(id) from t` the array may have any order, so its
+//! column is *arbitrary*, whereas the count is exact. If a varying column decides which rows exist,
+//! as in `having sum(x) = 0.3`, no part of the result can be predicted.
 //!
-//! A correlated input cannot run alone. Its values are assumed to vary whenever their type allows it.
+//! A correlated subquery depends on an outer row, so it cannot be run alone to look at its data.
+//! Its values are assumed to vary whenever their type allows it.
 
 use super::compare::{are_identical, values_match};
 use super::rounding;

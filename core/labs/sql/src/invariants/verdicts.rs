@@ -34,13 +34,15 @@ fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict
     cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(cluster.now), damaged, &repeating)
 }
 
-/// Whether the `final-audit` that fails on the final state read the unfinished work of a part.
+/// Whether the only violation is a `final-audit` on the final state, while some part still had work
+/// to do. That work might have repaired the violation, so the invariant is untested.
 fn is_audit_premature(cluster: Observed<'_, Process>) -> bool {
     cluster.monitor.workload.fails_only_final_audit()
         && cluster.metrics.parts.has_backlog(cluster.monitor.tables(cluster.now))
 }
 
-/// A counter of the write buffers whose tables an audit may read. Any view may read such a table.
+/// Sums the metric `keyword` over the write buffers whose tables an audit may read. An audit that
+/// reads a view may read any table.
 fn buffer_count(keyword: &str, cluster: Observed<'_, Process>) -> u64 {
     let workload = &cluster.monitor.workload;
     let views = &cluster.monitor.commits.history.current.catalog.views;

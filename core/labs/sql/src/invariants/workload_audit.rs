@@ -73,7 +73,8 @@ impl FinalTables<'_> {
         for (name, table) in &self.catalog().tables {
             let stores = self.copies.values().filter_map(|stores| stores.first());
             let stored = stores.filter_map(|store| store.partition(name));
-            // The key merges the copies of a reference table.
+            // A reference table has a copy on every shard. Collecting the rows by ID keeps one of
+            // each.
             let rows: BTreeMap<i64, Option<&Row>> = stored
                 .flat_map(TablePartition::rows)
                 .filter_map(|row| match row.get(table.columns.len()..) {

@@ -36,7 +36,7 @@ fn rewrites_are_followed_and_verified() {
         // The other two changes leave the rows on their shards.
         if !change.contains("rename column") && !change.contains("1.26") {
             let scenario = format!("{scenario}\nbug rewrite-loses-row");
-            assert_verdict("atomic-commits", &scenario, Outcome::Failed, "a schema change gave");
+            assert_verdict("atomic-commits", &scenario, Outcome::Failed, "after a schema change");
         }
     }
 }

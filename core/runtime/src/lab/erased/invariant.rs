@@ -52,7 +52,8 @@ impl DerefMut for ClusterMonitor {
 
 /// Object-safe form of `Monitor`.
 pub trait DynMonitor: Any + Debug + DynClone {
-    /// Processes an event of the given cluster. Network faults only update the metrics.
+    /// Processes an event of the given cluster. A network fault belongs to no node, so it goes to
+    /// `Monitor::on_network_fault` instead of `Monitor::observe`.
     fn observe(
         &mut self,
         event: &Event<Process>,
@@ -172,11 +173,13 @@ pub trait DynInvariant: Any + Debug {
     fn requires_operations(&self) -> bool;
     /// Whether the invariant holds so far. Always true for a cluster of another lab.
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool;
-    /// Like `holds`, but disregards failed or stale operations that a correct one has followed.
+    /// Like `holds`, but a failed operation or stale read no longer counts once a correct operation
+    /// has followed it. `eventually` uses this to recognize a recovery.
     fn holds_again(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         self.holds(cluster)
     }
-    /// Whether nothing contradicts the invariant but operations that ended by `deadline`.
+    /// Whether the invariant may hold again, because the only evidence against it comes from
+    /// operations that ended by `deadline`.
     fn may_have_recovered(&self, _cluster: &ErasedCheckInput<'_>, _deadline: Time) -> bool {
         false
     }

@@ -95,7 +95,8 @@ impl ResolvedInvariant {
         }))
     }
 
-    /// Whether nothing contradicts the invariant but operations that ended by `deadline`.
+    /// Whether the invariant may hold again in every cluster, because the only evidence against it
+    /// comes from operations that ended by `deadline`.
     pub(super) fn may_have_recovered(&self, source: &MetricSource<'_>, deadline: Time) -> bool {
         self.inputs(source).all(|cluster| self.invariant.may_have_recovered(&cluster, deadline))
     }
@@ -145,8 +146,10 @@ fn is_inclusive(comparison: Comparison) -> bool {
     }
 }
 
-/// Restricts a comparison of per-cluster metrics to a cluster in which it is false, or else to one
-/// in which it is undefined. Any other assertion is returned unchanged.
+/// Restricts a comparison of per-cluster metrics to the cluster that decides it. Such a comparison
+/// must hold in every cluster, because a sum or maximum could hide one wrong value. A cluster in
+/// which it is false therefore comes first, and then one in which it is undefined. Any other
+/// assertion is returned unchanged.
 pub(super) fn restrict_to_worst_cluster<'a>(
     source: &MetricSource<'_>,
     assertion: &'a Assertion,
@@ -222,8 +225,9 @@ pub(super) fn stalled_operand<'a>(
     assertion: &'a Assertion,
     holds: bool,
 ) -> Option<&'a MetricName> {
-    // The final value may lie anywhere between the present one and the worst case. A range or an
-    // equality can be false at both of these ends and yet be true at its bound.
+    // The final value may lie anywhere between the present one and the worst case, so testing these
+    // two is not enough. For example, `failed = 3` is false with 0 failures and with 6, but would
+    // be true if half of six stalled requests failed.
     let bound = match assertion {
         Assertion::Metric {
             expected: Expected::Number(bound) | Expected::Range(bound, _), ..
@@ -267,9 +271,9 @@ pub(super) fn operands(assertion: &Assertion) -> impl Iterator<Item = &MetricNam
     operands.into_iter().flatten()
 }
 
-/// The operands for which a higher value could overturn the result `holds`. For example, a higher
-/// `p99` could overturn that `p99 < 1s` holds, but not that it fails. A result rests on such an
-/// operand only if no slow or failed requests are missing from it.
+/// The operands for which a higher value could overturn the result `holds`. For example, if
+/// `p99 < 1s` is true, a higher `p99` could make it false, but if it is false, it stays false. The
+/// result is reliable only if no slow or failed requests are missing from these operands.
 pub(super) fn bounded_operands<'a>(
     source: &MetricSource<'_>,
     assertion: &'a Assertion,

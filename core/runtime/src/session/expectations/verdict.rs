@@ -176,8 +176,8 @@ impl VerdictInput<'_> {
         })
     }
 
-    /// A fault takes time to show. An assertion that has not changed since before the last fault
-    /// has therefore survived it only once the deadline has passed.
+    /// A fault takes time to have an effect. If the assertion has held since before the last fault,
+    /// that proves nothing until the deadline has passed.
     fn unobserved_fault(&self, decision: Decision) -> Option<String> {
         let TemporalOperator::Eventually(Some(within)) = self.monitor.operator() else {
             return None;
@@ -186,8 +186,8 @@ impl VerdictInput<'_> {
         let is_unaffected = decision.holds && decision.at < last_fault;
         (is_unaffected && self.source.now < last_fault + within).then(|| {
             format!(
-                "The run ended before the deadline, {within} after {}, whose effect may not have \
-                 shown yet",
+                "The run ended before the deadline, {within} after {}, so the fault may not have \
+                 taken effect yet",
                 self.deadline_origin()
             )
         })
@@ -235,8 +235,9 @@ impl VerdictInput<'_> {
             })
     }
 
-    /// An audit of the final state can refute `always` and confirm `sometimes`, but not the reverse.
-    /// Nor can it tell since when the invariant has held.
+    /// An audit sees only the final state. A violation there refutes `always`, and a success
+    /// confirms `sometimes`, but the opposite verdicts would depend on earlier states. For the same
+    /// reason, a success does not show that a deadline was met.
     fn unaudited_past(&self, reading: &Reading, decision: Decision) -> Option<String> {
         if !self.resolved?.invariant.is_final_audit() {
             return None;

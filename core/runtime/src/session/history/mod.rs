@@ -200,7 +200,8 @@ impl CheckedHistory {
         keys.sum()
     }
 
-    /// Counts the refused batches of which it is unknown which condition was false.
+    /// Counts the batches that were refused because one of several conditions was false. The
+    /// response does not say which one, so the checker cannot verify the refusal.
     fn unchecked_refusals(&self) -> u64 {
         let history = self.history();
         let failed = history.operations.iter().filter(|op| op.output == Output::Failed);

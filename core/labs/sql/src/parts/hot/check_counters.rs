@@ -1,7 +1,9 @@
 //! Checks the application's increments and reads against the changes that the shards committed.
 //!
-//! A read must return the initial value plus the net change at some time during the request. The
-//! initial value follows from the final rows, so each read only narrows the bounds on it.
+//! A read must return the counter's initial value plus the net change that had been committed at
+//! some time during the request. The checker learns the initial value only at the end, by
+//! subtracting all changes from the final rows. Until then, each read narrows the range in which
+//! the initial value must lie.
 //!
 //! For example, if a read returns 7 while the committed change grows from 2 to 3, the counter began
 //! at 4 or 5. If it ends at 20 after a change of 10, it began at 10, and the read was too low.
@@ -67,7 +69,8 @@ struct Counter {
     was_null: bool,
     increments: u64,
     reads: u64,
-    /// The checked requests while the key was hot, since the first increment went to a sub-key.
+    /// The checked requests that were made while the key was hot, and answered after the first
+    /// increment had gone to a sub-key. Only these exercise salting.
     salted_requests: u64,
 }
 
@@ -311,7 +314,8 @@ impl CounterChecker {
             None if seems_lost => Verdict::Untested("a commit was still being applied at the end"),
             None if salted_writes == 0 => Verdict::Untested("no increment was salted"),
             None if salted_requests == 0 => Verdict::Untested(
-                "no salted key with a count had a point read or increment outside a transaction block",
+                "no request for a salted key could be checked, which requires a point read or \
+                 increment of a non-NULL counter outside a transaction block",
             ),
             None => {
                 let increments = pluralize(increments, "increment");

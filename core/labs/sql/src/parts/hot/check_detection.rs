@@ -88,7 +88,7 @@ impl DetectionChecker {
             0 if self.inexact_windows > 0 => Verdict::Untested(
                 "every window differed from the exact counts within the error bound",
             ),
-            0 => Verdict::Untested("no window had enough requests by key for a key to be hot"),
+            0 => Verdict::Untested("no window had enough single-key requests for a key to be hot"),
             count => {
                 let mut checked =
                     format!("{} matched the exact counts", pluralize(count, "window"));

@@ -1,7 +1,8 @@
 //! Learns the personal values from the table's rows, and recognises them wherever they reappear.
 //!
 //! A value often travels before any row has it, as a literal of an UPDATE or as a column default.
-//! `sightings` therefore remembers where each text has been, and judges it once its home is known.
+//! `sightings` therefore remembers where each text has been, and checks it once a row reveals its
+//! *home*, the region in which it must stay.
 //!
 //! A row does not say which columns it has, and logs and transfers hold rows from before and after
 //! a schema change. Values are therefore learned only from the writes and commits of the current
