@@ -19,6 +19,7 @@ use crate::{Message, SqlEvent, Timer};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng, Time};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, SqlResult};
 
 /// The result of a statement, as a part sees it. After an error with SQLSTATE 40003, the statement
@@ -91,6 +92,9 @@ pub(super) enum Action {
 /// One part's access to its node for the duration of a callback.
 pub struct PartContext<'a, 'b> {
     pub config: &'a ClusterConfig,
+    /// The newest catalog that a gateway has sent to this node. It is empty until a statement has
+    /// succeeded there.
+    pub catalog: &'a Catalog,
     pub(super) peers: &'a Peers,
     pub(super) part: PartId,
     pub(super) actions: &'a mut VecDeque<Action>,

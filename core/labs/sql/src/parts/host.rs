@@ -156,6 +156,7 @@ impl Host {
         self.deployments.push(Rc::clone(deployment));
         let mut cx = PartContext {
             config: &self.config,
+            catalog: &self.catalog,
             peers: &self.peers,
             part,
             actions: &mut self.actions,
@@ -167,11 +168,13 @@ impl Host {
         );
     }
 
+    /// Takes the catalog that accompanies a successful result. A gateway can lag behind another, so
+    /// an older version is ignored.
     pub(crate) fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        if catalog.version > self.catalog.version {
+        if catalog.version >= self.catalog.version {
             self.catalog = Rc::clone(catalog);
         }
-        self.parts.values_mut().for_each(|part| part.on_catalog(catalog));
+        self.parts.values_mut().for_each(|part| part.on_catalog(&self.catalog));
     }
 
     /// The part's place in the chain, which is also its key in `parts`.
@@ -192,6 +195,7 @@ impl Host {
                 &mut **state,
                 &mut PartContext {
                     config: &self.config,
+                    catalog: &self.catalog,
                     peers: &self.peers,
                     part,
                     actions: &mut self.actions,
@@ -249,6 +253,7 @@ impl Host {
                 call,
                 &mut PartContext {
                     config: &self.config,
+                    catalog: &self.catalog,
                     peers: &self.peers,
                     part,
                     actions: &mut self.actions,

@@ -150,7 +150,8 @@ pub trait Part: DynClone + Debug {
     /// Follows `start` on `clients` if the part was already running there before a crash.
     fn on_recovery(&mut self) {}
 
-    /// Precedes every successful result on this node. Gateways can lag, so versions may decrease.
+    /// Precedes every successful result on this node, for a part that derives state from the
+    /// catalog. The version never decreases. Other parts simply read `PartContext::catalog`.
     fn on_catalog(&mut self, _catalog: &Rc<Catalog>) {}
 
     /// Delivers the result of the statement that the part ran with this token. Every statement gets

@@ -25,7 +25,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::find_identifier;
 use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::{SqlError, SqlState};
@@ -124,12 +123,6 @@ impl Follower {
 }
 
 impl Part for Follower {
-    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        if let Some(pipeline) = &mut self.pipeline {
-            pipeline.on_catalog(catalog);
-        }
-    }
-
     fn intercepted_table(&self) -> Option<&str> {
         Some(&self.router.spec.subscription.source)
     }
@@ -171,8 +164,6 @@ pub(super) struct Monitor {
     /// Whether the monitor has decided to promote. The decision is final, because a promotion with
     /// an unknown outcome may have stopped the copier.
     is_promoting: bool,
-    /// Whether the copy's sharding rule spreads it without regard to the source's machines.
-    is_copy_scattered: bool,
     has_warned: bool,
 }
 
@@ -186,7 +177,6 @@ impl Monitor {
             suspicion: None,
             is_copy_ready: false,
             is_promoting: false,
-            is_copy_scattered: false,
             has_warned: false,
         }
     }
@@ -249,7 +239,10 @@ impl Monitor {
     fn warn_if_unprotected(&mut self, is_cursor_up: bool, cx: &mut PartContext<'_, '_>) {
         let Standby { subscription, copy, promote_after, .. } = &*self.router.spec;
         let outage = cx.now().since(self.source_seen_at);
-        let problem = if self.is_copy_scattered {
+        let is_copy_scattered = cx.catalog.tables.get(copy).is_some_and(|table| {
+            matches!(table.sharding.rule, ShardingRule::Hash | ShardingRule::Split(_))
+        });
+        let problem = if is_copy_scattered {
             format!(
                 "may fail with its source, because `{copy}` is spread over the shards; \
                  place it by range or list, on a cluster that has not been resharded"
@@ -285,12 +278,6 @@ impl Part for Monitor {
     /// The standby may have been promoted before the crash, which the cursor will tell.
     fn on_recovery(&mut self) {
         self.router.route = None;
-    }
-
-    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        self.is_copy_scattered = catalog.tables.get(&self.router.spec.copy).is_some_and(|copy| {
-            matches!(copy.sharding.rule, ShardingRule::Hash | ShardingRule::Split(_))
-        });
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {

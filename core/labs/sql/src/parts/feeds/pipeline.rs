@@ -77,7 +77,6 @@ pub(super) struct Pipeline {
     /// Whether the cursor commits with the effects.
     is_atomic: bool,
     cursor_table: CursorTable,
-    catalog: Rc<Catalog>,
     columns: Vec<Column>,
     /// The first step is in progress. None remains after a promotion.
     steps: VecDeque<Step>,
@@ -109,7 +108,6 @@ impl Pipeline {
             sink,
             is_atomic,
             cursor_table: subscription.cursor_table(&cx.config.spec),
-            catalog: Rc::default(),
             columns: Vec::new(),
             steps: [Step::Describe, Step::ReadCursor].into(),
             fetched: Rc::default(),
@@ -175,7 +173,7 @@ impl Pipeline {
             (Step::ReadCursor, reply) => return self.resume(&reply?),
             (step, reply) => self.on_reply(&step, &reply?, cx)?,
         }
-        if self.steps.is_empty() { self.plan_next_batch(cx.now()) } else { Ok(()) }
+        if self.steps.is_empty() { self.plan_next_batch(cx) } else { Ok(()) }
     }
 
     fn on_reply(
@@ -203,7 +201,7 @@ impl Pipeline {
                     before: None,
                     after: Some(image(row)),
                 });
-                self.plan_commit(inserts.collect::<Vec<_>>().chunks(self.batch_limit), cx.now())?;
+                self.plan_commit(inserts.collect::<Vec<_>>().chunks(self.batch_limit), cx)?;
             }
             Step::AdvanceCursor if reply.command_tag == "UPDATE 1" => self.position = self.target,
             Step::AdvanceCursor => return Err(cursor_moved()),
@@ -245,7 +243,7 @@ impl Pipeline {
     }
 
     /// Queues a transaction for the next fetched changes, or a pause and a fetch if none are left.
-    fn plan_next_batch(&mut self, now: Time) -> SqlResult<()> {
+    fn plan_next_batch(&mut self, cx: &PartContext<'_, '_>) -> SqlResult<()> {
         let fetched = Rc::clone(&self.fetched);
         let end_of = |timestamp| fetched.partition_point(|it| it.timestamp <= timestamp);
         let start = end_of(self.position);
@@ -256,7 +254,7 @@ impl Pipeline {
         // A cursor cannot point between changes with the same timestamp.
         self.target = last.timestamp;
         self.steps.push_back(Step::Execute("begin".into()));
-        self.plan_commit([&fetched[start..end_of(self.target)]], now)
+        self.plan_commit([&fetched[start..end_of(self.target)]], cx)
     }
 
     /// Queues the rest of a transaction that has begun: the move of the cursor, the statements for
@@ -265,15 +263,15 @@ impl Pipeline {
     fn plan_commit<'a>(
         &mut self,
         chunks: impl IntoIterator<Item = &'a [FetchedChange]>,
-        now: Time,
+        cx: &PartContext<'_, '_>,
     ) -> SqlResult<()> {
-        self.attempt = now;
+        self.attempt = cx.now();
         self.steps.extend(self.is_atomic.then_some(Step::AdvanceCursor));
         let mut checksum = Checksum::default();
         for chunk in chunks {
             let delta = Delta::new(chunk, &self.columns)?;
             checksum.add(delta.checksum, 1);
-            let statements = self.sink.statements(&self.catalog, &self.columns, &delta)?;
+            let statements = self.sink.statements(cx.catalog, &self.columns, &delta)?;
             self.steps.extend(statements.into_iter().map(Step::Execute));
         }
         self.steps.push_back(Step::Commit(checksum));
@@ -316,12 +314,6 @@ fn cursor_moved() -> SqlError {
 }
 
 impl Part for Pipeline {
-    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        if catalog.version > self.catalog.version {
-            self.catalog = Rc::clone(catalog);
-        }
-    }
-
     fn on_result(&mut self, _: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
         if let Err(error) = self.finish_step(result, cx) {
             self.recover(&error, cx);

@@ -25,7 +25,6 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use observer::{HomeObserver, NotFound, Routed};
 use shardlab_base::text::{ParseResult, Reader};
-use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, Value};
 
 /// The capacity of the directory. When it is full, the user with the lowest ID is forgotten.
@@ -120,8 +119,8 @@ impl PartSpec for FollowSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
-        let (catalog, users, pending, last_token) = Default::default();
-        let directory = Directory { spec: self, catalog, users, pending, last_token };
+        let (users, pending, last_token) = Default::default();
+        let directory = Directory { spec: self, users, pending, last_token };
         cx.is_client().then(|| Box::new(directory) as _)
     }
 
@@ -134,8 +133,6 @@ impl PartSpec for FollowSpec {
 #[derive(Clone, Debug)]
 struct Directory {
     spec: Rc<FollowSpec>,
-    /// The newest catalog that a gateway has sent.
-    catalog: Rc<Catalog>,
     users: BTreeMap<Value, User>,
     /// The running statements by token, each with its user.
     pending: BTreeMap<u64, (Value, Pending)>,
@@ -211,17 +208,11 @@ impl Directory {
 }
 
 impl Part for Directory {
-    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        if catalog.version > self.catalog.version {
-            self.catalog = Rc::clone(catalog);
-        }
-    }
-
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         let Some(region) = call.region else { return Some(call) };
         let Some((id, offset)) = self.spec.recognize(&call.sql) else { return Some(call) };
         let FollowSpec { table, home_column, .. } = &*self.spec;
-        let definition = self.catalog.tables.get(&**table);
+        let definition = cx.catalog.tables.get(&**table);
         if definition.is_some_and(|definition| definition.column_position(home_column).is_none()) {
             // The statement is right as it is. It only has to search all regions.
             cx.report_error(format!("`follow-user {table}` cannot work: no column {home_column}"));

@@ -13,7 +13,6 @@ use crate::parts::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
-use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::{SqlError, SqlState};
 
@@ -33,7 +32,6 @@ pub(super) struct Application {
     /// The forwarded calls that await their results, by token.
     calls: BTreeMap<u64, Call>,
     last_token: u64,
-    catalog: Rc<Catalog>,
 }
 
 impl Application {
@@ -53,16 +51,10 @@ impl Part for Application {
         Some(&self.spec.table)
     }
 
-    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        if catalog.version > self.catalog.version {
-            self.catalog = Rc::clone(catalog);
-        }
-    }
-
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
         let pinned = self.transactions.get(&call.session).filter(|_| call.in_block);
         let release = pinned.copied().unwrap_or(self.release);
-        let table = self.catalog.tables.get(&self.spec.table).map(Rc::as_ref);
+        let table = cx.catalog.tables.get(&self.spec.table).map(Rc::as_ref);
         let sql = match rewrite(&call.sql, &self.spec, table, release) {
             Ok(sql) => sql,
             // Running the statement unchanged would write a value that the migration then drops.

@@ -18,7 +18,6 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_sql::catalog::Catalog;
 use shardlab_sql::value::Row;
 use shardlab_sql::{Reply, SqlError, SqlState, Value};
 
@@ -66,7 +65,6 @@ pub(super) struct Runner {
     /// The unfinished statements by token.
     tasks: BTreeMap<u64, Task>,
     has_reported: bool,
-    catalog: Rc<Catalog>,
 }
 
 impl Runner {
@@ -192,17 +190,17 @@ impl Runner {
     /// Takes the first step, unless the table's definition rules out the migration.
     fn begin(&mut self, cx: &mut PartContext<'_, '_>) {
         let name = &self.spec.table;
-        match self.catalog.tables.get(name).and_then(|table| self.spec.obstacle(table)) {
+        match cx.catalog.tables.get(name).and_then(|table| self.spec.obstacle(table)) {
             Some(obstacle) => cx.report_error(format!("refused to migrate {name}: {obstacle}")),
             None => self.enter_step(0, cx),
         }
     }
 
     /// Makes `value`, an expression of the old column's type, assignable to the new column.
-    fn convert(&self, value: &str) -> String {
+    fn convert(&self, value: &str, cx: &PartContext<'_, '_>) -> String {
         let Migration { table, old, new, new_type, .. } = &*self.spec;
         let column = |name: &str| {
-            let table = self.catalog.tables.get(table)?;
+            let table = cx.catalog.tables.get(table)?;
             table.columns.get(table.column_position(name)?)
         };
         match column(old).zip(column(new)) {
@@ -221,10 +219,10 @@ impl Runner {
         let sql = if cx.config.has_bug(Bug::BackfillStaleValues) {
             let arm = |row: &Row| format!("when {} then {}", literal(&row[0]), literal(&row[1]));
             let arms = Vec::from_iter(rows.iter().map(arm)).join(" ");
-            let value = self.convert(&format!("case rowid {arms} end"));
+            let value = self.convert(&format!("case rowid {arms} end"), cx);
             format!("update {table} set {new} = {value} where rowid in ({ids})")
         } else {
-            let (value, condition) = (self.convert(old), self.needs_copy(cx));
+            let (value, condition) = (self.convert(old, cx), self.needs_copy(cx));
             format!("update {table} set {new} = {value} where rowid in ({ids}) and {condition}")
         };
         let is_last = (rows.len() as u64) < *batch;
@@ -294,12 +292,6 @@ impl Runner {
 }
 
 impl Part for Runner {
-    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
-        if catalog.version > self.catalog.version {
-            self.catalog = Rc::clone(catalog);
-        }
-    }
-
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
         let Some(task) = self.tasks.remove(&token) else { return };
         match result {
