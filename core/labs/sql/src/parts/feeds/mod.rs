@@ -39,6 +39,8 @@ enum FeedEvent {
     Committing { attempt: Time, checksum: Checksum },
     /// The worker has learned that the batch committed.
     Committed { attempt: Time },
+    /// An attempt has ended with an error that a retry cannot fix.
+    Failed,
     /// A standby has replaced its source, which last answered a probe at `source_seen_at`.
     Promoted { source_seen_at: Time },
 }
@@ -48,6 +50,7 @@ impl Payload for FeedEvent {
         match self {
             Self::Committing { .. } => "batch-committing",
             Self::Committed { .. } => "batch-committed",
+            Self::Failed => "batch-failed",
             Self::Promoted { .. } => "standby-promoted",
         }
     }
@@ -58,6 +61,7 @@ impl Payload for FeedEvent {
                 format!("commits a batch of changes (net rows: {:+})", checksum.rows)
             }
             Self::Committed { .. } => "has applied a batch of changes".into(),
+            Self::Failed => "cannot apply a batch of changes".into(),
             Self::Promoted { .. } => "has promoted the standby, and redirects statements".into(),
         }
     }

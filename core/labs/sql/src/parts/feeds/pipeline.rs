@@ -292,9 +292,12 @@ impl Pipeline {
         }
         let awaits_setup = error.state == SqlState::UndefinedTable
             && cx.now().since(self.started_at) < SETUP_GRACE;
-        if !is_transient(error) && !awaits_setup && self.last_reported != Some(error.state) {
-            self.last_reported = Some(error.state);
-            cx.report_error(format!("{}{error}", self.subscription.error_prefix()));
+        if !is_transient(error) && !awaits_setup {
+            cx.trace(FeedEvent::Failed);
+            if self.last_reported.replace(error.state) != Some(error.state) {
+                let name = &self.subscription.name;
+                cx.report_error(format!("`{name}` cannot apply changes: {error}"));
+            }
         }
         self.start_over();
         self.steps.push_front(Step::Rollback);

@@ -10,10 +10,10 @@
 //! The observers then compare one last time, with the rows that the tables had just before the
 //! change.
 
+use super::FeedEvent;
 use super::cursor::Cursor;
 use super::delta::Checksum;
 use super::subscription::Subscription;
-use crate::SqlEvent;
 use crate::invariants::Tables;
 use crate::parts::observer::STALL_TIME;
 use crate::parts::{Observation, Verdict};
@@ -47,7 +47,7 @@ pub(super) struct CursorMove {
 }
 
 /// An observer's view of how far a consumer or a standby has got. It is derived from the shards'
-/// commits, and does not depend on the worker's own reports.
+/// commits. The worker's own reports can only show that it is stuck.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
     pub(super) source: String,
@@ -60,8 +60,6 @@ pub(super) struct Progress {
     poll: Duration,
     /// When a shard last applied a write to the cursor's row.
     advanced_at: Time,
-    /// The start of this part's alerts, by which they are told from those of other parts.
-    error_prefix: String,
     /// A batch has failed with an error that a retry cannot fix, and the cursor has not moved
     /// since.
     has_failed_batch: bool,
@@ -89,7 +87,6 @@ impl Progress {
             source: subscription.source.clone(),
             cursor_table: subscription.cursor_table_name(),
             poll: subscription.poll,
-            error_prefix: subscription.error_prefix(),
             ..Self::default()
         }
     }
@@ -111,8 +108,8 @@ impl Progress {
                     }
                 }
             }
-            Observation::Other(SqlEvent::PartError(message)) => {
-                self.has_failed_batch |= message.starts_with(&self.error_prefix);
+            Observation::Own(event) => {
+                self.has_failed_batch |= matches!(event.get(), Some(FeedEvent::Failed));
             }
             _ => {}
         }

@@ -40,11 +40,6 @@ pub(super) struct Subscription {
 }
 
 impl Subscription {
-    /// The text that begins an alert about an error that a retry cannot fix.
-    pub(super) fn error_prefix(&self) -> String {
-        format!("`{}` cannot apply changes: ", self.name)
-    }
-
     /// Parses `options`, and passes those that are not shared to `parse_other`.
     pub(super) fn parse(
         name: Rc<str>,

@@ -20,7 +20,7 @@
 use super::{Progress, SagaSpec, State};
 use crate::bugs::Bug;
 use crate::parts::shape::{Equalities, identifier, literal, predicate};
-use crate::parts::{PartContext, PartResult, Payload};
+use crate::parts::{PartContext, PartResult, Payload, is_transient};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;
@@ -60,6 +60,20 @@ impl Payload for SagaEvent {
 
     fn describe(&self) -> String {
         self.text.clone()
+    }
+}
+
+/// The trace event of a step or compensation that has met an error that a retry cannot fix.
+#[derive(Debug)]
+pub(super) struct StepFailed;
+
+impl Payload for StepFailed {
+    fn kind(&self) -> &'static str {
+        "saga-step-failed"
+    }
+
+    fn describe(&self) -> String {
+        "cannot advance a saga".into()
     }
 }
 
@@ -229,12 +243,15 @@ impl Execution {
             return self.send(Phase::Rejecting, "rollback", cx);
         }
         let noun = if self.progress.state == State::Undoing { "undo of step" } else { "step" };
-        cx.report_if_permanent(&self.describe(noun), error);
+        if !is_transient(error) {
+            cx.trace(StepFailed);
+            cx.report_error(format!("{}: {error}", self.describe(noun)));
+        }
         self.send(Phase::RollingBack, "rollback", cx);
     }
 
     fn describe(&self, noun: &str) -> String {
         let name = self.spec.next(self.progress).map_or("", |(step, _)| &step.name);
-        format!("{}{}), {noun} {name}", self.spec.message_prefix(), self.key)
+        format!("saga {} ({}), {noun} {name}", self.spec.table, self.key)
     }
 }

@@ -228,11 +228,6 @@ impl SagaSpec {
         Ok(())
     }
 
-    /// The start of every message about a single saga. Its key and a closing parenthesis follow.
-    fn message_prefix(&self) -> String {
-        format!("saga {} (", self.table)
-    }
-
     /// Whether one transaction of the worker may make this change. Its SQL may also cancel a saga.
     fn is_legal(&self, from: Progress, to: Progress) -> bool {
         let next = self.next(from).map(|(_, next)| next);

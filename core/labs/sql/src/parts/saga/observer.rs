@@ -11,6 +11,7 @@
 //! for a saga that is deleted or given an unknown state when it is half done, or whose table is
 //! dropped.
 
+use super::execution::StepFailed;
 use super::failover::Failover;
 use super::{Progress, ProgressColumns, SagaSpec, State};
 use crate::SqlEvent;
@@ -350,9 +351,7 @@ impl Observer for SagaObserver {
                     self.track(change, meta.at);
                 }
             }
-            Observation::Other(SqlEvent::PartError(message))
-                if message.starts_with(&self.spec.message_prefix()) =>
-            {
+            Observation::Own(event) if event.get::<StepFailed>().is_some() => {
                 self.failed_at = Some(meta.at);
             }
             Observation::Other(SqlEvent::Part(_, event)) => {
