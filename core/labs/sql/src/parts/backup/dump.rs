@@ -59,7 +59,8 @@ impl Dumper {
             Phase::Begin if cx.config.has_bug(Bug::BackupReadCommitted) => "begin".into(),
             Phase::Begin => "begin isolation level repeatable read, read only".into(),
             Phase::Read(table) => {
-                format!("on shard s{} {}", self.shard, select_all(&self.spec.tables[table]))
+                let query = select_all(&self.spec.tables[table], cx.catalog);
+                format!("on shard s{} {query}", self.shard)
             }
             Phase::Rollback { .. } | Phase::Finish => "rollback".into(),
         };

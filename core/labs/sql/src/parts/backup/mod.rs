@@ -24,6 +24,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{BudgetRef, Duration};
 use shardlab_sql::Dialect;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse as parse_sql;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::value::Row;
@@ -121,8 +122,14 @@ impl PartSpec for Backup {
 /// The rows of each table in `Backup::tables`, ending in their row IDs.
 type Dump = Vec<Vec<Row>>;
 
-fn select_all(table: &str) -> String {
-    format!("select *, rowid from {}", super::shape::identifier(table))
+/// The query that reads the rows of `table` with their row IDs. A column of the table that is itself
+/// called `rowid` would make that name ambiguous, so the columns up to that one get aliases.
+fn select_all(table: &str, catalog: &Catalog) -> String {
+    let query = format!("select *, rowid from {}", super::shape::identifier(table));
+    let namesake = catalog.table(table).and_then(|definition| definition.column_position("rowid"));
+    let Some(namesake) = namesake else { return query };
+    let aliases: Vec<String> = (0..=namesake).map(|position| format!("c{position}")).collect();
+    format!("{query} as renamed ({})", aliases.join(", "))
 }
 
 /// The trace events from which the observer follows a backup.

@@ -224,7 +224,7 @@ impl BackupObserver {
             });
             database.overwrite_rows(table, &writes.collect::<SqlResult<Vec<_>>>()?)?;
             let restored =
-                stored_rows(&database.run(&select_all(table))?.pop().unwrap_or_default());
+                stored_rows(&database.run(&select_all(table, catalog))?.pop().unwrap_or_default());
             self.restored_rows += restored.len() as u64;
             sum += checksum(table, &restored);
         }
