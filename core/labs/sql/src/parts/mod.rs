@@ -117,6 +117,11 @@ pub trait PartSpec: Debug {
         Vec::new()
     }
 
+    /// The table of which the part keeps a copy that may replace it.
+    fn copied_table(&self) -> Option<&str> {
+        None
+    }
+
     /// The tables that must stay on the machines where the scenario has placed them.
     fn placed_tables(&self) -> Vec<String> {
         Vec::new()

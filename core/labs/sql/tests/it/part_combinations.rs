@@ -55,6 +55,7 @@ fn the_later_of_two_conflicting_parts_is_refused() {
         ["buffer posts", MIGRATION],
         ["copy posts, key 1", MIGRATION],
         [STANDBY, MIGRATION],
+        [STANDBY, "retention posts, drop-after 1s"],
     ] {
         for [first, second] in [pair, [pair[1], pair[0]]] {
             let traffic = TRAFFIC.lines().map(str::trim).collect::<Vec<_>>().join("\n");

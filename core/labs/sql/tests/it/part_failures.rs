@@ -49,6 +49,31 @@ fn no_change_of_placement_lets_a_standby_fail_with_its_source() {
 }
 
 #[test]
+fn a_standby_refuses_a_copy_that_it_could_not_keep_equal_to_its_source() {
+    for (copy, obstacle) in [
+        ("u (id int primary key, p int references t)", "a foreign key links the copy"),
+        ("u (id int primary key, p int); create table k (p int references u)", "`u` with `k`"),
+        ("u (id int primary key, p int references u, unique (id, p))", "references itself"),
+        (
+            "r (id int primary key, p int) partition by range (id); \
+             create table u partition of r for values from (0) to (9)",
+            "`u` is a partition",
+        ),
+    ] {
+        let session = check(&format!(
+            r#"sql 2 shards, 1 worker
+            at 0s ann: run "create table t (id int primary key, p int); insert into t values (1, 1)"
+            at 0s ann: run "create table {copy}"
+            at 200ms standby s, from t, into u
+            at 700ms bob: run "select count(*) from u"
+            end 800ms
+            expect result(bob) = 0"#
+        ));
+        assert_alert(&session, obstacle);
+    }
+}
+
+#[test]
 fn a_standby_that_shares_its_sources_machine_raises_an_alert() {
     for (text, alert) in [
         (STANDBY.replace("range (id) at (0)", "hash (id)"), "may fail with its source"),

@@ -19,6 +19,7 @@ use super::standby::Standby;
 use super::{FeedEvent, is_transient};
 use crate::clients::ClientId;
 use crate::parts::shape::identifier;
+use crate::parts::usage::Usage;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -104,7 +105,23 @@ impl Router {
                 call.sql = sql.into();
             }
         }
+        if self.reaches_replaced_source(&call, cx) {
+            let message = "a view or a partition cannot be redirected to the promoted standby";
+            cx.respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, message)));
+            return None;
+        }
         Some(call)
+    }
+
+    /// Whether a redirected statement still uses the source under another name. It would read
+    /// outdated rows there, or write rows that the copy never receives.
+    fn reaches_replaced_source(&self, call: &Call, cx: &PartContext<'_, '_>) -> bool {
+        if self.route != Some(Route::Standby) || self.pinned.contains(&call.session) {
+            return false;
+        }
+        let source = &self.spec.subscription.source;
+        let usage = call.sql.statement().map(|statement| Usage::of(statement, source, cx.catalog));
+        usage.is_some_and(|usage| usage.mentions > 0)
     }
 }
 

@@ -8,12 +8,14 @@
 //! - `subscription` holds the options that both parts share.
 //! - `pipeline` is the worker's loop. It reduces each batch to a `delta`, and advances the
 //!   `cursor`.
-//! - `consumer` and `standby` translate a delta into SQL, and each has an observer.
+//! - `consumer` and `standby` translate a delta into SQL, the latter through its `copier`. Each
+//!   has an observer.
 //! - `failover` promotes a standby when its source is lost.
 //! - `progress` tells both observers, from the shards' commits, which changes should have been
 //!   applied.
 
 pub(super) mod consumer;
+mod copier;
 mod cursor;
 mod delta;
 mod failover;

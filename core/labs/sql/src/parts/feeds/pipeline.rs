@@ -36,6 +36,17 @@ const MAX_RETRY_DELAY: Duration = Duration::millis(100);
 
 /// The destination of a pipeline, which translates changes into the SQL that applies them.
 pub(super) trait Sink: Debug {
+    /// Fails if changes cannot be applied safely under this schema. The check precedes every batch,
+    /// because the tables may be created or altered after the deployment.
+    fn check(&self, _catalog: &Catalog) -> SqlResult<()> {
+        Ok(())
+    }
+
+    /// Whether the backfill may present its rows in several deltas.
+    fn accepts_chunks(&self, _catalog: &Catalog) -> bool {
+        true
+    }
+
     /// The statements that apply `delta`, to be run in order in the batch's transaction. `columns`
     /// describes the source table.
     fn statements(
@@ -201,7 +212,9 @@ impl Pipeline {
                     before: None,
                     after: Some(image(row)),
                 });
-                self.plan_commit(inserts.collect::<Vec<_>>().chunks(self.batch_limit), cx)?;
+                let is_chunked = self.sink.accepts_chunks(cx.catalog);
+                let chunk_size = if is_chunked { self.batch_limit } else { usize::MAX };
+                self.plan_commit(inserts.collect::<Vec<_>>().chunks(chunk_size), cx)?;
             }
             Step::AdvanceCursor if reply.command_tag == "UPDATE 1" => self.position = self.target,
             Step::AdvanceCursor => return Err(cursor_moved()),
@@ -265,6 +278,7 @@ impl Pipeline {
         chunks: impl IntoIterator<Item = &'a [FetchedChange]>,
         cx: &PartContext<'_, '_>,
     ) -> SqlResult<()> {
+        self.sink.check(cx.catalog)?;
         self.attempt = cx.now();
         self.steps.extend(self.is_atomic.then_some(Step::AdvanceCursor));
         let mut checksum = Checksum::default();

@@ -1,10 +1,8 @@
 //! A standby is an asynchronous copy of a table that takes over when the table is lost.
 //!
-//! A worker follows the source's change feed and applies each batch to the copy by primary key. For
-//! example, an update of order 7 normally becomes a DELETE of that key and an INSERT of the new
-//! row. Writes to the source do not wait for the copy, so the latest of them can be lost when
-//! `failover` promotes it. This module has the settings, the SQL that copies rows, and the
-//! observer.
+//! A worker follows the source's change feed, and `copier` applies each batch to the copy. Writes
+//! to the source do not wait for the copy, so the latest of them can be lost when `failover`
+//! promotes it. This module has the settings and the observer.
 //!
 //! `consistent-standby` compares checksums (see `progress`). Each transaction that moves the cursor
 //! must change the copy as the source changed over that span, and the final copy must equal the
@@ -12,12 +10,13 @@
 //! promotion, any other change to the filled copy is a violation, because the copy cannot equal the
 //! source both before and after it.
 
-use super::delta::{Checksum, Column, Delta, column_list, values_clause};
+use super::FeedEvent;
+use super::copier::Copier;
+use super::delta::Checksum;
 use super::failover::{Follower, Monitor};
-use super::pipeline::{Pipeline, Sink};
+use super::pipeline::Pipeline;
 use super::progress::{Progress, table_checksum};
 use super::subscription::{self, Subscription};
-use super::{FeedEvent, invalid};
 use crate::bugs::Bug;
 use crate::command::parse_command;
 use crate::invariants::Tables;
@@ -28,7 +27,7 @@ use crate::parts::{
 use crate::spec::parse_interval;
 use crate::{Spec, SqlEvent};
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -39,8 +38,6 @@ use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::SqlResult;
-use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::{CommitInfo, TxnTrace};
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
@@ -112,88 +109,6 @@ fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<d
     Ok(Rc::new(Standby { subscription, copy, probe, promote_after }))
 }
 
-/// The sink that applies a batch to the copy. Its statements name keys as literals, so that the
-/// planner leaves out the source's shards.
-#[derive(Debug)]
-struct Copier {
-    table: String,
-    /// The planted bug `StandbySkipsDeletes`.
-    skips_deletes: bool,
-}
-
-/// The condition that selects `rows` by their primary keys. It has one IN list per key column, so
-/// that the planner can use the index. For a composite key, those lists admit other combinations of
-/// the values, so the exact ones are listed too.
-fn key_predicate(columns: &[Column], rows: &[Vec<String>]) -> String {
-    let key = || columns.iter().enumerate().filter(|(_, column)| column.is_key);
-    let list = |index: usize| Vec::from_iter(rows.iter().map(|row| &*row[index])).join(", ");
-    let mut terms: Vec<String> =
-        key().map(|(index, it)| format!("{} in ({})", it.name, list(index))).collect();
-    if terms.len() > 1 {
-        let exact = rows.iter().map(|row| {
-            Vec::from_iter(key().map(|(index, it)| format!("{} = {}", it.name, row[index])))
-                .join(" and ")
-        });
-        terms.push(format!("({})", Vec::from_iter(exact).join(" or ")));
-    }
-    terms.join(" and ")
-}
-
-fn key_of<'r>(columns: &[Column], row: &'r [String]) -> Vec<&'r String> {
-    columns.iter().zip(row).filter(|(column, _)| column.is_key).map(|(_, value)| value).collect()
-}
-
-/// The clause that makes an INSERT overwrite the row with the same key.
-fn overwrite_clause(columns: &[Column]) -> String {
-    let (key, others): (Vec<Column>, Vec<Column>) =
-        columns.iter().cloned().partition(|column| column.is_key);
-    let assignments: Vec<String> =
-        others.iter().map(|column| format!("{0} = excluded.{0}", column.name)).collect();
-    let action = if assignments.is_empty() {
-        "nothing".into()
-    } else {
-        format!("update set {}", assignments.join(", "))
-    };
-    format!(" on conflict ({}) do {action}", column_list(&key))
-}
-
-impl Sink for Copier {
-    /// An updated row is normally deleted and inserted again, so that the rows of a batch can
-    /// exchange their unique values. If a foreign key references the copy, that deletion would be
-    /// rejected or would cascade to rows that the source still has. The row is then overwritten in
-    /// place.
-    fn statements(
-        &self,
-        catalog: &Catalog,
-        columns: &[Column],
-        delta: &Delta,
-    ) -> SqlResult<Vec<String>> {
-        if !columns.iter().any(|it| it.is_key) {
-            return Err(invalid("the source table needs a primary key"));
-        }
-        let mut foreign_keys = catalog.tables.values().flat_map(|table| &table.foreign_keys);
-        let is_referenced = foreign_keys.any(|key| key.referenced_table == self.table);
-        let mut removed = if self.skips_deletes { &delta.inserted } else { &delta.deleted }.clone();
-        let mut on_conflict = String::new();
-        if is_referenced && !removed.is_empty() {
-            let kept: BTreeSet<_> = delta.inserted.iter().map(|row| key_of(columns, row)).collect();
-            removed.retain(|row| !kept.contains(&key_of(columns, row)));
-            on_conflict = overwrite_clause(columns);
-        }
-
-        let (table, mut statements) = (identifier(&self.table), Vec::new());
-        if !removed.is_empty() {
-            statements
-                .push(format!("delete from {table} where {}", key_predicate(columns, &removed)));
-        }
-        if !delta.inserted.is_empty() {
-            let (names, values) = (column_list(columns), values_clause(&delta.inserted));
-            statements.push(format!("insert into {table} ({names}) {values}{on_conflict}"));
-        }
-        Ok(statements)
-    }
-}
-
 impl PartSpec for Standby {
     fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
         if cluster.groups() == 1 {
@@ -210,6 +125,10 @@ impl PartSpec for Standby {
             return Some("the standby's copy would lack the new column");
         }
         self.subscription.conflict(other)
+    }
+
+    fn copied_table(&self) -> Option<&str> {
+        Some(&self.subscription.source)
     }
 
     fn placed_tables(&self) -> Vec<String> {

@@ -89,8 +89,12 @@ impl PartSpec for RetentionSpec {
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        self.drop_after?;
+        if other.spec.copied_table() == Some(&*self.table) {
+            return Some("the standby would keep the dropped rows, and revive them at its promotion");
+        }
         let has_side_rows = other.is("copy", &self.table) || other.is("salt", &self.table);
-        (self.drop_after.is_some() && has_side_rows)
+        has_side_rows
             .then_some("dropping a partition would leave the copies or sub-keys of its rows behind")
     }
 

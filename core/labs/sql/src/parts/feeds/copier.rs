@@ -1,0 +1,173 @@
+//! The SQL that applies a batch of changes to a standby's copy.
+//!
+//! Rows are copied by primary key. For example, an update of order 7 normally becomes a DELETE of
+//! that key and an INSERT of the new row, so that the rows of a batch can exchange their unique
+//! values.
+//!
+//! The copy's foreign keys stay in force, and each standby has a cursor of its own. A foreign key
+//! between the copy and another table would therefore compare the states of two different moments.
+//! For example, a late delete of a parent could cascade to a child that the source has inserted
+//! again since, and no later change would bring it back. Such a copy is refused.
+//!
+//! A copy may reference itself, because each batch leads from one consistent state to another. Its
+//! rows are overwritten in place, and the deletions come last. By then no remaining row references
+//! a deleted one, so a referential action cannot reach it.
+
+use super::delta::{Column, Delta, column_list, values_clause};
+use super::invalid;
+use super::pipeline::Sink;
+use crate::parts::shape::identifier;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::parse::schema::Identity;
+use shardlab_sql::{SqlError, SqlResult, SqlState};
+
+/// The sink that applies a batch to the copy. Its statements name keys as literals, so that the
+/// planner leaves out the source's shards.
+#[derive(Debug)]
+pub(super) struct Copier {
+    pub(super) table: String,
+    /// The planted bug `StandbySkipsDeletes`.
+    pub(super) skips_deletes: bool,
+}
+
+/// The condition that selects `rows` by their primary keys. It has one IN list per key column, so
+/// that the planner can use the index. For a composite key, those lists admit other combinations of
+/// the values, so the exact ones are listed too.
+fn key_predicate(columns: &[Column], rows: &[Vec<String>]) -> String {
+    let key = || columns.iter().enumerate().filter(|(_, column)| column.is_key);
+    let list = |index: usize| Vec::from_iter(rows.iter().map(|row| &*row[index])).join(", ");
+    let mut terms: Vec<String> =
+        key().map(|(index, column)| format!("{} in ({})", column.name, list(index))).collect();
+    if terms.len() > 1 {
+        let exact = rows.iter().map(|row| {
+            Vec::from_iter(key().map(|(index, column)| format!("{} = {}", column.name, row[index])))
+                .join(" and ")
+        });
+        terms.push(format!("({})", Vec::from_iter(exact).join(" or ")));
+    }
+    terms.join(" and ")
+}
+
+fn key_of<'r>(columns: &[Column], row: &'r [String]) -> Vec<&'r String> {
+    columns.iter().zip(row).filter(|(column, _)| column.is_key).map(|(_, value)| value).collect()
+}
+
+/// The clause that makes an INSERT of the `written` columns overwrite the row with the same key.
+fn overwrite_clause(columns: &[Column], written: &[Column]) -> String {
+    let key: Vec<Column> = columns.iter().filter(|column| column.is_key).cloned().collect();
+    let others = written.iter().filter(|column| !column.is_key);
+    let assignments: Vec<String> =
+        others.map(|column| format!("{0} = excluded.{0}", column.name)).collect();
+    let action = if assignments.is_empty() {
+        "nothing".into()
+    } else {
+        format!("update set {}", assignments.join(", "))
+    };
+    format!(" on conflict ({}) do {action}", column_list(&key))
+}
+
+fn references(child: &Table, parent: &Table) -> bool {
+    child.foreign_keys.iter().any(|key| key.referenced_table == parent.name)
+}
+
+/// Whether the rows of `copy` can be overwritten before the batch's deletions. A unique value might
+/// still belong to a row that is yet to be deleted, and an UPDATE cannot assign an identity column
+/// that is GENERATED ALWAYS.
+fn can_overwrite_rows(copy: &Table) -> bool {
+    let is_key = |position: usize| {
+        copy.indexes.iter().any(|index| index.primary && index.columns.contains(&position))
+    };
+    let mut columns = copy.columns.iter().enumerate();
+    columns.all(|(position, column)| is_key(position) || column.identity != Some(Identity::Always))
+        && copy.indexes.iter().all(|index| index.primary || !index.unique)
+}
+
+/// The reason why `copy` could lose rows or reject a batch forever.
+fn obstacle(copy: &Table, catalog: &Catalog) -> Option<String> {
+    let name = &copy.name;
+    if let Some(partition) = &copy.target_partition {
+        return Some(format!("`{partition}` is a partition, but a standby needs a whole table"));
+    }
+    let mut others = catalog.tables.values().filter(|other| other.name != *name);
+    if let Some(linked) = others.find(|other| references(copy, other) || references(other, copy)) {
+        return Some(format!(
+            "a foreign key links the copy `{name}` with `{}`, which does not follow the same \
+             cursor; drop that key",
+            linked.name
+        ));
+    }
+    (references(copy, copy) && !can_overwrite_rows(copy)).then(|| {
+        format!(
+            "the copy `{name}` references itself, so only its primary key may be unique or an \
+             identity that is GENERATED ALWAYS"
+        )
+    })
+}
+
+/// The INSERT of `rows`, which overwrites the rows with the same keys if `overwrites` is set. The
+/// copy computes its generated columns itself, but takes its identity columns from the source.
+fn insert(copy: &Table, columns: &[Column], rows: &[Vec<String>], overwrites: bool) -> String {
+    let generated = copy.columns.iter().filter(|column| column.generated.is_some());
+    let generated: BTreeSet<String> = generated.map(|column| identifier(&column.name)).collect();
+    let is_written = |column: &Column| !generated.contains(&column.name);
+    let written_values = |row: &Vec<String>| -> Vec<String> {
+        let fields = columns.iter().zip(row).filter(|(column, _)| is_written(column));
+        fields.map(|(_, value)| value.clone()).collect()
+    };
+    let written: Vec<Column> = columns.iter().filter(|column| is_written(column)).cloned().collect();
+    let values = values_clause(&Vec::from_iter(rows.iter().map(written_values)));
+
+    let has_identity = copy.columns.iter().any(|column| column.identity == Some(Identity::Always));
+    let overriding = if has_identity { "overriding system value " } else { "" };
+    let on_conflict = if overwrites { overwrite_clause(columns, &written) } else { String::new() };
+    let (table, names) = (identifier(&copy.name), column_list(&written));
+    format!("insert into {table} ({names}) {overriding}{values}{on_conflict}")
+}
+
+impl Sink for Copier {
+    fn check(&self, catalog: &Catalog) -> SqlResult<()> {
+        match catalog.table(&self.table).and_then(|copy| obstacle(&copy, catalog)) {
+            Some(reason) => Err(SqlError::new(SqlState::FeatureNotSupported, reason)),
+            None => Ok(()),
+        }
+    }
+
+    /// A row of a copy that references itself could arrive in an earlier chunk than its parent.
+    fn accepts_chunks(&self, catalog: &Catalog) -> bool {
+        !catalog.tables.get(&self.table).is_some_and(|copy| references(copy, copy))
+    }
+
+    fn statements(
+        &self,
+        catalog: &Catalog,
+        columns: &[Column],
+        delta: &Delta,
+    ) -> SqlResult<Vec<String>> {
+        if !columns.iter().any(|column| column.is_key) {
+            return Err(invalid("the source table needs a primary key"));
+        }
+        let Some(copy) = catalog.tables.get(&self.table) else {
+            let message = format!("table \"{}\" does not exist", self.table);
+            return Err(SqlError::new(SqlState::UndefinedTable, message));
+        };
+        let overwrites = references(copy, copy);
+        let mut removed = if self.skips_deletes { &delta.inserted } else { &delta.deleted }.clone();
+        if overwrites {
+            let kept: BTreeSet<_> = delta.inserted.iter().map(|row| key_of(columns, row)).collect();
+            removed.retain(|row| !kept.contains(&key_of(columns, row)));
+        }
+
+        let deletion = (!removed.is_empty()).then(|| {
+            let (table, keys) = (identifier(&self.table), key_predicate(columns, &removed));
+            format!("delete from {table} where {keys}")
+        });
+        let insertion = (!delta.inserted.is_empty())
+            .then(|| insert(copy, columns, &delta.inserted, overwrites && !delta.deleted.is_empty()));
+        let statements = if overwrites { [insertion, deletion] } else { [deletion, insertion] };
+        Ok(statements.into_iter().flatten().collect())
+    }
+}
