@@ -191,3 +191,36 @@ impl<'s> Finder<'_, 's> {
             items.iter().any(|item| matches!(item, SelectItem::Star(..)));
     }
 }
+
+/// The names that a statement reads from or writes to.
+#[derive(Default)]
+pub(super) struct Relations<'s> {
+    pub used: BTreeSet<&'s str>,
+    pub ctes: BTreeSet<&'s str>,
+}
+
+impl<'s> Relations<'s> {
+    pub(super) fn of(statement: &'s Statement) -> Self {
+        let mut relations = Self::default();
+        walk(Node::Statement(statement), &mut |node| relations.visit(node));
+        relations
+    }
+
+    fn visit(&mut self, node: Node<'s>) {
+        match node {
+            Node::Cte(cte) => _ = self.ctes.insert(&cte.name.text),
+            Node::Source(source) => {
+                if let TableRefKind::Named(name) = &source.kind {
+                    self.used.insert(&name.text);
+                }
+            }
+            Node::Statement(Statement::Insert(insert)) => _ = self.used.insert(&insert.table.text),
+            Node::Statement(Statement::Update(update)) => _ = self.used.insert(&update.table.text),
+            Node::Statement(Statement::Delete(delete)) => _ = self.used.insert(&delete.table.text),
+            Node::Statement(Statement::Truncate(truncate)) => {
+                self.used.extend(truncate.tables.iter().map(|name| &*name.text));
+            }
+            _ => {}
+        }
+    }
+}

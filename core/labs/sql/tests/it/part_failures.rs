@@ -213,6 +213,9 @@ fn a_migration_that_would_lose_a_property_of_its_column_does_not_start() {
         ("a int check (a > 0)", "has a constraint"),
         ("a int, unique (id, a)", "is indexed"),
         ("a int, b int", "`b` already exists"),
+        ("a int, g int generated always as (a + 1) stored", "is read by a generated column"),
+        ("a int); create view w as (select a from t", "is read by a view"),
+        ("a int, rowid int", "hides the row IDs"),
     ] {
         let session = check(&format!(
             r#"sql 2 shards, 1 worker
@@ -239,6 +242,27 @@ fn an_insert_that_cannot_write_both_columns_fails() {
         expect result(bob) = commits(add)"#,
     );
     assert_alert(&session, "needs a column list and VALUES");
+}
+
+#[test]
+fn a_statement_that_a_migration_would_misread_fails() {
+    for (statement, reason) in [
+        ("insert into t values (2, 7, 0)", "needs a column list"),
+        ("update t set c = (select a from other)", "from that of another relation"),
+        ("update t1 set a = a + 1", "on a partition"),
+    ] {
+        let session = check(&format!(
+            r#"sql 2 shards, 1 worker
+            at 0s ann: run "create table t (id int primary key, a int, c int) partition by range (id)"
+            at 0s ann: run "create table t1 partition of t for values from (0) to (9)"
+            at 0s ann: run "create table other (a int); insert into t values (1, 5, 0)"
+            at 200ms migrate-column t, old a, new "b bigint"
+            workload 20/s, from 900ms, for 200ms, attempt "{statement}"
+            end 1200ms
+            expect commits(attempt) = 0"#
+        ));
+        assert_alert(&session, reason);
+    }
 }
 
 /// Charged in batches of a hundred rows, the same work would stall one read for half a second.

@@ -118,7 +118,8 @@ fn insert(copy: &Table, columns: &[Column], rows: &[Vec<String>], overwrites: bo
         let fields = columns.iter().zip(row).filter(|(column, _)| is_written(column));
         fields.map(|(_, value)| value.clone()).collect()
     };
-    let written: Vec<Column> = columns.iter().filter(|column| is_written(column)).cloned().collect();
+    let written: Vec<Column> =
+        columns.iter().filter(|column| is_written(column)).cloned().collect();
     let values = values_clause(&Vec::from_iter(rows.iter().map(written_values)));
 
     let has_identity = copy.columns.iter().any(|column| column.identity == Some(Identity::Always));
@@ -165,8 +166,9 @@ impl Sink for Copier {
             let (table, keys) = (identifier(&self.table), key_predicate(columns, &removed));
             format!("delete from {table} where {keys}")
         });
-        let insertion = (!delta.inserted.is_empty())
-            .then(|| insert(copy, columns, &delta.inserted, overwrites && !delta.deleted.is_empty()));
+        let insertion = (!delta.inserted.is_empty()).then(|| {
+            insert(copy, columns, &delta.inserted, overwrites && !delta.deleted.is_empty())
+        });
         let statements = if overwrites { [insertion, deletion] } else { [deletion, insertion] };
         Ok(statements.into_iter().flatten().collect())
     }

@@ -17,57 +17,22 @@ use super::job::Job;
 use super::router::{Owner, Router};
 use super::statement::Access;
 use crate::parts::shape::identifier;
+use crate::parts::usage::Relations;
 use crate::parts::{Call, PartContext, PartResult, Sql};
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::ast::TableRefKind;
 use shardlab_sql::parse::statement::Statement;
-use shardlab_sql::parse::{Node, walk};
 
-/// The names that a statement reads from or writes to.
-#[derive(Default)]
-struct Relations<'s> {
-    used: BTreeSet<&'s str>,
-    ctes: BTreeSet<&'s str>,
-}
-
-impl<'s> Relations<'s> {
-    fn of(statement: &'s Statement) -> Self {
-        let mut relations = Self::default();
-        walk(Node::Statement(statement), &mut |node| relations.visit(node));
-        relations
-    }
-
-    fn visit(&mut self, node: Node<'s>) {
-        match node {
-            Node::Cte(cte) => _ = self.ctes.insert(&cte.name.text),
-            Node::Source(source) => {
-                if let TableRefKind::Named(name) = &source.kind {
-                    self.used.insert(&name.text);
-                }
-            }
-            Node::Statement(Statement::Insert(insert)) => _ = self.used.insert(&insert.table.text),
-            Node::Statement(Statement::Update(update)) => _ = self.used.insert(&update.table.text),
-            Node::Statement(Statement::Delete(delete)) => _ = self.used.insert(&delete.table.text),
-            Node::Statement(Statement::Truncate(truncate)) => {
-                self.used.extend(truncate.tables.iter().map(|name| &*name.text));
-            }
-            _ => {}
+/// A query without any effect for each relation that the catalog lacks.
+fn probes(relations: &Relations<'_>, catalog: &Catalog) -> Vec<Sql> {
+    let mut probes = Vec::new();
+    for &name in relations.used.difference(&relations.ctes) {
+        if catalog.table(name).is_none() && !catalog.views.contains_key(name) {
+            probes.push(format!("select 1 from {} where false", identifier(name)).into());
         }
     }
-
-    /// A query without any effect for each relation that the catalog lacks.
-    fn probes(&self, catalog: &Catalog) -> Vec<Sql> {
-        let mut probes = Vec::new();
-        for &name in self.used.difference(&self.ctes) {
-            if catalog.table(name).is_none() && !catalog.views.contains_key(name) {
-                probes.push(format!("select 1 from {} where false", identifier(name)).into());
-            }
-        }
-        probes
-    }
+    probes
 }
 
 impl Router {
@@ -84,7 +49,7 @@ impl Router {
         if relations.used.is_empty() {
             return Some(call);
         }
-        let probes = relations.probes(catalog);
+        let probes = probes(&relations, catalog);
         if probes.is_empty() {
             self.start_job(Owner::Unrecognized(call), vec![sql.clone()], false, cx);
         } else {

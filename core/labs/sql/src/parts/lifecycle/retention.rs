@@ -91,7 +91,9 @@ impl PartSpec for RetentionSpec {
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         self.drop_after?;
         if other.spec.copied_table() == Some(&*self.table) {
-            return Some("the standby would keep the dropped rows, and revive them at its promotion");
+            return Some(
+                "the standby would keep the dropped rows, and revive them at its promotion",
+            );
         }
         let has_side_rows = other.is("copy", &self.table) || other.is("salt", &self.table);
         has_side_rows

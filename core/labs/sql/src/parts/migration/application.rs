@@ -6,7 +6,8 @@
 //! application therefore acknowledges a release only when no transaction of an earlier one can
 //! still commit.
 
-use super::rewrite::rewrite;
+use super::refusal::refusal;
+use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Event, Migration, Release, Released};
 use crate::clients::ClientId;
 use crate::parts::{Call, Part, PartContext, PartResult, Payload};
@@ -55,11 +56,15 @@ impl Part for Application {
         let pinned = self.transactions.get(&call.session).filter(|_| call.in_block);
         let release = pinned.copied().unwrap_or(self.release);
         let table = cx.catalog.tables.get(&self.spec.table).map(Rc::as_ref);
-        let sql = match rewrite(&call.sql, &self.spec, table, release) {
+        let rewritten = rewrite(&call.sql, &self.spec, table, release)
+            .map_err(UnsupportedWrite::message)
+            .and_then(|sql| {
+                refusal(&call.sql, &self.spec, cx.catalog, release).map_or(Ok(sql), Err)
+            });
+        let sql = match rewritten {
             Ok(sql) => sql,
             // Running the statement unchanged would write a value that the migration then drops.
-            Err(unsupported) => {
-                let message = unsupported.message();
+            Err(message) => {
                 cx.respond(&call, Err(SqlError::new(SqlState::FeatureNotSupported, message)));
                 return None;
             }

@@ -13,6 +13,7 @@
 
 mod application;
 mod observer;
+mod refusal;
 mod rewrite;
 mod runner;
 
@@ -26,7 +27,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::Dialect;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::{find_identifier, parse as parse_sql};
 use shardlab_workload::{Diversion, substitute};
 
@@ -165,10 +166,14 @@ impl Migration {
         format!("alter table {} reserve column {} {}", self.table, self.new, self.new_type)
     }
 
-    /// The reason why the migration would lose data in `table`, or could never finish. The new
+    /// The reason why the migration would lose data in its table, or could never finish. The new
     /// column inherits nothing, so whatever the old one enforces or supplies would vanish with it.
-    fn obstacle(&self, table: &Table) -> Option<String> {
+    fn obstacle(&self, catalog: &Catalog) -> Option<String> {
         let Self { old, new, .. } = self;
+        let table = catalog.tables.get(&self.table)?;
+        if table.column_position("rowid").is_some() {
+            return Some("the column `rowid` hides the row IDs that the backfill needs".into());
+        }
         if table.column_position(new).is_some() {
             return Some(format!("the column `{new}` already exists"));
         }
@@ -186,6 +191,10 @@ impl Migration {
             "has a constraint"
         } else if table.indexes.iter().any(|index| index.references_column(position)) {
             "is indexed"
+        } else if table.feeds_generated_column(position) {
+            "is read by a generated column"
+        } else if catalog.views.values().any(|view| refusal::uses_old_column(view, self, catalog)) {
+            "is read by a view"
         } else {
             return None;
         };

@@ -190,7 +190,7 @@ impl Runner {
     /// Takes the first step, unless the table's definition rules out the migration.
     fn begin(&mut self, cx: &mut PartContext<'_, '_>) {
         let name = &self.spec.table;
-        match cx.catalog.tables.get(name).and_then(|table| self.spec.obstacle(table)) {
+        match self.spec.obstacle(cx.catalog) {
             Some(obstacle) => cx.report_error(format!("refused to migrate {name}: {obstacle}")),
             None => self.enter_step(0, cx),
         }

@@ -1,0 +1,74 @@
+//! Finds the statements whose meaning `rewrite` would not preserve.
+//!
+//! The rewrite matches the table and its column by their names. It therefore misses a use of the
+//! column without those names, and it mistakes another table's column of the same name for the
+//! migrated one. For example, `insert into posts values (1, 5)` would go on filling the old column,
+//! and the 5 would be dropped with it. Such a statement fails instead.
+
+use super::{Migration, Release};
+use crate::parts::Sql;
+use crate::parts::usage::{Relations, Usage};
+use shardlab_sql::catalog::{Catalog, View};
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::{Node, find_identifier, walk};
+
+/// The reason why `release` cannot run the statement.
+pub(super) fn refusal(
+    sql: &Sql,
+    spec: &Migration,
+    catalog: &Catalog,
+    release: Release,
+) -> Option<&'static str> {
+    if release == Release::Original {
+        return None;
+    }
+    let statement = sql.statement()?;
+    if inserts_by_position(statement, spec, catalog) {
+        return Some("a migration reorders the columns, so an INSERT needs a column list");
+    }
+    let mentions = find_identifier(sql, &spec.old);
+    let relations = Relations::of(statement).used;
+    // A qualified name that is renamed by mistake fails by itself, whereas an unqualified one can
+    // silently resolve to the migrated table.
+    let renames_bare_name = release >= Release::ReadNew
+        && relations.contains(spec.table.as_str())
+        && mentions.iter().any(|mention| !sql[..mention.start].trim_end().ends_with('.'));
+    for name in relations.into_iter().filter(|name| *name != spec.table) {
+        let (table, view) = (catalog.table(name), catalog.views.get(name));
+        if view.is_some_and(|view| uses_old_column(view, spec, catalog)) {
+            return Some("a migration cannot rewrite a view of its old column");
+        }
+        if !mentions.is_empty() && is_migrated(name, spec, catalog) {
+            return Some("a migration cannot rewrite a statement on a partition of its table");
+        }
+        // The catalog does not list the columns of a view.
+        let may_have_namesake =
+            view.is_some() || table.is_some_and(|table| table.column_position(&spec.old).is_some());
+        if renames_bare_name && may_have_namesake {
+            return Some("a migration cannot tell its old column from that of another relation");
+        }
+    }
+    None
+}
+
+/// Whether `view` may read the old column, even through another view.
+pub(super) fn uses_old_column(view: &View, spec: &Migration, catalog: &Catalog) -> bool {
+    let query = Statement::Query(view.query.clone());
+    let usage = Usage::of(&query, &spec.table, catalog);
+    usage.mentions > 0 && usage.uses(&spec.old)
+}
+
+/// Whether `name` denotes the migrated table or one of its partitions.
+fn is_migrated(name: &str, spec: &Migration, catalog: &Catalog) -> bool {
+    name == spec.table || catalog.table(name).is_some_and(|root| root.name == spec.table)
+}
+
+fn inserts_by_position(statement: &Statement, spec: &Migration, catalog: &Catalog) -> bool {
+    let mut is_found = false;
+    walk(Node::Statement(statement), &mut |node| {
+        if let Node::Statement(Statement::Insert(insert)) = node {
+            is_found |= insert.columns.is_empty() && is_migrated(&insert.table.text, spec, catalog);
+        }
+    });
+    is_found
+}
