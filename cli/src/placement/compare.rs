@@ -60,7 +60,7 @@ pub struct PlaceArgs {
     /// Key column: a number from 1 if the file has no header row, otherwise a name.
     #[arg(long, default_value = "1")]
     column: String,
-    /// Number of nodes to add.
+    /// Number of nodes to add in one step.
     #[arg(long, default_value_t = 0)]
     add: u32,
     /// Name of a node to remove. Repeatable.
@@ -137,11 +137,13 @@ fn scenario_source(args: &PlaceArgs, strategy: &str) -> String {
         None => "load 100000 keys \"{tenant}:{n}\"\n",
     });
     text = text.replace("COLUMN", &args.column);
-    for number in 1..=args.add {
-        let _ = writeln!(text, "at {number}ms join n{}", args.nodes + number);
+    let added: Vec<String> =
+        (1..=args.add).map(|number| format!("n{}", args.nodes + number)).collect();
+    if !added.is_empty() {
+        let _ = writeln!(text, "at 1ms join {}", added.join(" "));
     }
-    for (index, name) in (1..).zip(&args.remove) {
-        let _ = writeln!(text, "at {}ms leave {name}", args.add + index);
+    if !args.remove.is_empty() {
+        let _ = writeln!(text, "at 2ms leave {}", args.remove.join(" "));
     }
     text
 }
@@ -169,6 +171,10 @@ fn analyze(
     let before = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;
     while !session.compute(EVENTS_PER_STEP) {}
+    // A refused change would otherwise look like one that moved no keys.
+    if let Some(warning) = session.runtime_warnings().into_iter().next() {
+        return Err(PlaceError::InvalidOptions { diagnostics: warning.message });
+    }
     session.seek(session.end());
     let after = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;

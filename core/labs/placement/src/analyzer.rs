@@ -8,7 +8,7 @@
 //! counts abstract work units, so that callers can split a long computation into short steps.
 
 use super::message::{AnalyzerEvent, Message, Request, Timer, Write};
-use super::report::{NodeKeyLoad, PlacementChange, PlacementReport, UnhashedMetric};
+use super::report::{NodeKeyLoad, PlacementChange, PlacementReport, Refusal, UnhashedMetric};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -127,10 +127,9 @@ impl PlacementAnalyzer {
             in_progress: None,
             precomputed: None,
         };
-        let before = analyzer.owners.clone();
         analyzer.publish_report(
             PlacementChange::Initial,
-            &before,
+            /* removed */ &[],
             /* expected_moved_ppm */ 0,
             ctx,
         );
@@ -216,10 +215,29 @@ impl PlacementAnalyzer {
         PlacementJob::after_change(placement, &self.config.keys, &self.owners).finish()
     }
 
-    /// Prepares a change on a copy of the state, without placing any keys yet. `None` if the change
-    /// reweights a node that is not a member, which is silently ignored.
-    #[must_use]
-    pub fn begin_change(&self, change: &PlacementChange) -> Option<PendingChange> {
+    fn check_change(&self, change: &PlacementChange) -> Result<(), Refusal> {
+        let members: BTreeSet<&str> = self.nodes.iter().map(|(node, _)| self.name(*node)).collect();
+        let lacks_member = |step: &PlacementChange| {
+            step.required_member().is_some_and(|name| !members.contains(name))
+        };
+        if change.steps().iter().all(lacks_member) {
+            return Err(Refusal::NotAMember);
+        }
+        let mut remaining = members;
+        for step in change.steps() {
+            if let PlacementChange::Leave(name) = step {
+                remaining.remove(&**name);
+                if remaining.is_empty() {
+                    return Err(Refusal::LastNode);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Prepares a change on a copy of the state, without placing any keys yet.
+    fn begin_change(&self, change: &PlacementChange) -> Result<PendingChange, Refusal> {
+        self.check_change(change)?;
         let mut next = PendingChange {
             change: change.clone(),
             names: self.names.clone(),
@@ -227,12 +245,11 @@ impl PlacementAnalyzer {
             expected_moved_ppm: 0,
             job: None,
         };
-        let placement = next.apply_to((*self.placement).clone())?;
+        let mut placement = (*self.placement).clone();
+        next.apply(change, &mut placement);
         // Jump hashing numbers its nodes (buckets). Removing any but the last moves extra keys.
-        let is_last_bucket = match (change, &*self.placement) {
-            (PlacementChange::Leave(name), PlacementMap::Jump(jump)) => {
-                jump.last_node().is_some_and(|node| self.name(node) == &**name)
-            }
+        let is_last_bucket = match &*self.placement {
+            PlacementMap::Jump(jump) => jump.last_node().is_some_and(|node| !next.is_member(node)),
             // `expected_movement` reads the flag only when a node leaves under jump hashing.
             _ => true,
         };
@@ -247,16 +264,17 @@ impl PlacementAnalyzer {
                 false => sampled_movement(&self.placement, &placement),
             };
         next.job = Some(PlacementJob::after_change(placement, &self.config.keys, &self.owners));
-        Some(next)
+        Ok(next)
     }
 
     /// Precomputes a change within `budget`, so that large key sets can be placed incrementally.
     /// Returns true when done.
     pub fn precompute_change(&mut self, change: &PlacementChange, budget: &mut u64) -> bool {
         if self.in_progress.is_none() {
-            self.in_progress = self.begin_change(change).map(Box::new);
-            // Charge one work unit per 8 bytes of the cloned map.
-            *budget = budget.saturating_sub(self.placement.memory_bytes() / 8);
+            self.in_progress = self.begin_change(change).ok().map(Box::new);
+            // Each step may rewrite the cloned map, at one work unit per 8 bytes.
+            let step_count = change.steps().len() as u64;
+            *budget = budget.saturating_sub(step_count * (self.placement.memory_bytes() / 8));
         }
         let ready = self.in_progress.as_mut().is_none_or(|in_progress| in_progress.step(budget));
         if ready && let Some(in_progress) = self.in_progress.take() {
@@ -273,26 +291,30 @@ impl PlacementAnalyzer {
 
     fn apply_change(&mut self, change: PlacementChange, ctx: &mut Context<'_, Self>) {
         let prepared = self.precomputed.take().filter(|prepared| prepared.change == change);
-        let prepared = prepared.map(|prepared| *prepared);
-        let Some(pending) = prepared.or_else(|| self.begin_change(&change)) else { return };
+        let prepared = prepared.map_or_else(|| self.begin_change(&change), |prepared| Ok(*prepared));
+        let pending = match prepared {
+            Ok(pending) => pending,
+            Err(reason) => return ctx.trace(AnalyzerEvent::Refused { change, reason }),
+        };
+        let former_members = self.nodes.iter().map(|(node, _)| *node);
+        let removed: Vec<NodeId> = former_members.filter(|node| !pending.is_member(*node)).collect();
         let PendingChange { names, nodes, expected_moved_ppm, job, .. } = pending;
         let Some(job) = job else { return };
         let (placement, owners) = job.finish();
         (self.names, self.nodes) = (names, nodes);
         self.previous_owners = core::mem::replace(&mut self.owners, Rc::new(owners));
         self.placement = Rc::new(placement);
-        let before = self.previous_owners.clone();
-        self.publish_report(change, &before, expected_moved_ppm, ctx);
+        self.publish_report(change, &removed, expected_moved_ppm, ctx);
     }
 
     fn publish_report(
         &mut self,
         change: PlacementChange,
-        before: &[NodeId],
+        removed: &[NodeId],
         expected_moved_ppm: u32,
         ctx: &mut Context<'_, Self>,
     ) {
-        let (counts, moves) = count_moves(before, &self.owners, self.names.len());
+        let (counts, moves) = count_moves(&self.previous_owners, &self.owners, self.names.len());
         let moved = moves.iter().map(|(_, count)| count).sum();
         let ids: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
         let shares = self.placement.shares_ppm(&ids);
@@ -311,23 +333,20 @@ impl PlacementAnalyzer {
                 key_space_ppm,
             })
             .collect();
-        // The report refers to members by position, and to a removed node as `ids.len()`.
-        let mut indexes = alloc::vec![ids.len() as u32; self.names.len()];
-        for (index, node) in (0..).zip(&ids) {
+        // The report refers to nodes by position: first the members, and then the removed nodes.
+        let unowned_index = (ids.len() + removed.len()) as u32;
+        let mut indexes = alloc::vec![unowned_index; self.names.len()];
+        for (index, node) in (0..).zip(ids.iter().chain(removed)) {
             indexes[node.index()] = index;
         }
-        let index_of =
-            |node: NodeId| indexes.get(node.index()).copied().unwrap_or(ids.len() as u32);
+        let index_of = |node: NodeId| indexes.get(node.index()).copied().unwrap_or(unowned_index);
         let mut receivers: BTreeSet<NodeId> = BTreeSet::new();
         for ((_, to), _) in &moves {
             receivers.insert(*to);
         }
         let last = self.report.as_deref();
         let report = Rc::new(PlacementReport {
-            removed_node: match &change {
-                PlacementChange::Leave(name) => Some(name.clone()),
-                _ => None,
-            },
+            removed_nodes: removed.iter().map(|node| self.names[node.index()].clone()).collect(),
             change,
             keys: self.config.keys.len() as u32,
             moved,
@@ -461,40 +480,49 @@ impl PendingChange {
         self.nodes.iter().any(|(other, _)| *other == node)
     }
 
-    /// Applies the change to the members and to `placement`. Rebuilding its lookup tables is left
-    /// to the `PlacementJob`. `None` if the change reweights an unknown node.
-    fn apply_to(&mut self, mut placement: PlacementMap) -> Option<PlacementMap> {
-        match self.change.clone() {
+    fn find_member(&self, name: &str) -> Option<NodeId> {
+        let index = self.names.iter().position(|known| **known == *name)?;
+        Some(NodeId(index as u32)).filter(|node| self.is_member(*node))
+    }
+
+    /// Adds a member, or changes its weight.
+    fn join(&mut self, name: &Rc<str>, weight: u32, placement: &mut PlacementMap) {
+        let (node, weight) = (self.intern_node(name), weight.max(1));
+        self.nodes.retain(|(other, _)| *other != node);
+        self.nodes.push((node, weight));
+        placement.join_deferred(&[NodeSpec { node, name, weight }]);
+    }
+
+    /// Applies a change to the members and to `placement`. Rebuilding its lookup tables is left to
+    /// the `PlacementJob`. A batch may name a node that is not a member, such as one of a region
+    /// that has partly left, and that step is skipped.
+    fn apply(&mut self, change: &PlacementChange, placement: &mut PlacementMap) {
+        match change {
             PlacementChange::Initial => {}
-            PlacementChange::Join { name, weight }
-            | PlacementChange::SetWeight { name, weight } => {
-                let weight = weight.max(1);
-                let is_join = matches!(self.change, PlacementChange::Join { .. });
-                let known = self.names.iter().position(|known| *known == name);
-                if !is_join && !known.is_some_and(|index| self.is_member(NodeId(index as u32))) {
-                    return None;
+            PlacementChange::Batch(steps) => {
+                for step in steps {
+                    self.apply(step, placement);
                 }
-                let node = self.intern_node(&name);
-                self.nodes.retain(|(other, _)| *other != node);
-                self.nodes.push((node, weight));
-                placement.join_deferred(&[NodeSpec { node, name: &name, weight }]);
+            }
+            PlacementChange::Join { name, weight } => self.join(name, *weight, placement),
+            PlacementChange::SetWeight { name, weight } => {
+                if self.find_member(name).is_some() {
+                    self.join(name, *weight, placement);
+                }
             }
             PlacementChange::Leave(name) => {
-                let node = self.intern_node(&name);
-                // Never remove the last node: keys need an owner.
-                if self.is_member(node) && self.nodes.len() > 1 {
+                if let Some(node) = self.find_member(name) {
                     self.nodes.retain(|(other, _)| *other != node);
                     placement.leave_deferred(node);
                 }
             }
             PlacementChange::Assign { key, node: name } => {
-                let node = self.intern_node(&name);
-                if self.is_member(node) {
+                if let Some(node) = self.find_member(name) {
                     placement.assign(key.as_bytes(), node);
                 }
             }
             PlacementChange::Split(key) => {
-                if let PlacementMap::Range(range) = &mut placement
+                if let PlacementMap::Range(range) = placement
                     && range.split(key.as_bytes())
                     && let Some(node) = range.least_loaded()
                 {
@@ -502,12 +530,11 @@ impl PendingChange {
                 }
             }
             PlacementChange::Merge(key) => {
-                if let PlacementMap::Range(range) = &mut placement {
+                if let PlacementMap::Range(range) = placement {
                     range.merge(key.as_bytes());
                 }
             }
         }
-        Some(placement)
     }
 }
 
@@ -558,6 +585,8 @@ fn has_formula(strategy: &Strategy, old_node_count: usize, new_node_count: usize
         // In tree-based rendezvous hashing, the last leaf replaces a removed node. That changes the
         // weights of branches, so the movement depends on the tree's shape.
         Strategy::Skeleton { .. } => new_node_count >= old_node_count,
+        // Each removal under jump hashing may renumber a node that a later one removes.
+        Strategy::Jump => new_node_count + 1 >= old_node_count,
         // AnchorHash has `capacity` buckets. Exceeding that doubles them and reassigns all keys.
         Strategy::Anchor { capacity } => new_node_count <= old_node_count.max(*capacity as usize),
         // Cassandra's tokens bisect the longest arcs, so a node's share depends on the layout.
@@ -592,8 +621,7 @@ fn expected_movement(
     match strategy {
         Strategy::Range { .. } | Strategy::List { .. } | Strategy::Directory => 0,
         _ if old == new && !strategy.supports_weights() => 0,
-        // A key stays only if both remainders agree, with probability 1 / max(old, new).
-        Strategy::Modulo => fraction(old.max(new) - 1, old.max(new)),
+        Strategy::Modulo => modulo_movement(before, after),
         // The last node takes over the removed bucket's number, so its own keys move too.
         Strategy::Jump if new < old && !is_last_bucket => {
             // With n = `old`, the removed node's 1/n moves. The last bucket's 1/n spreads over the
@@ -601,7 +629,7 @@ fn expected_movement(
             fraction(2 * old - 3, old * (old - 1).max(1))
         }
         Strategy::Jump | Strategy::MultiProbe { .. } | Strategy::Anchor { .. } => {
-            fraction(1, old.max(new))
+            fraction(old.abs_diff(new), old.max(new))
         }
         _ => {
             // The moved fraction is the sum of all increases in share.
@@ -619,4 +647,31 @@ fn expected_movement(
             gained
         }
     }
+}
+
+/// The fraction of keys, in millionths, that modulo hashing moves.
+///
+/// Members are numbered in the order of their IDs. A key stays on a node if its hash leaves that
+/// node's old number and its new number as the two remainders. By the Chinese remainder theorem,
+/// one hash in `lcm(old, new)` does so if the numbers agree modulo `gcd(old, new)`, and otherwise
+/// none does. For example, 4 in 20 keys stay when 4 nodes grow to 5, and 4 in 8 when they double.
+fn modulo_movement(before: &[(NodeId, u32)], after: &[(NodeId, u32)]) -> u32 {
+    let number_members = |nodes: &[(NodeId, u32)]| -> BTreeMap<NodeId, u64> {
+        let sorted: BTreeSet<NodeId> = nodes.iter().map(|(node, _)| *node).collect();
+        sorted.into_iter().zip(0..).collect()
+    };
+    let (old_numbers, new_numbers) = (number_members(before), number_members(after));
+    let (old, new) = (before.len() as u64, after.len() as u64);
+    let divisor = greatest_common_divisor(old, new).max(1);
+    let period = old / divisor * new;
+    let keeps_keys = |(node, old_number): &(&NodeId, &u64)| {
+        let new_number = new_numbers.get(*node);
+        new_number.is_some_and(|new_number| new_number % divisor == *old_number % divisor)
+    };
+    let staying = old_numbers.iter().filter(keeps_keys).count() as u64;
+    ((period - staying) * 1_000_000 / period.max(1)) as u32
+}
+
+fn greatest_common_divisor(left: u64, right: u64) -> u64 {
+    if right == 0 { left } else { greatest_common_divisor(right, left % right) }
 }

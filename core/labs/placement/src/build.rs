@@ -9,6 +9,7 @@ use super::report::PlacementChange;
 use super::{Process, Request, Spec, keywords};
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::job::PlacementInput;
@@ -79,30 +80,39 @@ impl Setup for Spec {
         built.analyzer
     }
 
-    fn apply_change(
+    fn apply_changes(
         &self,
         built: &AnalyzerCluster,
-        change: &TopologyChange,
+        changes: &[TopologyChange],
         builder: &mut Builder<'_, Process>,
     ) {
-        let placement_change = match change {
-            // A node that joins as a non-voting learner owns no keys.
-            TopologyChange::Join(joining) if !joining.is_voter => return,
-            TopologyChange::Join(joining) => {
-                PlacementChange::Join { name: joining.short_name.clone(), weight: joining.weight }
-            }
-            TopologyChange::Leave(node) => PlacementChange::Leave(node.clone()),
-            TopologyChange::Weight { node, weight } => {
-                PlacementChange::SetWeight { name: node.clone(), weight: *weight }
-            }
-            TopologyChange::Split(key) => PlacementChange::Split(key.clone()),
-            TopologyChange::Merge(key) => PlacementChange::Merge(key.clone()),
-            TopologyChange::Move { key, to: node } => {
-                PlacementChange::Assign { key: key.clone(), node: node.clone() }
-            }
+        let steps: Vec<PlacementChange> = changes.iter().filter_map(placement_change).collect();
+        let change = match steps.as_slice() {
+            [] => return,
+            [step] => step.clone(),
+            _ => PlacementChange::Batch(steps),
         };
-        builder.request_after_precompute(built.analyzer, Request::ApplyChange(placement_change));
+        builder.request_after_precompute(built.analyzer, Request::ApplyChange(change));
     }
+}
+
+/// Returns `None` if a node joins as a non-voting learner, which owns no keys.
+fn placement_change(change: &TopologyChange) -> Option<PlacementChange> {
+    Some(match change {
+        TopologyChange::Join(joining) if !joining.is_voter => return None,
+        TopologyChange::Join(joining) => {
+            PlacementChange::Join { name: joining.short_name.clone(), weight: joining.weight }
+        }
+        TopologyChange::Leave(node) => PlacementChange::Leave(node.clone()),
+        TopologyChange::Weight { node, weight } => {
+            PlacementChange::SetWeight { name: node.clone(), weight: *weight }
+        }
+        TopologyChange::Split(key) => PlacementChange::Split(key.clone()),
+        TopologyChange::Merge(key) => PlacementChange::Merge(key.clone()),
+        TopologyChange::Move { key, to: node } => {
+            PlacementChange::Assign { key: key.clone(), node: node.clone() }
+        }
+    })
 }
 
 impl ClusterSyntax for Spec {

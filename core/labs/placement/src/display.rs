@@ -3,9 +3,10 @@
 //! The lab analyzes key placement offline, so its `Message` and `Timer` enums are empty.
 
 use super::message::{AnalyzerEvent, Message, Request, Timer};
-use super::report::{PlacementChange, PlacementReport};
+use super::report::{PlacementChange, PlacementReport, Refusal};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::number::pluralize;
 use shardlab_base::number::{DisplayUnit, Number};
@@ -66,6 +67,26 @@ fn change_label(report: &PlacementReport) -> String {
         PlacementChange::Split(boundary_key) => format!("split at {boundary_key}"),
         PlacementChange::Merge(boundary_key) => format!("merge at {boundary_key}"),
         PlacementChange::Assign { key, node: name } => format!("{key} is assigned to {name}"),
+        PlacementChange::Batch(steps) => match steps.first() {
+            Some(PlacementChange::Join { .. }) => format!("{} nodes join", steps.len()),
+            Some(PlacementChange::Leave(_)) => format!("{} nodes leave", steps.len()),
+            _ => format!("{} nodes are reweighted", steps.len()),
+        },
+    }
+}
+
+fn describe_refusal(change: &PlacementChange, reason: Refusal) -> EventDescription {
+    let names: Vec<&str> =
+        change.steps().iter().filter_map(PlacementChange::required_member).collect();
+    let names = names.join(" ");
+    let text = match reason {
+        Refusal::NotAMember => format!("refuses to change {names}: not a member"),
+        Refusal::LastNode => format!("refuses to remove {names}: the last node cannot leave"),
+    };
+    EventDescription {
+        // The node names suffice to find the command's source line.
+        rejected_command: Some(names),
+        ..EventDescription::new(TimelineLane::Protocol, "refused", text)
     }
 }
 
@@ -76,6 +97,7 @@ pub fn event(event: &AnalyzerEvent, _: &NodeTable) -> EventDescription {
             marker_label: Some(change_label(report)),
             ..EventDescription::new(TimelineLane::Protocol, "analyzed", describe_report(report))
         },
+        AnalyzerEvent::Refused { change, reason } => describe_refusal(change, *reason),
     }
 }
 
@@ -83,7 +105,7 @@ pub fn event(event: &AnalyzerEvent, _: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &AnalyzerEvent, _: NodeId) -> Option<(&'static str, NodeId)> {
     match event {
-        AnalyzerEvent::Analyzed(_) => None,
+        AnalyzerEvent::Analyzed(_) | AnalyzerEvent::Refused { .. } => None,
     }
 }
 
@@ -94,5 +116,6 @@ pub fn marker(event: &AnalyzerEvent) -> TimelineMarker {
             TimelineMarker::Hidden
         }
         AnalyzerEvent::Analyzed(_) => TimelineMarker::Plain,
+        AnalyzerEvent::Refused { .. } => TimelineMarker::RejectedCommand,
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! `tagged!` implements `Hash` with fixed variant numbers, which keep trace hashes stable.
 
-use super::report::{PlacementChange, PlacementReport};
+use super::report::{PlacementChange, PlacementReport, Refusal};
 use alloc::rc::Rc;
 use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
@@ -42,8 +42,10 @@ tagged!(Request {
 #[derive(Clone, Debug)]
 pub enum AnalyzerEvent {
     Analyzed(Rc<PlacementReport>),
+    Refused { change: PlacementChange, reason: Refusal },
 }
 
 tagged!(AnalyzerEvent {
     14 Analyzed(report),
+    15 Refused { change, reason },
 });

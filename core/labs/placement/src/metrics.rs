@@ -37,9 +37,10 @@ impl MetricsCollector for PlacementMetrics {
         match event {
             AnalyzerEvent::Analyzed(report) => {
                 self.report = Some(report.clone());
-                self.removed_nodes.extend(report.removed_node.clone());
+                self.removed_nodes.extend(report.removed_nodes.iter().cloned());
                 common.last_rebalance_seq = Some(seq);
             }
+            AnalyzerEvent::Refused { .. } => {}
         }
     }
 

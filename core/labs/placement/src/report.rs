@@ -27,6 +27,9 @@ pub enum PlacementChange {
         key: Rc<str>,
         node: Rc<str>,
     },
+    /// The joins, leaves or new weights of a command that names several nodes. Keys move once,
+    /// straight to their final owners. A batch is never empty and contains no other batch.
+    Batch(Vec<PlacementChange>),
 }
 
 // Implements `Hash` with an explicit tag per variant, which keeps trace hashes stable.
@@ -38,7 +41,44 @@ tagged!(PlacementChange {
     4 Split(key),
     5 Merge(key),
     6 Assign { key, node },
+    7 Batch(steps),
 });
+
+impl PlacementChange {
+    /// The parts of a batch, or else the change itself.
+    #[must_use]
+    pub fn steps(&self) -> &[Self] {
+        match self {
+            Self::Batch(steps) => steps,
+            _ => core::slice::from_ref(self),
+        }
+    }
+
+    /// The node that must be a member for this step to have an effect, if any.
+    #[must_use]
+    pub fn required_member(&self) -> Option<&str> {
+        match self {
+            Self::Leave(name) | Self::SetWeight { name, .. } | Self::Assign { node: name, .. } => {
+                Some(name)
+            }
+            Self::Initial
+            | Self::Join { .. }
+            | Self::Split(_)
+            | Self::Merge(_)
+            | Self::Batch(_) => None,
+        }
+    }
+}
+
+/// The reason why the analyzer refuses a change, of which it then applies no part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[repr(u8)]
+pub enum Refusal {
+    /// None of the nodes that the change names is a member.
+    NotAMember = 0,
+    /// No member would remain to own the keys.
+    LastNode = 1,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NodeKeyLoad {
@@ -60,11 +100,12 @@ pub struct PlacementReport {
     pub total_moved: u64,
     /// Sum, over all changes so far, of the fraction of keys that each should move, in millionths.
     pub expected_total_moved_ppm: u64,
-    /// Source, destination and key count. Nodes are indexes into `nodes`; `nodes.len()` denotes
-    /// `removed_node`.
+    /// Source, destination and key count. Nodes are indexes into `nodes` followed by
+    /// `removed_nodes`.
     pub moves: Vec<(u32, u32, u32)>,
     pub nodes: Vec<NodeKeyLoad>,
-    pub removed_node: Option<Rc<str>>,
+    /// The nodes that left in this change.
+    pub removed_nodes: Vec<Rc<str>>,
     /// Mean number of nodes per range query, in thousandths.
     pub fan_out_thousandths: u32,
     /// Size of the metadata needed to route a key to its node.

@@ -145,9 +145,12 @@ fn analyzer(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<&PlacementAna
 #[must_use]
 pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
     let name = |index: u32| {
-        // The index just past `report.nodes` denotes the removed node.
-        let node_name = report.nodes.get(index as usize).map(|node| &node.name);
-        node_name.or(report.removed_node.as_ref()).map_or_else(String::new, ToString::to_string)
+        let removed_index = (index as usize).checked_sub(report.nodes.len());
+        let node_name = match removed_index {
+            Some(removed_index) => report.removed_nodes.get(removed_index),
+            None => report.nodes.get(index as usize).map(|node| &node.name),
+        };
+        node_name.map_or_else(String::new, ToString::to_string)
     };
     report.moves.iter().map(|(from, to, count)| (name(*from), name(*to), *count)).collect()
 }

@@ -305,6 +305,19 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     ) {
     }
 
+    /// Applies the changes of one command, which has a change for each node that it names. A lab
+    /// overrides this method if it carries them out together.
+    fn apply_changes(
+        &self,
+        built: &Self::Built,
+        changes: &[TopologyChange],
+        builder: &mut Builder<'_, Self::Process>,
+    ) {
+        for change in changes {
+            self.apply_change(built, change, builder);
+        }
+    }
+
     /// Configuration for the client with this short name; `None` if the lab has no clients.
     fn client_config(
         &self,

@@ -247,7 +247,7 @@ fn execute_placement_command(
         _ => return,
     };
     for cluster in select_clusters(scenario, cluster_name) {
-        apply_change(run, script, cluster, &change, out);
+        apply_changes(run, script, cluster, core::slice::from_ref(&change), out);
     }
 }
 
@@ -329,19 +329,23 @@ fn change_topology(
     out: EventBuffer<'_>,
 ) {
     let scenario = &script.scenario;
+    let mut changes_by_cluster: BTreeMap<usize, Vec<TopologyChange>> = BTreeMap::new();
     for name in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
         let (clusters, short_name) = resolve_prefix(scenario, name);
         for cluster in clusters {
-            apply_change(run, script, cluster, &change(short_name.into(), name), out);
+            changes_by_cluster.entry(cluster).or_default().push(change(short_name.into(), name));
         }
+    }
+    for (cluster, changes) in changes_by_cluster {
+        apply_changes(run, script, cluster, &changes, out);
     }
 }
 
-fn apply_change(
+fn apply_changes(
     run: &mut Run,
     script: &Script,
     cluster: usize,
-    change: &TopologyChange,
+    changes: &[TopologyChange],
     out: EventBuffer<'_>,
 ) {
     let (Some(spec), states) = (script.scenario.cluster(cluster), run.clusters.clone()) else {
@@ -352,7 +356,7 @@ fn apply_change(
     if let (Some(state), Some(mut builder)) =
         (states.get(cluster), ClusterBuilder::new(run, script, cluster, out))
     {
-        spec.lab_spec.apply_topology_change(state, change, &mut builder);
+        spec.lab_spec.apply_topology_changes(state, changes, &mut builder);
     }
 }
 

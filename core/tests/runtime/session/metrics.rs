@@ -92,6 +92,10 @@ fn expected_movement_matches_actual() {
         ("anchor, 4 nodes", "at 1s join n5 n6 n7 n8\nat 2s join n9"),
         ("modulo, 4 nodes", "at 1s join n5"),
         ("rendezvous, 4 nodes", "at 1s leave n2"),
+        ("modulo, 4 nodes", "at 1s join n5 n6"),
+        ("modulo, 6 nodes", "at 1s leave n2 n4"),
+        ("jump, 8 nodes", "at 1s leave n2 n7 n3"),
+        ("anchor, 8 nodes", "at 1s leave n2 n7 n3"),
     ] {
         let text = format!(
             "place a: {strategy}\nload 50000 keys \"u{{n}}\"\n{changes}\nexpect moved = 0\n"

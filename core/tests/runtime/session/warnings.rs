@@ -124,6 +124,20 @@ fn rejected_command_reports_reason() {
 }
 
 #[test]
+fn placement_analysis_refuses_impossible_changes() {
+    let session = run_to_end(
+        "place modulo, 2 nodes\nload 100 keys\nat 1s leave n1 n2\nat 2s leave n1\nat 3s leave n2\n\
+         at 4s leave n1\nend 5s\nexpect keys(n2) = 100\n",
+    );
+    let warnings = warning_lines(&session);
+    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
+    assert_eq!(lines, [3, 5, 6], "{warnings:?}");
+    assert!(warnings[1].1.contains("the last node cannot leave"), "{warnings:?}");
+    assert!(warnings[2].1.contains("not a member"), "{warnings:?}");
+    assert!(session.all_expectations_hold());
+}
+
+#[test]
 fn rejected_group_command_warns_once() {
     // Lines 5 and 6 are rejected: g2 is already a member, and s9 does not exist. Each gets one
     // warning, however many replicas of the controller reject it.

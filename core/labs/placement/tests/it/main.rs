@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-placement`.
 
+mod batches;
 mod columns;
 mod incremental;
 

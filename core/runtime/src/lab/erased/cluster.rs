@@ -76,10 +76,10 @@ pub trait DynSpec: DynEq {
     /// Creates the cluster's empty metrics.
     fn new_metrics(&self) -> LabMetrics;
     fn build(&self, context: &mut dyn BuildContext) -> ClusterState;
-    fn apply_topology_change(
+    fn apply_topology_changes(
         &self,
         state: &ClusterState,
-        change: &TopologyChange,
+        changes: &[TopologyChange],
         context: &mut dyn BuildContext,
     );
     fn client_config(
@@ -156,14 +156,14 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         ClusterState::new::<L>(self.0.build(&mut Builder::new(context)))
     }
 
-    fn apply_topology_change(
+    fn apply_topology_changes(
         &self,
         state: &ClusterState,
-        change: &TopologyChange,
+        changes: &[TopologyChange],
         context: &mut dyn BuildContext,
     ) {
         if let Some(state) = state.get::<L>() {
-            self.0.apply_change(state, change, &mut Builder::new(context));
+            self.0.apply_changes(state, changes, &mut Builder::new(context));
         }
     }
 

@@ -1,0 +1,19 @@
+//! A command that names several nodes is reported as one change.
+
+use std::collections::BTreeSet;
+
+use shardlab_lab_placement::view_model::final_moves;
+use shardlab_runtime::session::Session;
+
+use crate::LABS;
+
+#[test]
+fn moves_name_each_removed_node() {
+    let scenario = "place rendezvous, 4 nodes\nload 1000 keys\nat 1s leave n1 n3\n";
+    let mut session = Session::open(LABS, scenario);
+    while !session.compute(1_000) {}
+    let movements = final_moves(&session);
+    let sources: BTreeSet<&str> =
+        movements[0].moves.iter().map(|(source, _, _)| source.as_str()).collect();
+    assert_eq!(sources, BTreeSet::from(["n1", "n3"]));
+}
