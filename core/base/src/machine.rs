@@ -191,6 +191,9 @@ pub struct Context<'a, M: Machine> {
     pub now: Time,
     /// Wall clock; may also jump. Use for IDs and timestamps, never for durations.
     pub wall: Time,
+    /// The simulator's own time, which no real node can know. A machine may copy it into a trace
+    /// event, so that a metric can measure a clock's error, but must never act on it.
+    pub true_time: Time,
     /// Number of writes completed since boot. Writes complete in issue order.
     pub completed_writes: u32,
     /// The CPU time that this node is charged for each entry of a message that it receives.
@@ -205,8 +208,8 @@ impl<'a, M: Machine> Context<'a, M> {
         Self::with_sink(id, now, rng, EffectSink::List(effects))
     }
 
-    /// Passes each effect to a callback. `wall` and `completed_writes` hold placeholders, so the
-    /// machine must not read them.
+    /// Passes each effect to a callback. `wall`, `true_time` and `completed_writes` hold
+    /// placeholders, so the machine must not read them.
     pub fn with_callback(
         id: NodeId,
         now: Time,
@@ -217,7 +220,7 @@ impl<'a, M: Machine> Context<'a, M> {
     }
 
     fn with_sink(id: NodeId, now: Time, rng: &'a mut Rng, sink: EffectSink<'a, M>) -> Self {
-        Self { id, now, wall: now, completed_writes: 0, entry_cost: Duration::ZERO, rng, sink }
+        Self { id, now, wall: now, true_time: now, completed_writes: 0, entry_cost: Duration::ZERO, rng, sink }
     }
 
     pub fn emit(&mut self, effect: Effect<M>) {
@@ -289,6 +292,7 @@ impl<'a, M: Machine> Context<'a, M> {
             id,
             now,
             wall,
+            true_time: self.true_time,
             completed_writes,
             entry_cost: self.entry_cost,
             rng,

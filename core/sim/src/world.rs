@@ -321,6 +321,7 @@ impl<M: Machine> World<M> {
         let now = slot.clock.monotonic(self.now);
         let mut ctx = Context::new(node, now, &mut slot.rng, &mut self.effects);
         ctx.wall = slot.clock.wall(self.now);
+        ctx.true_time = self.now;
         slot.machine = Some(M::boot(&slot.config, &slot.durable, &mut ctx));
         self.run_new_effects(node, cause, out);
     }
@@ -391,6 +392,7 @@ impl<M: Machine> World<M> {
             let now = slot.clock.monotonic(self.now);
             let mut ctx = Context::new(node, now, &mut slot.rng, &mut self.effects);
             ctx.wall = slot.clock.wall(self.now);
+            ctx.true_time = self.now;
             ctx.completed_writes = slot.completed_writes;
             ctx.entry_cost = slot.cpu.as_ref().map_or(Duration::ZERO, |cpu| cpu.per_entry);
             machine.step(input, &mut ctx);

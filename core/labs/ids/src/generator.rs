@@ -124,7 +124,7 @@ impl GeneratorNode {
             as u32;
         self.fractional_request = (due % UNITS_PER_REQUEST) as u64;
         self.requested += new_requests;
-        let mut batch = IdBatch::new(&self.config);
+        let mut batch = IdBatch::new(&self.config, ctx.true_time);
         let (mut remaining, mut stall) = (self.deferred + new_requests, None);
         while remaining > 0 {
             match self.generator.generate(unix_millis(ctx.wall), ctx.rng) {
@@ -233,9 +233,9 @@ pub fn unix_millis(now: Time) -> u64 {
 }
 
 impl IdBatch {
-    fn new(config: &GeneratorConfig) -> Self {
+    fn new(config: &GeneratorConfig, generated_at: Time) -> Self {
         let GeneratorConfig { scheme, worker_id, page_capacity, .. } = *config;
-        Self { scheme, worker_id, page_capacity, ids: Vec::new(), rejected: 0, deferred: 0 }
+        Self { generated_at, scheme, worker_id, page_capacity, ids: Vec::new(), rejected: 0, deferred: 0 }
     }
 
     fn is_empty(&self) -> bool {

@@ -25,7 +25,7 @@ pub const METRICS: &[KeywordDoc] = &[
     ("refused", "ID requests rejected"),
     ("waits", "ID requests deferred"),
     ("traceable", "fraction of IDs that encode the node that generated them"),
-    ("time-error", "maximum difference between an ID's timestamp and true time"),
+    ("time-error", "maximum error of an ID's timestamp when it was generated"),
     ("leaves-touched", "mean number of index leaf pages touched per 1,000 inserts"),
     ("splits", "index leaf page splits"),
     ("fill", "fill factor of the index leaf pages"),

@@ -3,8 +3,9 @@
 use super::generator::StallReason;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::MessageClass;
+use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
+use shardlab_base::{MessageClass, Time};
 use shardlab_ids::IdScheme;
 
 #[derive(Clone, Debug, Hash)]
@@ -45,8 +46,11 @@ tagged!(GeneratorEvent {
 });
 
 /// The IDs that a generator issued in one tick of its `NextBatch` timer.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug)]
 pub struct IdBatch {
+    /// The true time at which the generator read its clock. The batch is traced later, once the
+    /// count of issued IDs is on disk.
+    pub generated_at: Time,
     pub scheme: IdScheme,
     pub worker_id: u32,
     /// Entries per page of the simulated database index into which the IDs are inserted.
@@ -57,6 +61,15 @@ pub struct IdBatch {
     pub rejected: u32,
     /// The number of IDs newly postponed in this tick until the clock advances.
     pub deferred: u32,
+}
+
+impl Hash for IdBatch {
+    /// Omits `generated_at`, because the trace already contains that time in the timer's event.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self { generated_at: _, scheme, worker_id, page_capacity, ids, rejected, deferred } =
+            self;
+        (scheme, worker_id, page_capacity, ids, rejected, deferred).hash(state);
+    }
 }
 
 /// The disk write: the total number of IDs issued.

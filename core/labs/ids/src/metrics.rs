@@ -27,7 +27,7 @@ pub struct IdMetrics {
     pub deferred: u64,
     /// IDs that encode their generator's worker ID.
     pub ids_with_worker_id: u64,
-    /// Largest difference between an embedded timestamp and true time.
+    /// Largest difference between an embedded timestamp and the true time of its generation.
     pub max_time_error_millis: u64,
     has_timestamps: bool,
     pub leaves: LeafPages,
@@ -71,7 +71,7 @@ impl MetricsCollector for IdMetrics {
     ) {
         match event {
             GeneratorEvent::Generated(batch) => {
-                self.record_batch(node, batch, at, seq);
+                self.record_batch(node, batch, seq);
                 let bucket = common.series.bucket_mut(at);
                 bucket.succeeded += batch.ids.len() as u32;
                 bucket.failed += batch.rejected;
@@ -152,7 +152,7 @@ impl MetricsCollector for IdMetrics {
 }
 
 impl IdMetrics {
-    fn record_batch(&mut self, node: NodeId, batch: &IdBatch, now: Time, seq: u32) {
+    fn record_batch(&mut self, node: NodeId, batch: &IdBatch, seq: u32) {
         if self.scheme.is_none() {
             self.leaves = LeafPages::new(batch.page_capacity as usize);
             self.scheme = Some(batch.scheme);
@@ -177,8 +177,8 @@ impl IdMetrics {
                 u64::from(batch.scheme.node_id(*id) == Some(batch.worker_id.into()));
             if let Some(embedded_time) = batch.scheme.timestamp(*id) {
                 self.has_timestamps = true;
-                self.max_time_error_millis =
-                    self.max_time_error_millis.max(embedded_time.abs_diff(unix_millis(now)));
+                let error_millis = embedded_time.abs_diff(unix_millis(batch.generated_at));
+                self.max_time_error_millis = self.max_time_error_millis.max(error_millis);
             }
         }
         *self.generated_by_node.entry(node).or_default() += batch.ids.len() as u64;
