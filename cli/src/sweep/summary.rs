@@ -8,7 +8,7 @@
 
 mod display;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -173,9 +173,7 @@ impl SweepSummary {
 
     fn counts_by_expectation(&self) -> BTreeMap<String, ExpectationCounts> {
         let mut counts: BTreeMap<String, ExpectationCounts> = BTreeMap::new();
-        for verdict in
-            self.records_by_seed.values().flat_map(|value| value["verdicts"].as_array()).flatten()
-        {
+        for verdict in self.records_by_seed.values().flat_map(distinct_verdicts) {
             let text = verdict["text"].as_str().unwrap_or_default().to_owned();
             let entry = counts.entry(text).or_default();
             entry.passed += u64::from(verdict["holds"] == true);
@@ -242,6 +240,13 @@ impl SeedOutcome {
     }
 }
 
+/// A scenario may repeat an `expect` line, and a seed must still count only once for it.
+fn distinct_verdicts(record: &Value) -> Vec<&Value> {
+    let mut seen = BTreeSet::new();
+    let verdicts = record["verdicts"].as_array().into_iter().flatten();
+    verdicts.filter(|verdict| seen.insert(verdict["text"].to_string())).collect()
+}
+
 fn is_truncated(record: &Value) -> bool {
     record["truncated"].is_string()
 }
@@ -282,6 +287,15 @@ pub(super) mod tests {
         assert_eq!((summary.failing(), summary.first_missing_seeds()), (vec![4], vec![3]));
         assert!(summary.render().contains("2 of 3  expect lost = 0"), "{}", summary.render());
         assert!(summary.render().contains("lost: min 1, median 2, max 4"), "{}", summary.render());
+    }
+
+    #[test]
+    fn repeated_expectation_counts_once_per_seed() {
+        let verdict = json!({ "text": "expect lost = 0", "holds": true });
+        let mut record: Value = serde_json::from_str(&seed_record(1, true)).unwrap();
+        record["verdicts"] = json!([verdict, verdict]);
+        let summary = SweepSummary::from_lines([record.to_string().as_str()]).unwrap();
+        assert!(summary.render().contains("1 of 1  expect lost = 0"), "{}", summary.render());
     }
 
     #[test]

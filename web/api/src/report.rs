@@ -187,6 +187,8 @@ impl SeedReport {
                 _ if verdict.is_untested() => report.untested.push(verdict.text),
                 _ if verdict.is_undecided() => report.undecided += 1,
                 Some(true) => {}
+                // A scenario may repeat an `expect` line, and the seed fails it only once.
+                _ if report.failed_expectations.contains(&verdict.text) => {}
                 Some(false) | None => {
                     report.failure_details.push(format!("{}: {}", verdict.text, verdict.measured));
                     report.failed_expectations.push(verdict.text);
