@@ -220,7 +220,16 @@ impl<'a, M: Machine> Context<'a, M> {
     }
 
     fn with_sink(id: NodeId, now: Time, rng: &'a mut Rng, sink: EffectSink<'a, M>) -> Self {
-        Self { id, now, wall: now, true_time: now, completed_writes: 0, entry_cost: Duration::ZERO, rng, sink }
+        Self {
+            id,
+            now,
+            wall: now,
+            true_time: now,
+            completed_writes: 0,
+            entry_cost: Duration::ZERO,
+            rng,
+            sink,
+        }
     }
 
     pub fn emit(&mut self, effect: Effect<M>) {

@@ -17,6 +17,8 @@ pub enum Unit {
 pub struct Quantity {
     pub millionths: i64,
     pub unit: Unit,
+    /// Whether the text had digits finer than a millionth, which `millionths` omits.
+    pub is_truncated: bool,
 }
 
 /// Suffix, scale in millionths, and dimension.
@@ -77,11 +79,13 @@ pub fn parse_quantity(word: &str) -> Option<Quantity> {
     }
     value = value.checked_mul(*scale)?;
     let mut digit_scale = *scale;
+    let mut is_truncated = false;
     for digit in fraction.bytes() {
         digit_scale /= 10;
+        is_truncated |= digit_scale == 0 && digit != b'0';
         value = value.checked_add(digit_scale.checked_mul(i64::from(digit - b'0'))?)?;
     }
-    Some(Quantity { millionths: if negative { -value } else { value }, unit: *unit })
+    Some(Quantity { millionths: if negative { -value } else { value }, unit: *unit, is_truncated })
 }
 
 #[cfg(test)]
@@ -101,7 +105,8 @@ mod tests {
             ("-20%", -200_000, Unit::Fraction),
             ("200/s", 200_000_000, Unit::Rate),
         ] {
-            assert_eq!(parse_quantity(word), Some(Quantity { millionths, unit }), "{word}");
+            let expected = Quantity { millionths, unit, is_truncated: false };
+            assert_eq!(parse_quantity(word), Some(expected), "{word}");
         }
         for word in ["", "ms", "1.2.3", "x1", "99999999999999999999", "9999999999GB", "1e5", "--1"]
         {

@@ -235,7 +235,15 @@ pub fn unix_millis(now: Time) -> u64 {
 impl IdBatch {
     fn new(config: &GeneratorConfig, generated_at: Time) -> Self {
         let GeneratorConfig { scheme, worker_id, page_capacity, .. } = *config;
-        Self { generated_at, scheme, worker_id, page_capacity, ids: Vec::new(), rejected: 0, deferred: 0 }
+        Self {
+            generated_at,
+            scheme,
+            worker_id,
+            page_capacity,
+            ids: Vec::new(),
+            rejected: 0,
+            deferred: 0,
+        }
     }
 
     fn is_empty(&self) -> bool {

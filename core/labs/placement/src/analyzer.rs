@@ -291,13 +291,15 @@ impl PlacementAnalyzer {
 
     fn apply_change(&mut self, change: PlacementChange, ctx: &mut Context<'_, Self>) {
         let prepared = self.precomputed.take().filter(|prepared| prepared.change == change);
-        let prepared = prepared.map_or_else(|| self.begin_change(&change), |prepared| Ok(*prepared));
+        let prepared =
+            prepared.map_or_else(|| self.begin_change(&change), |prepared| Ok(*prepared));
         let pending = match prepared {
             Ok(pending) => pending,
             Err(reason) => return ctx.trace(AnalyzerEvent::Refused { change, reason }),
         };
         let former_members = self.nodes.iter().map(|(node, _)| *node);
-        let removed: Vec<NodeId> = former_members.filter(|node| !pending.is_member(*node)).collect();
+        let removed: Vec<NodeId> =
+            former_members.filter(|node| !pending.is_member(*node)).collect();
         let PendingChange { names, nodes, expected_moved_ppm, job, .. } = pending;
         let Some(job) = job else { return };
         let (placement, owners) = job.finish();

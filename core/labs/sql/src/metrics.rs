@@ -27,7 +27,7 @@ use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::metrics::Alert;
 use shardlab_runtime::lab::{AttemptOutcome, MetricHooks, MetricsCollector};
 use shardlab_runtime::lab::{ClusterView, EventMeta};
-use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
+use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram, QueryResult};
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::message::ShardingEvent;
@@ -360,8 +360,8 @@ impl MetricsCollector for SqlMetrics {
         self.workload.backlog(name, now).merge(self.statements.backlog(name, now))
     }
 
-    fn has_empty_answer(&self, keyword: &str, name: Option<&str>) -> bool {
-        keyword == "result" && self.statements.has_empty_result(name)
+    fn query_result(&self, client: Option<&str>) -> Option<QueryResult> {
+        self.statements.query_result(client)
     }
 
     fn unknown_value_reason(

@@ -11,7 +11,7 @@ use super::read_cost::ReadCost;
 use super::{ClusterMonitor, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
 use crate::client;
 use crate::client::metrics::CompletedOp;
-use crate::metric::{Backlog, CommonMetrics, Peaks, Series};
+use crate::metric::{Backlog, CommonMetrics, Peaks, QueryResult, Series};
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, NodeTable, Time};
@@ -93,10 +93,10 @@ pub trait MetricsCollector: Default {
         None
     }
 
-    /// Whether the metric lacks a value because the system answered without one, as when a query
-    /// returns no row. Such an answer contradicts any comparison, whereas no answer says nothing.
-    fn has_empty_answer(&self, _metric: &str, _object: Option<&str>) -> bool {
-        false
+    /// The exact value behind the metric `result`, for one client or for the whole cluster. `None`
+    /// unless the last statement was a query that succeeded.
+    fn query_result(&self, _client: Option<&str>) -> Option<QueryResult> {
+        None
     }
 }
 

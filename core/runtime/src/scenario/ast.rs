@@ -524,6 +524,23 @@ pub enum Comparison {
     InRange,
 }
 
+impl Comparison {
+    /// Whether the comparison is true when its left side has this order relative to its right side.
+    /// A range has two bounds, so no single order satisfies `InRange`.
+    #[must_use]
+    pub fn accepts(self, ordering: core::cmp::Ordering) -> bool {
+        match self {
+            Self::Less => ordering.is_lt(),
+            Self::AtMost => ordering.is_le(),
+            Self::Equal => ordering.is_eq(),
+            Self::NotEqual => ordering.is_ne(),
+            Self::AtLeast => ordering.is_ge(),
+            Self::Greater => ordering.is_gt(),
+            Self::InRange => false,
+        }
+    }
+}
+
 /// The right-hand side of a comparison. Constants are in millionths.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Expected {

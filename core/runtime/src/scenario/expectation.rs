@@ -134,8 +134,8 @@ fn parse_expected(
         let word = reader.word("a range, such as `18%..22%`")?;
         return match parse_range(word) {
             Some((low, high)) => {
-                check_unit(labs, reader, metric, low)?;
-                check_unit(labs, reader, metric, high)?;
+                check_bound(labs, reader, metric, low)?;
+                check_bound(labs, reader, metric, high)?;
                 Ok(Expected::Range(low.millionths, high.millionths))
             }
             None => reader.expected("a range, such as `18%..22%`"),
@@ -144,7 +144,7 @@ fn parse_expected(
     let is_number = reader.peek_text().starts_with(|c: char| c.is_ascii_digit() || c == '-');
     if is_number {
         let number = reader.quantity("a number")?;
-        check_unit(labs, reader, metric, number)?;
+        check_bound(labs, reader, metric, number)?;
         return Ok(Expected::Number(number.millionths));
     }
     match reader.next_token() {
@@ -153,13 +153,19 @@ fn parse_expected(
     }
 }
 
-/// Durations, and only durations, need a time unit. Zero is exempt.
-fn check_unit(
+/// A bound must be stored exactly. Durations, and only durations, need a time unit, unless they are
+/// zero.
+fn check_bound(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
     metric: &str,
     number: Quantity,
 ) -> ParseResult<()> {
+    if number.is_truncated {
+        return reader.fail(String::from(
+            "this bound has too many decimals; the smallest step is 0.000001, 0.0001% or 1us",
+        ));
+    }
     let (expects_time, is_time) = (is_duration(labs, metric), number.unit == Unit::Time);
     if expects_time == is_time || number.millionths == 0 {
         return Ok(());

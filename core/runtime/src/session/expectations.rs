@@ -19,6 +19,7 @@
 //! `assertion` evaluates a single state, and `verdict` draws the conclusion.
 
 mod assertion;
+mod query_results;
 mod verdict;
 
 use super::metric_source::MetricSource;
@@ -26,7 +27,8 @@ use super::run::Truncation;
 use super::view_model::Verdict;
 use crate::client;
 use crate::lab::{ErasedCheckInput, InvariantRef, Registry};
-use crate::scenario::{self, Assertion, Comparison, Expectation, Expected, Scenario};
+use crate::scenario::{self, Assertion, Expectation, Expected, Scenario};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -63,6 +65,8 @@ pub struct ExpectationChecker {
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
     /// Expectation index and measurement at the first violation of each `always` expectation.
     first_violations: Vec<(usize, Rc<str>)>,
+    /// The indexes of the expectations that have met a `result` which they could not compare.
+    with_incomparable_results: BTreeSet<usize>,
     /// Whether any expectation has an explicit temporal operator.
     follows_clock: bool,
     /// Whether a temporal operator applies to one of the `MESSAGE_METRICS`.
@@ -100,6 +104,7 @@ impl ExpectationChecker {
             resolved_invariants,
             implicit,
             first_violations: Vec::new(),
+            with_incomparable_results: BTreeSet::new(),
             follows_clock: scenario.expectations.iter().any(has_temporal_operator),
             follows_messages: followed_metrics.iter().any(|name| MESSAGE_METRICS.contains(name)),
             first_seq: 0,
@@ -186,18 +191,19 @@ impl ExpectationChecker {
         let restricted = assertion::restrict_to_worst_cluster(source, assertion);
         let assertion = &*restricted;
         let resolved = self.resolved_invariants[index].as_ref();
-        let has_empty_answer = || operands(assertion).any(|metric| source.has_empty_answer(metric));
         let has_failed_statement =
             || operands(assertion).any(|metric| source.has_failed_statement(metric));
-        let holds = match evaluate(source, assertion, resolved) {
+        let holds = evaluate(source, assertion, resolved);
+        let is_incomparable = holds.is_none() && query_results::is_incomparable(source, assertion);
+        if is_incomparable {
+            self.with_incomparable_results.insert(index);
+        }
+        let holds = match holds {
             Some(holds) => holds,
-            // A query that finds no row has returned no number. That satisfies `result != 5`, but
-            // no other comparison.
-            None if has_empty_answer() => forbids_one_number(assertion),
-            // A failed statement does not show that the results are correct again, but neither is
-            // it a wrong result. The two monitors therefore disagree about it.
+            // A failed statement or an incomparable result does not show that the results are
+            // correct again, but neither is it wrong. The two monitors therefore disagree about it.
             None if matches!(operator, TemporalOperator::Eventually(_))
-                && has_failed_statement() =>
+                && (is_incomparable || has_failed_statement()) =>
             {
                 monitor.observe(source.now, seq, /* holds */ false);
                 self.optimistic_monitors[index].observe(source.now, seq, /* holds */ true);
@@ -318,6 +324,7 @@ impl ExpectationChecker {
                 monitor,
                 optimistic_monitor: &self.optimistic_monitors[index],
                 first_violation: first_violation.map(|(_, measured)| &**measured),
+                had_incomparable_result: self.with_incomparable_results.contains(&index),
                 end_seq,
                 truncated,
             };
@@ -332,14 +339,6 @@ impl ExpectationChecker {
 
 fn has_temporal_operator(expectation: &Expectation) -> bool {
     expectation.quantifier != scenario::TemporalQuantifier::AtEnd
-}
-
-/// Whether the assertion has the form `metric != number`.
-fn forbids_one_number(assertion: &Assertion) -> bool {
-    matches!(
-        assertion,
-        Assertion::Metric { comparison: Comparison::NotEqual, expected: Expected::Number(_), .. }
-    )
 }
 
 /// Whether a state in which the assertion evaluated to `holds` counts for the temporal operator.

@@ -10,6 +10,7 @@ fn diagnostics_have_spans_and_suggestions() {
         ("network latency 1ms, bandwith 5kB/s", "bandwith", "bandwidth", false),
         ("ring a: 2 nodes\nexpect lost == 0", "==", "=", false),
         ("ring a: 2 nodes\nexpect lost => 1", "=>", ">=", false),
+        ("ring a: 2 nodes\nexpect lost < 0.0000001", "0.0000001", "", false),
         ("ring one: 2 nodes\nexpect moved(on) < 5%", "on", "one", false),
         ("ring one: 2 nodes\nexpect not durable(ine)", "ine", "one", false),
         ("ring b: 2 nodes\nc1: gett x", "gett", "get", false),

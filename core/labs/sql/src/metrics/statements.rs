@@ -9,10 +9,11 @@ use super::{latency_metric, rate};
 use crate::event::{StatementOutcome, StatementResult};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::string::ToString;
 use shardlab_base::Time;
 use shardlab_base::number::{DisplayUnit, Number};
-use shardlab_runtime::metric::{Backlog, Histogram, RequestLatency};
-use shardlab_sql::Value;
+use shardlab_runtime::metric::{Backlog, Histogram, QueryResult, RequestLatency};
+use shardlab_sql::{Dialect, Value};
 
 /// The metrics that describe a single statement.
 const LAST_STATEMENT_METRICS: [&str; 6] =
@@ -85,20 +86,27 @@ impl StatementMetrics {
         } else if lacks_value && matches!(keyword, "latency" | "p50" | "p99") {
             Some("no request succeeded")
         } else {
-            let is_saturated = keyword == "result"
-                && stats
-                    .get(keyword, now)
-                    .is_some_and(|result| matches!(result.millionths, i64::MIN | i64::MAX));
-            is_saturated.then_some("the result is too large to compare")
+            None
         }
     }
 
-    /// Whether the last statement was a query that returned no row, or NULL as its first value.
-    pub(super) fn has_empty_result(&self, client: Option<&str>) -> bool {
-        let last = self.stats(client).and_then(|stats| stats.last.as_ref());
-        let Some(reply) = last.and_then(|outcome| outcome.result.reply()) else { return false };
-        let first_value = reply.rows.first().and_then(|row| row.first());
-        !reply.columns.is_empty() && matches!(first_value, None | Some(Value::Null))
+    /// The first value that the last statement returned, if it was a query that succeeded.
+    pub(super) fn query_result(&self, client: Option<&str>) -> Option<QueryResult> {
+        let reply = self.stats(client)?.last.as_ref()?.result.reply()?;
+        if reply.columns.is_empty() {
+            return None;
+        }
+        Some(match reply.rows.first().and_then(|row| row.first()) {
+            None | Some(Value::Null) => QueryResult::Missing,
+            Some(Value::Integer(number)) => QueryResult::Number(number.to_string()),
+            Some(Value::Numeric(number)) => QueryResult::Number(number.to_string()),
+            // A float prints as the shortest decimal that identifies it, so 2.01 stays 2.01.
+            Some(Value::Float4(number)) => QueryResult::Number(number.to_string()),
+            Some(Value::Real(number)) => QueryResult::Number(number.to_string()),
+            // SQL ignores the trailing spaces of CHAR(n) in comparisons.
+            Some(Value::Padded(text)) => QueryResult::Text(text.trim_end_matches(' ').to_string()),
+            Some(value) => QueryResult::Text(value.to_text(Dialect::Postgres)),
+        })
     }
 
     fn stats(&self, client: Option<&str>) -> Option<&Stats> {
@@ -189,9 +197,11 @@ impl Stats {
 }
 
 /// Rounds instead of truncating, because 2.01 is slightly less than that in binary floating point.
+/// Returns `None` for NaN, and for a number that is too large for a metric.
 fn nearest_millionths(number: f64) -> Option<i64> {
     let half = if number < 0.0 { -0.5 } else { 0.5 };
-    (!number.is_nan()).then_some((number * 1e6 + half) as i64)
+    let millionths = number * 1e6 + half;
+    (i64::MIN as f64..i64::MAX as f64).contains(&millionths).then_some(millionths as i64)
 }
 
 fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number> {
@@ -204,9 +214,11 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
         "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
         "query-time" => Number::time(outcome.latency.0),
         "result" => {
-            // The first value of the first row, in fixed point. Only a ratio shows its decimals.
+            // The first value of the first row, rounded for display; expectations compare
+            // `query_result` instead. Only a ratio shows its decimals.
             let millionths = match outcome.result.reply()?.rows.first()?.first()? {
-                Value::Integer(number) => number.saturating_mul(1_000_000),
+                Value::Integer(number) => number.checked_mul(1_000_000)?,
+                Value::Float4(number) => nearest_millionths(f64::from(*number))?,
                 Value::Real(number) => nearest_millionths(*number)?,
                 Value::Numeric(number) => nearest_millionths(number.to_f64())?,
                 _ => return None,

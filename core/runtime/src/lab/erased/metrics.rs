@@ -7,7 +7,7 @@ use super::{Message, TraceEvent, Typed};
 use crate::client::metrics::CompletedOp;
 use crate::lab::hooks::Transmission;
 use crate::lab::{Alert, Lab, MetricHooks, MetricsCollector};
-use crate::metric::{Backlog, CommonMetrics};
+use crate::metric::{Backlog, CommonMetrics, QueryResult};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::any::Any;
@@ -62,8 +62,8 @@ pub trait DynMetrics: Any + Debug + DynClone {
         object: Option<&str>,
         now: Time,
     ) -> Option<&'static str>;
-    /// Whether the metric lacks a value because the system answered without one.
-    fn has_empty_answer(&self, metric: &str, object: Option<&str>) -> bool;
+    /// The exact value behind the metric `result`.
+    fn query_result(&self, client: Option<&str>) -> Option<QueryResult>;
     /// The reason why the metric has no samples, if it has none.
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str>;
     /// Sequence number of the trace event that best explains the metric.
@@ -131,8 +131,8 @@ impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
         self.0.unknown_value_reason(metric, object, now)
     }
 
-    fn has_empty_answer(&self, metric: &str, object: Option<&str>) -> bool {
-        self.0.has_empty_answer(metric, object)
+    fn query_result(&self, client: Option<&str>) -> Option<QueryResult> {
+        self.0.query_result(client)
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {

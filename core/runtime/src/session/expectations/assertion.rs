@@ -12,8 +12,10 @@
 //! of the waiting requests. The module `verdict` reports such a fragile result as untested.
 //!
 //! Metrics are compared exactly, as integers in millionths of their unit. Only the text of a
-//! measurement is rounded.
+//! measurement is rounded. The `result` of a query need not fit that form, so `query_results`
+//! compares it.
 
+use super::query_results;
 use crate::lab::metrics::ClusterMetrics;
 use crate::lab::{ErasedCheckInput, InvariantRef};
 use crate::scenario::{
@@ -177,7 +179,8 @@ pub(super) fn restrict_to_worst_cluster<'a>(
     find_with_result(Some(false)).or_else(|| find_with_result(None)).map_or(unchanged, Cow::Owned)
 }
 
-/// Evaluates an assertion on the current state. `None` if its subject or metric is undefined.
+/// Evaluates an assertion on the current state. `None` if its subject or metric is undefined, or if
+/// its operands are incomparable.
 pub(super) fn evaluate(
     source: &MetricSource<'_>,
     assertion: &Assertion,
@@ -185,6 +188,9 @@ pub(super) fn evaluate(
 ) -> Option<bool> {
     match assertion {
         Assertion::Invariant(..) => resolved?.holds(source),
+        Assertion::Metric { .. } if query_results::involves_result(source, assertion) => {
+            query_results::evaluate(source, assertion)
+        }
         Assertion::Metric { .. } => {
             compare(assertion, &|name| source.evaluate(name).map(|number| number.millionths))
         }
@@ -195,16 +201,7 @@ pub(super) fn evaluate(
 fn compare(assertion: &Assertion, value_of: &dyn Fn(&MetricName) -> Option<i64>) -> Option<bool> {
     let Assertion::Metric { metric, comparison, expected } = assertion else { return None };
     let number = value_of(metric)?;
-    let compare_with = |other: i64| match comparison {
-        Comparison::Less => number < other,
-        Comparison::AtMost => number <= other,
-        Comparison::Equal => number == other,
-        Comparison::NotEqual => number != other,
-        Comparison::AtLeast => number >= other,
-        Comparison::Greater => number > other,
-        // Always paired with `Expected::Range`, which is handled below.
-        Comparison::InRange => false,
-    };
+    let compare_with = |other: i64| comparison.accepts(number.cmp(&other));
     Some(match expected {
         Expected::Number(other) => compare_with(*other),
         Expected::Metric(other) => compare_with(value_of(other)?),
@@ -225,6 +222,10 @@ pub(super) fn stalled_operand<'a>(
     assertion: &'a Assertion,
     holds: bool,
 ) -> Option<&'a MetricName> {
+    // A result does not depend on other requests, and its rounded metric may compare differently.
+    if query_results::involves_result(source, assertion) {
+        return None;
+    }
     // The final value may lie anywhere between the present one and the worst case, so testing these
     // two is not enough. For example, `failed = 3` is false with 0 failures and with 6, but would
     // be true if half of six stalled requests failed.
@@ -323,6 +324,9 @@ pub(super) fn format_measurement(
     assertion: &Assertion,
     resolved: Option<&ResolvedInvariant>,
 ) -> String {
+    if let Some(measurement) = query_results::format_exact_measurement(source, assertion) {
+        return measurement;
+    }
     match assertion {
         Assertion::Metric { metric, comparison, expected } => {
             let value = source.evaluate(metric);

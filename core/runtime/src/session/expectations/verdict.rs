@@ -5,7 +5,7 @@
 //! `expect not` would otherwise pass whenever nothing was measured.
 
 use super::assertion::{self, ResolvedInvariant, VacuousCluster};
-use super::undecided_reason;
+use super::{query_results, undecided_reason};
 use crate::lab::Registry;
 use crate::scenario::{self, Assertion, Expectation, TemporalQuantifier};
 use crate::session::metric_source::MetricSource;
@@ -30,6 +30,8 @@ pub(super) struct VerdictInput<'a> {
     pub(super) optimistic_monitor: &'a PropertyMonitor,
     /// The measurement at the first violation of an `always` expectation.
     pub(super) first_violation: Option<&'a str>,
+    /// Whether a state was skipped because a query's result could not be compared.
+    pub(super) had_incomparable_result: bool,
     /// The sequence number at which the run ended; `None` if it is unfinished or truncated.
     pub(super) end_seq: Option<u32>,
     pub(super) truncated: Option<Truncation>,
@@ -106,6 +108,10 @@ impl VerdictInput<'_> {
     fn unknown_value_reason(&self) -> Option<&'static str> {
         assertion::operands(self.assertion)
             .find_map(|metric| self.source.unknown_value_reason(metric))
+            .or_else(|| {
+                query_results::is_incomparable(self.source, self.assertion)
+                    .then_some("the query returned no number to compare")
+            })
     }
 
     /// The result before negation, if it is already certain.
@@ -144,7 +150,7 @@ impl VerdictInput<'_> {
             (_, false) => None,
         };
         gap.or_else(|| self.unanswered_cluster(decision))
-            .or_else(|| self.failed_statement(decision))
+            .or_else(|| self.skipped_result(decision))
             .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unaudited_past(reading, decision))
             .or_else(|| self.unproven_recovery(decision))
@@ -152,14 +158,19 @@ impl VerdictInput<'_> {
             .or_else(|| self.unobserved_fault(decision))
     }
 
-    /// A statement that fails has no result, so it leaves a gap in a claim about all results.
-    fn failed_statement(&self, decision: Decision) -> Option<String> {
+    /// A failed statement or an incomparable result leaves a gap in a claim about all results.
+    fn skipped_result(&self, decision: Decision) -> Option<String> {
         let covers_all_results = match self.monitor.operator() {
             TemporalOperator::Always => decision.holds,
             TemporalOperator::Sometimes => !decision.holds,
             TemporalOperator::Eventually(_) => self.unobserved_recovery(decision).is_some(),
             TemporalOperator::AtEnd => false,
         };
+        if covers_all_results && self.had_incomparable_result {
+            return Some(String::from(
+                "A query returned no number, so not every result could be compared",
+            ));
+        }
         let has_gap = assertion::operands(self.assertion)
             .any(|metric| self.source.has_failed_statement(metric));
         (covers_all_results && has_gap)
@@ -382,7 +393,7 @@ fn undefined_reason(source: &MetricSource<'_>, assertion: &Assertion) -> String 
         ),
         "result" => String::from(
             "`result` is undefined because the client ran no statement, or its last one failed \
-             or returned no number.",
+             or was not a query.",
         ),
         invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
             format!("No cluster of that name defines the invariant `{invariant}`.")

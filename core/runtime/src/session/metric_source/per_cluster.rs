@@ -48,7 +48,9 @@ impl MetricSource<'_> {
         let is_measured = match self.evaluate(&restricted) {
             Some(_) => self.vacuous_reason(&restricted).is_none(),
             // Another cluster's result must not stand in for a missing one.
-            None => self.has_failed_statement(&restricted) || self.has_empty_answer(&restricted),
+            None => {
+                self.has_failed_statement(&restricted) || self.query_result(&restricted).is_some()
+            }
         };
         is_measured.then_some(restricted)
     }

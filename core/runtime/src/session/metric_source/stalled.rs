@@ -6,7 +6,7 @@
 
 use super::MetricSource;
 use crate::client::metrics::is_read_metric;
-use crate::metric::Backlog;
+use crate::metric::{Backlog, QueryResult};
 use crate::scenario::MetricName;
 use crate::session::name::resolve_prefix;
 use alloc::vec::Vec;
@@ -105,13 +105,15 @@ impl MetricSource<'_> {
         })
     }
 
-    /// Whether the metric lacks a value because a cluster answered without one.
-    pub(in crate::session) fn has_empty_answer(&self, name: &MetricName) -> bool {
+    /// The exact value of the metric, if it is the `result` of a query that succeeded.
+    pub(in crate::session) fn query_result(&self, name: &MetricName) -> Option<QueryResult> {
+        if name.keyword != "result" {
+            return None;
+        }
         let Scope { clusters, object } = self.scope(name);
         clusters
             .into_iter()
-            .filter_map(|cluster| self.metrics.clusters().get(cluster))
-            .any(|metrics| metrics.lab.has_empty_answer(&name.keyword, object))
+            .find_map(|cluster| self.metrics.clusters().get(cluster)?.lab.query_result(object))
     }
 
     /// One backlog per cluster. A cluster has either the shared clients or those of its lab.
