@@ -413,7 +413,7 @@ impl Monitor<Process> for BankMonitor {
         }
     }
 
-    fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+    fn finish(&mut self, cluster: &ClusterView<'_, Process>, _: &mut CommonMetrics) {
         let Some(ledger) = &self.read_ledger(cluster) else { return };
         // A leader steps down without an event, so a shard may have stopped since the last one.
         self.update_lock_ages(cluster.now(), cluster, ledger);

@@ -297,7 +297,7 @@ impl Monitor<Process> for RaftMonitor {
         MonitorResult { violated, metrics_changed: ledger_changed }
     }
 
-    fn finish(&mut self, _: &ClusterView<'_, Process>) {
+    fn finish(&mut self, _: &ClusterView<'_, Process>, _: &mut CommonMetrics) {
         self.has_ended = true;
     }
 }

@@ -102,8 +102,8 @@ pub trait Monitor<L: Lab>: Clone + Debug + Default {
     /// Processes a fault or repair of the network. `observe` omits these, as they belong to no node.
     fn on_network_fault(&mut self, _at: Time, _fault: Fault) {}
 
-    /// Checks the cluster's state at the end of the run.
-    fn finish(&mut self, _cluster: &ClusterView<'_, L>) {}
+    /// Checks the cluster's state at the end of the run. Lost keys are reported to `common.ledger`.
+    fn finish(&mut self, _cluster: &ClusterView<'_, L>, _common: &mut CommonMetrics) {}
 }
 
 /// Checker state and metrics of one cluster of lab `L`.

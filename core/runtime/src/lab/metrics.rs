@@ -195,6 +195,20 @@ impl RunMetrics {
         result.violated
     }
 
+    /// Lets a cluster's invariant checker examine the final state.
+    pub fn finish_monitor(
+        &mut self,
+        monitor: &mut ClusterMonitor,
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
+    ) {
+        let Some(metrics) = self.clusters.get_mut(cluster) else { return };
+        let lost_before = metrics.common.ledger.lost();
+        monitor.finish(world, nodes, cluster, &mut metrics.common);
+        self.revision += u64::from(metrics.common.ledger.lost() != lost_before);
+    }
+
     /// Records the time that a storage node spent on a message.
     pub fn record_processing(
         &mut self,

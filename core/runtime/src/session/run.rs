@@ -454,7 +454,7 @@ impl Run {
     fn check_final_state(&mut self, script: &Script, end: Time) {
         for (cluster, monitor) in self.monitors.iter_mut().enumerate() {
             if let Some(monitor) = monitor {
-                monitor.finish(&self.world, &self.nodes, cluster);
+                self.metrics.finish_monitor(monitor, &self.world, &self.nodes, cluster);
             }
         }
         self.metrics.record_end();

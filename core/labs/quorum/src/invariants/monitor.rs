@@ -69,7 +69,7 @@ impl Monitor<Process> for QuorumMonitor {
         }
     }
 
-    fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+    fn finish(&mut self, cluster: &ClusterView<'_, Process>, _: &mut CommonMetrics) {
         self.has_ended = true;
         self.ended_while_converging = self.checker.divergent_count > 0 && {
             let deliveries = Deliveries::new(*cluster);

@@ -9,9 +9,8 @@ use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
 use super::stuck_groups::has_stuck_key;
-use super::unreachable_keys::{up_to_date_stores, update_unreachable_keys};
+use super::unreachable_keys::{PassSchedule, up_to_date_stores, update_unreachable_keys};
 use crate::app::{ApplyResult, KvOutput};
-use crate::bugs::BugSet;
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::ControllerCommand;
 use crate::data::ShardData;
@@ -65,12 +64,12 @@ pub struct ShardCheckers {
     /// Regions that a group kept although a merge had abolished them. Their keys are already dropped.
     unmerged_regions: BTreeSet<(GroupId, ShardId)>,
     latest_config: Option<Rc<Configuration>>,
-    has_planted_bug: bool,
     /// A group has skipped a configuration, so the migrations that the groups perform may differ
     /// from those that the controller ordered.
     pub(super) has_skipped_configuration: bool,
     /// Keys whose owner lacks their acknowledged write and is not waiting for it.
     unreachable_keys: BTreeSet<Key>,
+    owner_passes: PassSchedule,
     /// Some key depends on a group that awaits a shard which nobody will send.
     pub(crate) has_stuck_key: bool,
     /// The ledger was last told of some misplaced or unreachable write that is lost.
@@ -112,12 +111,8 @@ fn changes_shards(result: &ApplyResult) -> bool {
         result,
         ApplyResult::NoOp
             | ApplyResult::Rejected(..)
-            | ApplyResult::Service(
-                KvOutput::Executed { .. }
-                    | KvOutput::SnapshotRead(_)
-                    | KvOutput::TxnStep(_)
-                    | KvOutput::BlockedByLock(_)
-            )
+            | ApplyResult::Bootstrapped(_)
+            | ApplyResult::Service(_)
     )
 }
 
@@ -344,28 +339,32 @@ impl ShardCheckers {
         !lost_writes.is_empty()
     }
 
-    /// Examines the owner of `key`, or of every key if it is `None`. A pass over all keys for each
-    /// step of a migration would slow down large runs, so only a run with a planted bug is checked.
-    fn check_owners(
-        &mut self,
-        key: Option<&Key>,
-        cluster: &ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-    ) {
-        let is_checked = self.has_planted_bug && !self.has_lost_configurations;
-        let Some(latest) = self.latest_config.as_ref().filter(|_| is_checked) else { return };
-        let (unreachable, applied) = (&mut self.unreachable_keys, &self.applied);
-        if let Some(key) = key {
-            unreachable.remove(key);
-            let keys = core::iter::once(key);
-            update_unreachable_keys(unreachable, keys, latest, applied, cluster, ledger);
-        } else {
-            let keys = ledger.acked_versions().map(|(key, _)| key);
-            update_unreachable_keys(unreachable, keys, latest, applied, cluster, ledger);
-            let live_keys = ledger.live_versions().map(|(key, _)| key);
-            self.has_stuck_key = self.has_skipped_configuration
-                && has_stuck_key(live_keys, latest, &up_to_date_stores(applied, *cluster));
-        }
+    /// The configuration that names the owner of each key, unless it is in doubt.
+    fn trusted_config(&self) -> Option<Rc<Configuration>> {
+        self.latest_config.clone().filter(|_| !self.has_lost_configurations)
+    }
+
+    /// Checks that the owner of `key` has the write that was just acknowledged.
+    fn check_owner(&mut self, key: &Key, cluster: &ClusterView<'_, Process>, ledger: &ReplicaLedger) {
+        let Some(latest) = self.trusted_config() else { return };
+        let owner = latest.owner(latest.shard(key));
+        let stores = up_to_date_stores(owner.into_iter(), &self.applied, *cluster);
+        self.unreachable_keys.remove(key);
+        let keys = core::iter::once(key);
+        update_unreachable_keys(&mut self.unreachable_keys, keys, &latest, &stores, ledger);
+    }
+
+    /// Checks that the owner of each key has its acknowledged write, or can still receive it.
+    fn check_all_owners(&mut self, cluster: &ClusterView<'_, Process>, ledger: &ReplicaLedger) {
+        let Some(latest) = self.trusted_config() else { return };
+        let stores = up_to_date_stores(self.group_nodes.keys().copied(), &self.applied, *cluster);
+        let mut key_count = 0;
+        let keys = ledger.acked_versions().map(|(key, _)| key).inspect(|_| key_count += 1);
+        update_unreachable_keys(&mut self.unreachable_keys, keys, &latest, &stores, ledger);
+        self.owner_passes.record_pass(key_count);
+        let live_keys = ledger.live_versions().map(|(key, _)| key);
+        self.has_stuck_key =
+            self.has_skipped_configuration && has_stuck_key(live_keys, &latest, &stores);
     }
 
     /// Tells the ledger which misplaced or unreachable writes are lost. Returns whether its counts
@@ -431,8 +430,9 @@ impl ShardCheckers {
         }
         if let ApplyResult::Adopted(transition) = result {
             let previous_epoch = transition.configuration.epoch - 1;
+            // An entry that the checkers skipped may have adopted the previous configuration.
             self.has_skipped_configuration |=
-                self.has_planted_bug && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
+                !self.has_skipped_entries && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
         }
         self.atomicity.on_applied(result, meta);
         self.misplaced_writes.on_applied(group, result);
@@ -445,7 +445,7 @@ impl ShardCheckers {
                 }
             }
             ApplyResult::Bootstrapped(bootstrap) => {
-                self.has_planted_bug = bootstrap.state.bugs != BugSet::default();
+                self.latest_config.get_or_insert_with(|| Rc::clone(&bootstrap.initial_config));
                 for (shard, _) in &bootstrap.shards {
                     self.start_serving(*shard, group, seq);
                 }
@@ -561,7 +561,10 @@ impl Monitor<Process> for ShardCheckers {
                         self.drop_unmerged_regions(*group, config, cluster, &mut common.ledger);
                 }
                 if changes_shards(result) {
-                    self.check_owners(None, cluster, &common.ledger);
+                    self.owner_passes.record_change();
+                }
+                if self.owner_passes.is_due(meta.seq) {
+                    self.check_all_owners(cluster, &common.ledger);
                 }
                 metrics_changed |= self.report_writes(meta.at, common);
                 self.has_lost_keys |=
@@ -589,7 +592,7 @@ impl Monitor<Process> for ShardCheckers {
             }) => {
                 self.misplaced_writes.on_acknowledged(item);
                 self.atomicity.on_acknowledged(item);
-                self.check_owners(Some(&item.key), cluster, &common.ledger);
+                self.check_owner(&item.key, cluster, &common.ledger);
                 let metrics_changed = self.report_writes(meta.at, common);
                 MonitorResult { violated: false, metrics_changed }
             }
@@ -606,8 +609,11 @@ impl Monitor<Process> for ShardCheckers {
         }
     }
 
-    fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+    fn finish(&mut self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         self.has_ended = true;
+        self.check_all_owners(cluster, &common.ledger);
+        self.report_misplaced_writes(common);
+        self.has_lost_keys |= common.ledger.lost() > 0;
         let logs = SurvivingLogs::read(cluster);
         let down = self
             .group_nodes

@@ -9,16 +9,47 @@
 //!
 //! Only applied state counts, because a logged entry may never commit. A later version stands in
 //! for the acknowledged one, whether or not it was itself acknowledged.
+//!
+//! A key is examined when its write is acknowledged. All keys are examined after a group has gained
+//! or lost a shard, as often as the [`PassSchedule`] allows, and once more at the end of the run.
 
 use crate::configuration::Configuration;
 use crate::store::{GroupStore, ShardPhase};
-use crate::{Process, ReplicaState};
+use crate::Process;
 use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::{LatestAck, ReplicaLedger};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_storage::{Key, Value};
+
+/// Decides when to make a pass over all keys.
+///
+/// A pass for each step of each migration would dominate a run with many keys. The passes therefore
+/// examine at most one key per trace event on average. A small run is still checked at every step,
+/// whereas a large one may notice a loss late, or miss one that is soon undone.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct PassSchedule {
+    /// Some group's shards have changed since the last pass.
+    has_unchecked_change: bool,
+    examined_keys: u64,
+}
+
+impl PassSchedule {
+    pub(super) fn record_change(&mut self) {
+        self.has_unchecked_change = true;
+    }
+
+    /// Whether a pass is needed and affordable at the trace event `seq`.
+    pub(super) fn is_due(self, seq: u32) -> bool {
+        self.has_unchecked_change && self.examined_keys <= u64::from(seq)
+    }
+
+    pub(super) fn record_pass(&mut self, key_count: usize) {
+        self.has_unchecked_change = false;
+        self.examined_keys += key_count as u64;
+    }
+}
 
 /// Adds to `unreachable` those of the `keys` whose acknowledged write is out of reach under the
 /// `latest` configuration, and removes those whose owner has it. A key whose owner cannot be judged
@@ -27,14 +58,12 @@ pub(super) fn update_unreachable_keys<'k>(
     unreachable: &mut BTreeSet<Key>,
     keys: impl Iterator<Item = &'k Key>,
     latest: &Configuration,
-    applied: &AppliedIndexes,
-    cluster: &ClusterView<'_, Process>,
+    stores: &BTreeMap<GroupId, &GroupStore>,
     ledger: &ReplicaLedger,
 ) {
-    let mut stores = up_to_date_stores(applied, *cluster);
-    stores.retain(|_, store| store.epoch() == latest.epoch);
     for key in keys {
         let store = latest.owner(latest.shard(key)).and_then(|owner| stores.get(&owner));
+        let store = store.filter(|store| store.epoch() == latest.epoch);
         let Some((store, ack)) = store.zip(ledger.latest_ack(key)) else { continue };
         match lacks_write(store, key, ack) {
             Some(true) => {
@@ -62,20 +91,22 @@ fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> Option<bool> {
     Some(item.is_none_or(|item| item.version < ack.version) && (has_value || !ack.is_tombstone))
 }
 
-/// The store of each group that has a running replica with all of the `applied` entries.
+/// The store of each of the `groups` that has a running replica with all of the `applied` entries.
 pub(super) fn up_to_date_stores<'w>(
+    groups: impl Iterator<Item = GroupId>,
     applied: &AppliedIndexes,
     cluster: ClusterView<'w, Process>,
 ) -> BTreeMap<GroupId, &'w GroupStore> {
     let mut stores: BTreeMap<GroupId, &GroupStore> = BTreeMap::new();
-    for node in cluster.nodes() {
-        let Some(Process::Server(server)) = cluster.machine(node) else { continue };
-        for (group, replica) in server.replicas() {
-            let state: &ReplicaState = replica.state();
-            // A replica that lags, or whose group has lost entries, may lack an acknowledged write.
-            if replica.node().applied_index() >= applied.highest(group) {
-                stores.insert(group, &state.store);
-            }
+    for group in groups {
+        let mut replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+            Process::Server(server) => server.replica(group),
+            Process::Client(_) => None,
+        });
+        // A replica that lags, or whose group has lost entries, may lack an acknowledged write.
+        let highest = applied.highest(group);
+        if let Some(replica) = replicas.find(|replica| replica.node().applied_index() >= highest) {
+            stores.insert(group, &replica.state().store);
         }
     }
     stores

@@ -384,7 +384,7 @@ impl Monitor<Process> for Checkers {
         }
     }
 
-    fn finish(&mut self, cluster: &ClusterView<'_, Process>) {
+    fn finish(&mut self, cluster: &ClusterView<'_, Process>, _: &mut CommonMetrics) {
         if self.audit.is_some() {
             return;
         }

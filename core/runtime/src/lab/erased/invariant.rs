@@ -65,7 +65,13 @@ pub trait DynMonitor: Any + Debug + DynClone {
     ) -> MonitorResult;
 
     /// See [`Monitor::finish`].
-    fn finish(&mut self, world: &World<Process>, nodes: &NodeTable, cluster: usize);
+    fn finish(
+        &mut self,
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
+        common: &mut CommonMetrics,
+    );
 
     /// See [`MetricHooks::under_replicated`].
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64>;
@@ -117,8 +123,14 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         result
     }
 
-    fn finish(&mut self, world: &World<Process>, nodes: &NodeTable, cluster: usize) {
-        self.0.finish(&ClusterView::<L>::new(world, nodes, cluster));
+    fn finish(
+        &mut self,
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
+        common: &mut CommonMetrics,
+    ) {
+        self.0.finish(&ClusterView::<L>::new(world, nodes, cluster), common);
     }
 
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64> {
