@@ -187,7 +187,7 @@ impl RunMetrics {
         let Some(metrics) = self.clusters.get_mut(cluster) else { return false };
         let result =
             monitor.observe(event, world, nodes, cluster, &mut metrics.common, &mut metrics.lab);
-        if let Some(ack) = metrics.common.implicit_ack.take() {
+        for ack in core::mem::take(&mut metrics.common.implicit_acks) {
             let interval = (ack.written_at, event.at);
             metrics.client.record_acked_write(&ack.item, interval, &mut metrics.common);
         }

@@ -42,8 +42,8 @@ pub struct CommonMetrics {
     pub series: Series,
     /// For each node that joined or left after the start: whether it is a member now.
     pub membership: BTreeMap<NodeId, bool>,
-    /// The write that the lab's monitor finds to be acknowledged by the event being processed.
-    pub implicit_ack: Option<ImplicitAck>,
+    /// The writes that the lab's monitor finds to be acknowledged by the event being processed.
+    pub implicit_acks: Vec<ImplicitAck>,
     /// The items that a replica stores in the trace event being processed. They are compared with
     /// the clients' writes, to notice a duplicate request that undoes a later write.
     pub stored_writes: Vec<shardlab_storage::Item>,

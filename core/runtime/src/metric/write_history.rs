@@ -141,8 +141,8 @@ impl WriteHistory {
         let Some(history) = self.keys.get(key) else {
             return is_older_version.then_some(Time::ZERO);
         };
-        // A write that was lost before it got a version, such as a transaction's secondary key, is
-        // known only to the ledger.
+        // An unacknowledged delete counts once its tombstone is purged, but only the ledger learns
+        // of that.
         let is_newest_unlisted =
             history.writes.last().is_some_and(|write| write.version < newest.version);
         if is_older_version && is_newest_unlisted && newest.last_write_start <= at {

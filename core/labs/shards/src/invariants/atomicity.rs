@@ -11,6 +11,11 @@
 //!
 //! A client learns only the version of the primary. The secondary's write therefore counts as
 //! acknowledged once it has committed and the primary has been acknowledged, in either order.
+//!
+//! A write that is lost with its lock never gets a version. Its place in the key's history is known
+//! nonetheless: it directly follows the version that was stored when the key was locked. For example,
+//! if x is locked at version 4, a read of version 4 misses the lost write, but a read of a later
+//! version does not, even if that version was written before the transaction was acknowledged.
 
 use crate::app::{ApplyResult, KvOutput};
 use crate::data::{MvccTimestamp, TxnLock, TxnStatus};
@@ -21,7 +26,7 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_runtime::client::Outcome;
 use shardlab_runtime::lab::EventMeta;
-use shardlab_runtime::metric::ImplicitAck;
+use shardlab_runtime::metric::{ImplicitAck, ReplicaLedger};
 use shardlab_storage::{Item, Key, Version};
 
 /// The commit of a transaction's primary key, which decides the outcome.
@@ -37,6 +42,8 @@ struct PrimaryCommit {
 #[derive(Clone, Debug)]
 struct Secondary {
     lock: Rc<TxnLock>,
+    /// The key's version when it was locked, which the write is to replace.
+    replaced_version: Version,
     commit: Option<PrimaryCommit>,
     /// The client has been told that the transaction committed.
     is_acknowledged: bool,
@@ -68,10 +75,10 @@ pub(super) struct AtomicityChecker {
 }
 
 impl AtomicityChecker {
-    pub(super) fn on_applied(&mut self, result: &ApplyResult, meta: EventMeta) {
+    pub(super) fn on_applied(&mut self, result: &ApplyResult, meta: EventMeta, ledger: &ReplicaLedger) {
         let seq = meta.seq;
         match result {
-            ApplyResult::Service(KvOutput::TxnStep(step)) => self.on_step(step, seq, meta.at),
+            ApplyResult::Service(KvOutput::TxnStep(step)) => self.on_step(step, seq, meta.at, ledger),
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.check_missed_write(
                     &|key, commit_ts| commit_ts <= read.read_ts && read.covers(key),
@@ -135,10 +142,16 @@ impl AtomicityChecker {
         Some(self.committed.remove(index).write)
     }
 
-    /// Removes and returns the lost locks whose transactions have been acknowledged.
-    pub(super) fn take_lost_writes(&mut self) -> Vec<Rc<TxnLock>> {
+    /// Removes and returns the lost writes whose transactions have been acknowledged. Each has the
+    /// lowest version that its commit could have given it.
+    pub(super) fn take_lost_writes(&mut self) -> Vec<Item> {
         let acknowledged = self.lost_writes.extract_if(.., |secondary| secondary.is_acknowledged);
-        acknowledged.map(|secondary| secondary.lock).collect()
+        let lost_write = |secondary: Secondary| Item {
+            key: secondary.lock.key.clone(),
+            version: Version(secondary.replaced_version.0 + 1),
+            value: secondary.lock.value.clone(),
+        };
+        acknowledged.map(lost_write).collect()
     }
 
     /// Reports a violation if a primary has committed, but the write of its secondary, whether
@@ -187,7 +200,7 @@ impl AtomicityChecker {
 
     /// Checks one applied step of the commit protocol. `step.lock` is the lock that it acquired or
     /// released, if any.
-    fn on_step(&mut self, step: &TxnStepResult, seq: u32, now: Time) {
+    fn on_step(&mut self, step: &TxnStepResult, seq: u32, now: Time, ledger: &ReplicaLedger) {
         let (txn_id, key) = ((step.request.client, step.request.op), &step.request.operation.key);
         let secondary_index =
             self.secondaries.iter().position(|secondary| secondary.lock.txn_id == txn_id);
@@ -195,6 +208,7 @@ impl AtomicityChecker {
             (TxnStatus::Locked(_), Some(lock), _) if !lock.is_primary() => {
                 return self.secondaries.push(Secondary {
                     lock: lock.clone(),
+                    replaced_version: ledger.highest_stored_version(&lock.key),
                     commit: None,
                     is_acknowledged: false,
                     is_missing: false,

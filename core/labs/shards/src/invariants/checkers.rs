@@ -30,11 +30,11 @@ use shardlab_raft::host::GroupId;
 use shardlab_raft::{Index, Role};
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
-use shardlab_runtime::metric::CommonMetrics;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
+use shardlab_runtime::metric::{CommonMetrics, ImplicitAck};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sim::Fault;
-use shardlab_storage::{Item, Key, Version};
+use shardlab_storage::Key;
 
 /// A healthy follower has stored an entry within this time.
 const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
@@ -325,18 +325,15 @@ impl ShardCheckers {
         });
     }
 
-    /// Tells the ledger of acknowledged transactions whose secondary write was lost, and returns
-    /// whether there were any. Such a write never got a version, so it is recorded as the key's next
-    /// one, which no replica has.
-    fn record_lost_writes(&mut self, now: Time, common: &mut CommonMetrics) -> bool {
-        let lost_writes = self.atomicity.take_lost_writes();
-        for lock in &lost_writes {
-            let previous = common.ledger.latest_ack(&lock.key).map_or(0, |ack| ack.version.0);
-            let (key, value) = (lock.key.clone(), lock.value.clone());
-            let item = Item { key, version: Version(previous + 1), value };
-            common.ledger.record_acked_write(&item, now, now);
+    /// Reports the lost secondary writes of acknowledged transactions as writes that no replica has.
+    /// A key that has been written since lacks nothing, because that write would have replaced it.
+    fn record_lost_writes(&mut self, now: Time, common: &mut CommonMetrics) {
+        for item in self.atomicity.take_lost_writes() {
+            if common.ledger.highest_stored_version(&item.key) < item.version {
+                common.ledger.require_tombstone(&item, now);
+                common.implicit_acks.push(ImplicitAck { item, written_at: now });
+            }
         }
-        !lost_writes.is_empty()
     }
 
     /// The configuration that names the owner of each key, unless it is in doubt.
@@ -384,14 +381,14 @@ impl ShardCheckers {
     /// Reports the acknowledgements and losses that the ledger cannot learn from the trace. Returns
     /// whether its counts may have changed.
     fn report_writes(&mut self, now: Time, common: &mut CommonMetrics) -> bool {
-        common.implicit_ack = self.atomicity.take_acknowledged_write();
-        if let Some(ack) = &common.implicit_ack {
+        if let Some(ack) = self.atomicity.take_acknowledged_write() {
             self.misplaced_writes.on_acknowledged(&ack.item);
             self.unreachable_keys.remove(&ack.item.key);
+            common.implicit_acks.push(ack);
         }
         let has_misplaced_write = self.report_misplaced_writes(common);
-        let has_lost_write = self.record_lost_writes(now, common);
-        has_misplaced_write || has_lost_write || common.implicit_ack.is_some()
+        self.record_lost_writes(now, common);
+        has_misplaced_write || !common.implicit_acks.is_empty()
     }
 
     /// Marks a group's keys as lost if no node still has the group's replica on disk. During a
@@ -414,7 +411,7 @@ impl ShardCheckers {
         }
     }
 
-    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {
+    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta, ledger: &ReplicaLedger) {
         let seq = meta.seq;
         if let ApplyResult::Service(KvOutput::TxnStep(step)) = result {
             if let Some((snapshots, (item, at))) =
@@ -434,7 +431,7 @@ impl ShardCheckers {
             self.has_skipped_configuration |=
                 !self.has_skipped_entries && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
         }
-        self.atomicity.on_applied(result, meta);
+        self.atomicity.on_applied(result, meta, ledger);
         self.misplaced_writes.on_applied(group, result);
         match result {
             // The controller issued a new configuration, which groups adopt later.
@@ -545,7 +542,7 @@ impl Monitor<Process> for ShardCheckers {
                     )
                 };
                 let before = violations(self);
-                self.on_applied(*group, result, meta);
+                self.on_applied(*group, result, meta, &common.ledger);
                 // A split divides the locks without an event that says where each has gone.
                 let is_split = matches!(result, ApplyResult::Adopted(transition)
                     if matches!(transition.configuration.reason, ConfigChange::Split { .. }));
