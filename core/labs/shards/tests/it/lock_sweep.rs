@@ -99,19 +99,19 @@ fn finds_split_that_drops_locks() {
     let text = |seed| scenario(seed, "bug split-loses-locks\n");
     let exposes_bug = |seed: &u64| {
         let (_, violated) = run_scenario(&text(*seed));
-        ["atomic-pairs", "linearizable"]
+        // Only the prefix names the invariant, because an explanation may mention other ones.
+        ["atomic-pairs:", "linearizable:"]
             .iter()
-            .all(|invariant| violated.iter().any(|it| it.contains(invariant)))
+            .all(|prefix| violated.iter().any(|violation| violation.starts_with(prefix)))
     };
     let seed = (1..=60).find(exposes_bug).expect("one of 60 seeds should expose the bug");
     println!("failing scenario:\n{}---", text(seed));
     // The scenario must pass without the bug.
     let (_, violated_without_bug) = run_scenario(&scenario(seed, ""));
     assert_eq!(violated_without_bug, Vec::<String>::new());
-    // Shrink the atomicity violation, not the linearizability violation.
-    let text = text(seed).replace("expect   linearizable\n", "");
-    // This seed's violation depends on the timing of six faults, each with its recovery.
-    let max_statements = 16;
+    // The first violated expectation is the one that is shrunk, so `atomic-pairs` must come first.
+    let text = format!("expect atomic-pairs\n{}", text(seed).replace("expect atomic-pairs\n", ""));
+    let max_statements = 14;
     bugs::assert_shrinks(LABS, &text, max_statements);
 }
 
