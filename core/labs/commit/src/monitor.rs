@@ -6,7 +6,6 @@
 use super::Process;
 use super::atomicity_checker::AtomicityChecker;
 use super::audit_checker::AuditChecker;
-use super::bugs::Bug;
 use super::display::txn_name;
 use super::invariants::FirstViolation;
 use super::ledger::{GlobalLedger, NodeState};
@@ -82,9 +81,9 @@ pub struct BankMonitor {
     pub(super) serializability: Box<SerializabilityChecker>,
     /// Serializability does not apply to an account split into shares.
     pub(super) has_shared_account: bool,
-    /// Under `Bug::SkipCoordinatorRecovery`: the unfinished transfers in each stopped node's log,
-    /// and those that nodes have since forgotten by restarting.
+    /// The unfinished transfers in each stopped node's log.
     awaiting_recovery: BTreeMap<NodeId, Vec<AttemptId>>,
+    /// The transfers that a node failed to recover from its log when it restarted.
     abandoned: BTreeSet<AttemptId>,
     /// Latest term and leader of each Raft group, which is identified by its first replica.
     leaders: BTreeMap<NodeId, (u32, NodeId)>,
@@ -128,13 +127,14 @@ impl BankMonitor {
     /// memory, so they must be removed from its log whenever the ledger reads that instead.
     fn read_ledger<'w>(&mut self, cluster: &ClusterView<'w, Process>) -> Option<GlobalLedger<'w>> {
         let mut ledger = GlobalLedger::from_cluster(cluster)?;
-        if !ledger.settings.bugs.contains(&Bug::SkipCoordinatorRecovery) {
-            return Some(ledger);
-        }
         for node in &mut ledger.nodes {
             if node.running_on.is_some() {
-                self.abandoned
-                    .extend(self.awaiting_recovery.remove(&node.address).into_iter().flatten());
+                let logged = self.awaiting_recovery.remove(&node.address);
+                self.abandoned.extend(logged.into_iter().flatten());
+                // A transfer that the node knows was recovered, or its client has begun it again.
+                for txn in node.state.unfinished_transfers() {
+                    self.abandoned.remove(&txn);
+                }
                 continue;
             }
             let (abandoned, recoverable): (Vec<AttemptId>, Vec<AttemptId>) =
