@@ -23,7 +23,7 @@ use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_raft::{self as raft, EntryData};
+use shardlab_raft::{self as raft, EntryData, Index};
 use shardlab_runtime::lab::ClusterView;
 
 pub(super) struct NodeState<'w> {
@@ -78,14 +78,55 @@ fn group_state<'w>(
             return (Some(*replica), Cow::Borrowed(hosted_node.state()));
         }
     }
+    (None, Cow::Owned(replay_log(&latest_disk, latest_disk.log.last().index, initial_state)))
+}
+
+/// The state that results from the disk's snapshot and its log entries up to `last_index`.
+fn replay_log(
+    disk: &raft::Durable<ReplicatedWal>,
+    last_index: Index,
+    initial_state: &DurableState,
+) -> DurableState {
     // The log may overlap the Raft snapshot; `replay` skips such entries by log sequence number.
-    let mut state = latest_disk.snapshot.as_ref().map_or(initial_state, |it| &it.state).clone();
-    for (_, entry) in latest_disk.log.iter_from(latest_disk.log.base().index.next()) {
+    let mut state = disk.snapshot.as_ref().map_or(initial_state, |snapshot| &snapshot.state).clone();
+    let entries = disk.log.iter_from(disk.log.base().index.next());
+    for (_, entry) in entries.take_while(|(index, _)| *index <= last_index) {
         if let EntryData::Command(wal_entry) = &entry.data {
             state.replay(wal_entry);
         }
     }
-    (None, Cow::Owned(state))
+    state
+}
+
+/// The group's state without the entries that a majority of its `replicas` has yet to store.
+fn replicated_state(
+    cluster: &ClusterView<'_, Process>,
+    replicas: &[NodeId],
+    initial_state: &DurableState,
+) -> Option<DurableState> {
+    let disks: Vec<_> =
+        replicas.iter().filter_map(|replica| surviving_log(cluster, *replica)).collect();
+    let latest_disk = disks.iter().max_by_key(|disk| disk.log.last())?;
+    let log = &latest_disk.log;
+    let is_on_majority = |index: &Index| {
+        // Only committed entries are compacted, so a log that begins after the entry once had it.
+        let holders = disks.iter().filter(|disk| {
+            disk.log.base().index >= *index || disk.log.term(*index) == log.term(*index)
+        });
+        2 * holders.count() > replicas.len()
+    };
+    let indexes = log.iter_from(log.base().index.next()).map(|(index, _)| index);
+    let last_index = indexes.take_while(is_on_majority).last().unwrap_or(log.base().index);
+    Some(replay_log(latest_disk, last_index, initial_state))
+}
+
+/// The state of a shard without the writes that it is still logging.
+fn logged_state(cluster: &ClusterView<'_, Process>, shard: NodeId) -> Option<DurableState> {
+    if let ProcessConfig::Replica(settings, initial_state) = cluster.config(shard)? {
+        return replicated_state(cluster, settings.replicas(shard)?, initial_state);
+    }
+    let disk = cluster.acked_unsynced_state(shard).or_else(|| cluster.durable(shard).cloned())?;
+    Some(disk.state)
 }
 
 fn node_state<'w>(cluster: &ClusterView<'w, Process>, address: NodeId) -> Option<NodeState<'w>> {
@@ -138,6 +179,16 @@ impl<'w> GlobalLedger<'w> {
             settings,
             nodes: cluster.nodes().filter_map(|it| node_state(cluster, it)).collect(),
         })
+    }
+
+    /// The shards alone, each without the writes that it is still logging.
+    pub(super) fn from_disks(cluster: &ClusterView<'w, Process>) -> Option<Self> {
+        let settings = settings(cluster)?;
+        let nodes = settings.shards.iter().filter_map(|shard| {
+            let state = Cow::Owned(logged_state(cluster, *shard)?);
+            Some(NodeState { address: *shard, running_on: None, state })
+        });
+        Some(Self { settings, nodes: nodes.collect() })
     }
 
     fn states(&self) -> impl Iterator<Item = &DurableState> {

@@ -434,8 +434,12 @@ impl Monitor<Process> for BankMonitor {
         let Totals { money, accounts } = self.imbalance;
         self.is_imbalance_in_doubt = self.imbalance != Totals::default()
             && ledger.in_doubt_remainder() == Totals { money: -money, accounts: -accounts };
-        // A crash can lose the event of a write that is nonetheless durable.
-        if self.overdrawn.is_none() && ledger.has_overdraft() {
+        // A crash can lose the event of a write that is nonetheless durable. A write that is still
+        // being logged does not count, because nobody has seen it and a crash would undo it.
+        if self.overdrawn.is_none()
+            && ledger.has_overdraft()
+            && GlobalLedger::from_disks(cluster).is_some_and(|durable| durable.has_overdraft())
+        {
             self.overdrawn = Some((self.last_event, String::from("an account is overdrawn")));
         }
     }
