@@ -88,7 +88,8 @@ fn replay_log(
     initial_state: &DurableState,
 ) -> DurableState {
     // The log may overlap the Raft snapshot; `replay` skips such entries by log sequence number.
-    let mut state = disk.snapshot.as_ref().map_or(initial_state, |snapshot| &snapshot.state).clone();
+    let mut state =
+        disk.snapshot.as_ref().map_or(initial_state, |snapshot| &snapshot.state).clone();
     let entries = disk.log.iter_from(disk.log.base().index.next());
     for (_, entry) in entries.take_while(|(index, _)| *index <= last_index) {
         if let EntryData::Command(wal_entry) = &entry.data {

@@ -75,10 +75,17 @@ pub(super) struct AtomicityChecker {
 }
 
 impl AtomicityChecker {
-    pub(super) fn on_applied(&mut self, result: &ApplyResult, meta: EventMeta, ledger: &ReplicaLedger) {
+    pub(super) fn on_applied(
+        &mut self,
+        result: &ApplyResult,
+        meta: EventMeta,
+        ledger: &ReplicaLedger,
+    ) {
         let seq = meta.seq;
         match result {
-            ApplyResult::Service(KvOutput::TxnStep(step)) => self.on_step(step, seq, meta.at, ledger),
+            ApplyResult::Service(KvOutput::TxnStep(step)) => {
+                self.on_step(step, seq, meta.at, ledger)
+            }
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.check_missed_write(
                     &|key, commit_ts| commit_ts <= read.read_ts && read.covers(key),

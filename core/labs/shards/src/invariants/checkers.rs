@@ -342,7 +342,12 @@ impl ShardCheckers {
     }
 
     /// Checks that the owner of `key` has the write that was just acknowledged.
-    fn check_owner(&mut self, key: &Key, cluster: &ClusterView<'_, Process>, ledger: &ReplicaLedger) {
+    fn check_owner(
+        &mut self,
+        key: &Key,
+        cluster: &ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) {
         let Some(latest) = self.trusted_config() else { return };
         let owner = latest.owner(latest.shard(key));
         let stores = up_to_date_stores(owner.into_iter(), &self.applied, *cluster);
@@ -411,7 +416,13 @@ impl ShardCheckers {
         }
     }
 
-    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta, ledger: &ReplicaLedger) {
+    fn on_applied(
+        &mut self,
+        group: GroupId,
+        result: &ApplyResult,
+        meta: EventMeta,
+        ledger: &ReplicaLedger,
+    ) {
         let seq = meta.seq;
         if let ApplyResult::Service(KvOutput::TxnStep(step)) = result {
             if let Some((snapshots, (item, at))) =
@@ -428,8 +439,8 @@ impl ShardCheckers {
         if let ApplyResult::Adopted(transition) = result {
             let previous_epoch = transition.configuration.epoch - 1;
             // An entry that the checkers skipped may have adopted the previous configuration.
-            self.has_skipped_configuration |=
-                !self.has_skipped_entries && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
+            self.has_skipped_configuration |= !self.has_skipped_entries
+                && !self.misplaced_writes.is_at_epoch(group, previous_epoch);
         }
         self.atomicity.on_applied(result, meta, ledger);
         self.misplaced_writes.on_applied(group, result);

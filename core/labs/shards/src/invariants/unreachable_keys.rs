@@ -13,9 +13,9 @@
 //! A key is examined when its write is acknowledged. All keys are examined after a group has gained
 //! or lost a shard, as often as the [`PassSchedule`] allows, and once more at the end of the run.
 
+use crate::Process;
 use crate::configuration::Configuration;
 use crate::store::{GroupStore, ShardPhase};
-use crate::Process;
 use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::ClusterView;

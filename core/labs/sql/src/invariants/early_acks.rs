@@ -7,10 +7,15 @@
 //!
 //! For example, an INSERT waits for a slow disk while the following ALTER TABLE commits its catalog.
 //! The shard will apply both in order, so the history must add the row before it adds the column.
+//!
+//! An entry that is not applied has normally promised nothing, and may yet be overwritten. The logs are
+//! therefore run only on evidence of an early acknowledgement: a transaction or schema change has
+//! committed, although a shard has yet to apply one of its writes.
 
+use super::commits::CommitChecker;
 use super::logs::Logs;
 use crate::Process;
-use crate::bugs::Bug;
+use crate::message::ShardCall;
 use crate::service::{AppliedCall, LogOutput, SqlService};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -18,7 +23,8 @@ use alloc::vec::Vec;
 use shardlab_raft::{App, EntryData, Index};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::{ApplyResult, ShardsApp};
-use shardlab_sql::shard::ShardStore;
+use shardlab_sql::shard::{ShardRequest, ShardStore};
+use shardlab_sql::txn::Timestamp;
 
 /// What the shards will do unless they lose the ends of their logs.
 #[derive(Debug, Default)]
@@ -30,14 +36,41 @@ pub(super) struct EarlyAcks {
 }
 
 impl EarlyAcks {
-    /// Empty without the planted bug, because a correct shard acknowledges no entry before applying
-    /// it.
-    pub(super) fn predict(logs: &Logs, cluster: &ClusterView<'_, Process>) -> Self {
-        let mut prediction = Self::default();
-        let config = cluster.nodes().find_map(|node| cluster.config(node));
-        if !config.is_some_and(|config| config.has_bug(Bug::EarlyAck)) {
-            return prediction;
+    /// Empty unless some shard has evidently acknowledged a write before applying it.
+    /// `catalog_version` is the version of the latest catalog that has committed.
+    pub(super) fn predict(
+        logs: &Logs,
+        commits: &CommitChecker,
+        catalog_version: Timestamp,
+        cluster: &ClusterView<'_, Process>,
+    ) -> Self {
+        let is_committed_write = |call: &ShardCall| match &call.request {
+            ShardRequest::StageSchema { version, .. } => {
+                *version <= catalog_version && !logs.has_staged_schema(call)
+            }
+            request => {
+                (request.is_write() || request.commits_in_one_phase())
+                    && commits.commit_timestamp(call.context.txn.id).is_some()
+            }
+        };
+        if !logs.unapplied_calls(cluster).iter().any(|call| is_committed_write(call)) {
+            return Self::default();
         }
+        // A retransmission may follow the commit even on a correct shard, but it has no effect.
+        let has_effect = |applied: &AppliedCall| {
+            matches!(applied.call.request, ShardRequest::StageSchema { .. })
+                || applied.effects.rows_processed > 0
+                || applied.effects.ended.is_some()
+        };
+        let prediction = Self::run_logs(logs, cluster);
+        let mut calls = prediction.calls.iter();
+        let has_early_ack =
+            calls.any(|applied| is_committed_write(&applied.call) && has_effect(applied));
+        if has_early_ack { prediction } else { Self::default() }
+    }
+
+    fn run_logs(logs: &Logs, cluster: &ClusterView<'_, Process>) -> Self {
+        let mut prediction = Self::default();
         for (group, last_seen) in logs.last_indexes() {
             let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
                 Process::Server(server) => server.replica(group),

@@ -211,6 +211,13 @@ impl Logs {
         committed.map(|(_, part)| *part).collect()
     }
 
+    /// Whether the shard of `call` has already staged the schema change of its transaction.
+    pub(super) fn has_staged_schema(&self, call: &ShardCall) -> bool {
+        let commit = ShardCommit { txn: call.context.txn.id, shard: call.shard.index() };
+        let mut writes = self.writes.get(&commit).into_iter().flatten();
+        writes.any(|write| write.is_schema_change && !write.is_lost)
+    }
+
     /// The calls in the running replicas' logs that no replica has applied yet.
     pub(super) fn unapplied_calls(&self, cluster: &ClusterView<'_, Process>) -> Vec<Rc<ShardCall>> {
         let mut calls = Vec::new();

@@ -318,7 +318,8 @@ impl Checkers {
             }
         }
         let mut check = Ok(());
-        for applied in EarlyAcks::predict(&self.logs, cluster).calls {
+        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog.version, cluster);
+        for applied in early_acks.calls {
             check = check.and(self.commits.anticipate(&applied, catalog.version));
         }
         let check = check.and(self.commits.history.set_catalog(catalog, meta.at));
@@ -397,7 +398,8 @@ impl Monitor<Process> for Checkers {
         self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
         // The parts' observers never see the commits that are settled here, so they keep the original.
         let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());
-        let early_acks = EarlyAcks::predict(&self.logs, cluster);
+        let catalog_version = self.commits.history.current.catalog.version;
+        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog_version, cluster);
         copies.extend(early_acks.shards.into_iter().map(|(shard, store)| (shard, vec![store])));
         for applied in early_acks.calls {
             let check = settled.on_applied(&applied);
