@@ -157,11 +157,15 @@ impl CachedPlan {
             fragment = input;
         }
         let PhysicalPlan::Filter(input, exprs) = fragment else { return None };
-        let PhysicalPlan::Scan(_, AccessPath::Index { index: index_position, ranges }, _) =
+        let PhysicalPlan::Scan(scanned, AccessPath::Index { index: index_position, ranges }, _) =
             &mut **input
         else {
             return None;
         };
+        // A covering global index is a table of its own, which is not sharded like `self.table`.
+        if *scanned != self.table.name {
+            return None;
+        }
         // A partial index may cover one parameter value but not another.
         if self.table.indexes.get(*index_position)?.predicate.is_some() {
             return None;

@@ -32,6 +32,7 @@ fn cached_plan_matches_fresh_plan() {
             "BEGIN; UPDATE t SET a = 3 WHERE id = 5".into(),
             "COMMIT".into(),
             "DROP INDEX t_a".into(),
+            "CREATE INDEX t_covering ON t (a) INCLUDE (w) GLOBAL".into(),
             "DELETE FROM t WHERE id > 8".into(),
             format!(
                 "DROP TABLE t; CREATE TABLE t (a INTEGER, id BIGINT, w TEXT, n NUMERIC); INSERT INTO t VALUES {}",
@@ -49,6 +50,19 @@ fn cached_plan_matches_fresh_plan() {
                 run(&format!("SELECT * FROM v WHERE id = {parameter}"));
             }
         }
+    }
+}
+
+#[test]
+fn each_lookup_in_a_covering_global_index_reaches_its_own_shard() {
+    let mut cluster = Cluster::new(Settings { shards: 4, ..Settings::default() });
+    let setup = "create table t (id int primary key, a int, b int);
+        insert into t select i, i + 1000, i from generate_series(1, 600) i;
+        create index on t (a) include (b) global";
+    cluster.run(setup).unwrap();
+    for key in 1001..1020 {
+        let replies = cluster.run(&format!("select b from t where a = {key}")).unwrap();
+        assert_eq!(replies[0].rows.len(), 1, "a = {key}");
     }
 }
 
