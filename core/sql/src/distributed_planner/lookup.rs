@@ -104,6 +104,9 @@ impl Planner<'_> {
             if index_scan.location == Location::Anywhere {
                 continue;
             }
+            if index.scope == IndexScope::GlobalAsync {
+                self.async_indexes.push(index.name.clone());
+            }
             index_scan.estimated_rows =
                 self.estimate_filtered_rows(scan.estimated_rows, conditions);
             index_scan.explain =

@@ -50,6 +50,8 @@ pub struct DistributedPlan {
     /// Runs at the gateway after all stages.
     pub root: PhysicalPlan,
     pub explain: ExplainNode,
+    /// The names of the asynchronous indexes that the plan reads.
+    pub async_indexes: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -152,6 +154,8 @@ pub struct Planner<'p> {
     /// Restricts the scans of sharded tables to one shard.
     pub target_shard: Option<usize>,
     stages: Vec<Stage>,
+    /// The names of the asynchronous indexes that the stages read.
+    async_indexes: Vec<String>,
     /// EXPLAIN trees of the subqueries planned so far.
     subquery_explains: Vec<ExplainNode>,
     /// One scope for each correlated subquery that encloses the operator being planned.
@@ -187,6 +191,7 @@ impl<'p> Planner<'p> {
             target_shard: None,
             rewrites: Rewrites::default(),
             stages: Vec::new(),
+            async_indexes: Vec::new(),
             subquery_explains: Vec::new(),
             outer_scopes: Vec::new(),
             in_shard_subquery: false,
@@ -200,7 +205,7 @@ impl<'p> Planner<'p> {
         let fragment = self.gather(fragment, &ColumnSet::from_columns(&plan.columns));
         self.subquery_explains.insert(0, fragment.explain);
         let explain = ExplainNode { children: self.subquery_explains, ..ExplainNode::default() };
-        Ok(DistributedPlan { stages: self.stages, root: fragment.physical_plan, explain })
+        Ok(DistributedPlan { stages: self.stages, root: fragment.physical_plan, explain, async_indexes: self.async_indexes })
     }
 
     /// Plans an operator. Columns outside `needed` may be dropped.

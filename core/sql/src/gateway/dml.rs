@@ -167,6 +167,8 @@ impl Gateway {
         let read = self.plan_read_with(bound.plan, &binder.columns, explain.is_some(), mode)?;
         if explain.is_none() {
             self.cache_plan(query, &read, &bound.output_names);
+            let async_indexes = &read.distributed_plan().async_indexes;
+            self.session.trace.async_indexes.extend_from_slice(async_indexes);
         }
         Ok(match explain {
             None => JobState::Read(

@@ -83,12 +83,16 @@ pub struct TxnTrace {
     pub snapshot: Option<Timestamp>,
     /// The transaction had written before the statement began.
     pub had_writes: bool,
+    /// The names of the asynchronous indexes that the statement read, which may lag behind its
+    /// snapshot.
+    pub async_indexes: Vec<String>,
     /// Set if the statement committed its transaction.
     pub commit: Option<CommitInfo>,
 }
 
 impl Hash for TxnTrace {
-    /// Omits `statement_started_at`, which the time of the statement's arrival determines.
+    /// Omits `statement_started_at`, which the time of the statement's arrival determines, and
+    /// `async_indexes`, which the statement's requests determine.
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.txn, self.started_at, self.snapshot, self.had_writes, &self.commit).hash(state);
     }

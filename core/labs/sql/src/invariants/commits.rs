@@ -283,6 +283,29 @@ impl CommitChecker {
         self.last_writers.iter().any(|(at, other)| *at > snapshot && Some(*other) != txn)
     }
 
+    /// Whether the asynchronous index `index` may lack a change that `snapshot` includes.
+    ///
+    /// A refresh applies all changes up to its own snapshot, which is no older than its transaction
+    /// ID. The index is therefore complete unless its table has changed since the last refresh began.
+    /// This searches all commits, so it is meant for the rare query whose result differs.
+    pub(super) fn may_index_lag(&self, index: &str, snapshot: Timestamp) -> bool {
+        let (epoch, _) = self.history.epochs_at(snapshot, Time::ZERO);
+        let Some(feed) = epoch.catalog.feeds.get(index) else { return true };
+        let refreshes = self.writers_of(index, snapshot);
+        let complete_until = refreshes.fold(feed.created_at, Timestamp::max);
+        self.writers_of(&feed.table, snapshot)
+            .any(|txn| self.commit_timestamp(txn) > Some(complete_until))
+    }
+
+    /// The transactions that committed a change to a table or global index up to `snapshot`.
+    fn writers_of(&self, table: &str, snapshot: Timestamp) -> impl Iterator<Item = TxnId> {
+        let txns = self.records.values().flat_map(|page| page.keys().copied());
+        txns.filter(move |txn| {
+            self.changes(*txn)
+                .any(|(_, change)| *change.table == *table && change.timestamp <= snapshot)
+        })
+    }
+
     /// Whether some shard has yet to end `txn`.
     pub(super) fn is_in_flight(&self, txn: TxnId) -> bool {
         self.in_flight.range((txn, 0)..=(txn, usize::MAX)).next().is_some()

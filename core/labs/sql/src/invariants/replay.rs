@@ -36,6 +36,17 @@ impl Step {
             self.prepared.as_ref().map_or(&*self.statement, |prepared| &prepared.template);
         matches!(statement, Statement::Query(query) if query.is_read_only())
     }
+
+    /// Whether the statement is a query that read an asynchronous index which may have lacked some
+    /// rows. No such index has the uncommitted writes of the query's own transaction.
+    pub(super) fn read_lagging_index(&self, commits: &CommitChecker) -> bool {
+        let trace = &self.outcome.trace;
+        let may_lag = |index: &str| {
+            trace.had_writes
+                || trace.snapshot.is_some_and(|snapshot| commits.may_index_lag(index, snapshot))
+        };
+        self.is_plain_query() && trace.async_indexes.iter().any(|index| may_lag(index))
+    }
 }
 
 /// Statements to run in one transaction on the reference.

@@ -15,6 +15,9 @@
 //! A check waits until the shards have applied the commits that it depends on. If the client does
 //! not learn the outcome of its transaction, as after PREPARE TRANSACTION or a timeout of COMMIT,
 //! the check also waits until the shards reveal that outcome.
+//!
+//! An asynchronous index is allowed to miss recent rows. A query that read one and differs from the
+//! reference is therefore a violation only if the index had caught up with its table.
 
 use super::Violations;
 use super::client_state::ClientState;
@@ -68,6 +71,8 @@ pub(super) struct ResultChecker {
     /// Statements that a fault, a conflict or a limit left without a result.
     interrupted: u64,
     unchecked: u64,
+    /// Queries whose result differs, but was read from an asynchronous index that lagged.
+    lagging: u64,
     max_staleness: Duration,
     pub(super) budget: BudgetRef,
     clients: BTreeMap<Rc<str>, ClientState>,
@@ -310,6 +315,7 @@ impl ResultChecker {
         }
         for (step, finding) in replay.steps.iter().zip(findings) {
             match finding {
+                Finding::Incorrect(_) if step.read_lagging_index(commits) => self.lagging += 1,
                 Finding::Incorrect(description) => {
                     self.violations.record(Some(step.seq), Err(description));
                 }
@@ -346,7 +352,7 @@ impl ResultChecker {
     /// Whether enough was checked for a pass. A statement like `select 1` reaches no shard, so its
     /// correct result suffices only if no other statement went unchecked.
     pub(super) fn has_evidence(&self) -> bool {
-        let is_all_checked = self.partial + self.unchecked + self.interrupted == 0;
+        let is_all_checked = self.partial + self.unchecked + self.lagging + self.interrupted == 0;
         self.has_correct_reply_from_shard || self.has_correct_reply && is_all_checked
     }
 
@@ -356,6 +362,7 @@ impl ResultChecker {
             let others = [
                 (self.partial, "marked as partial"),
                 (self.unchecked, "unchecked"),
+                (self.lagging, "stale from an asynchronous index"),
                 (self.interrupted, "without an answer"),
             ];
             for (count, label) in others.into_iter().filter(|(count, _)| *count > 0) {
