@@ -269,6 +269,13 @@ pub(crate) fn overloads(name: &str) -> impl Iterator<Item = &'static Builtin> {
     builtins().filter(move |it| it.name == name)
 }
 
+/// Whether `name` is a built-in scalar or set-returning function whose result can be more than a
+/// number or a truth value.
+#[must_use]
+pub fn can_return_text(name: &str) -> bool {
+    overloads(name).any(|builtin| ![BOOL, INT, BIGINT, NUMERIC, FLOAT8].contains(&builtin.result))
+}
+
 /// Whether a builtin's name is the symbol of an operator.
 pub(crate) fn is_operator(name: &str) -> bool {
     name.starts_with(|it: char| it.is_ascii_punctuation() && it != '_')

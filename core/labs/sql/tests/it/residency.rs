@@ -64,6 +64,24 @@ fn similar_text_is_no_leak() {
 }
 
 #[test]
+fn text_computed_from_a_personal_column_is_untested() {
+    let statements = [
+        "select 'Dear ' || p.email from people p",
+        "select 'Dear ' || case when phone = 0 then '' else email end from people",
+        "select substring(email from 2) from people",
+        "select concat(region, email) from people",
+        "select email::varchar(5) from people",
+        "create view shouted as select upper(email) from people",
+    ];
+    scale::par_map(&statements, |sql| {
+        let verdict = verdict_after("bob-eu", sql);
+        assert!(verdict.reason.contains("computes new text"), "{sql}: {verdict:?}");
+    });
+    let harmless = "select count(email), max(length(email)) from people where email <> 'a' || 'b'";
+    assert_eq!(verdict_after("bob-eu", harmless).outcome(), Outcome::Held);
+}
+
+#[test]
 fn the_checker_follows_renames() {
     let renames = "at 700ms bob-eu: run \"alter table people rename email to mail; \
         alter table people rename to users\"";

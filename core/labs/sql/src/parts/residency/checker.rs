@@ -10,10 +10,11 @@
 //!
 //! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
 //! count or a key. A rule that names a column of another type is therefore untested, and never
-//! holds.
+//! holds. The same goes for a run in which a statement computes new text from a personal column.
 
 use super::Rule;
 use super::contents::{catalog_in, visit_disk, visit_message};
+use super::operands::text_operands;
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
@@ -36,6 +37,7 @@ use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, Type};
@@ -69,6 +71,17 @@ fn unpadded_text(value: &Value) -> Option<Rc<str>> {
     }
 }
 
+/// The number of views, expression indexes and generated columns. Those that precede the rule were
+/// defined by statements that the checker has not seen.
+fn count_computed_definitions(catalog: &Catalog) -> u64 {
+    let mut count = catalog.views.len();
+    for table in catalog.tables.values() {
+        count += table.indexes.iter().filter(|index| !index.key_exprs.is_empty()).count();
+        count += table.columns.iter().filter(|column| column.generated.is_some()).count();
+    }
+    count as u64
+}
+
 /// The observer of a `residency` rule, which checks `resident-data`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Checker {
@@ -92,8 +105,13 @@ pub(super) struct Checker {
     has_other_type: bool,
     /// The personal values of rows that name no region.
     homeless: Rc<BTreeSet<Rc<str>>>,
-    /// The statements whose text could not be scanned completely, which count as unchecked.
-    unreadable_statements: u64,
+    /// Whether a statement has computed new text from a personal column, as `upper(email)` does.
+    has_derived_values: bool,
+    /// The names of all tables and views. `None` until the checker has seen a catalog.
+    relations: Option<Rc<BTreeSet<String>>>,
+    /// The statements that could not be scanned completely, or that may have computed new text from a
+    /// personal value under another name.
+    unchecked_statements: u64,
     sightings: Sightings,
     /// The last entry seen of each log.
     scanned: BTreeMap<(NodeId, GroupId), EntryId>,
@@ -109,6 +127,12 @@ impl Checker {
 
     /// Finds the rule's columns after a schema change, and notes anything that leaves it untested.
     fn follow_schema(&mut self, tables: Tables<'_>) {
+        let catalog = tables.catalog();
+        if self.relations.is_none() {
+            self.unchecked_statements += count_computed_definitions(catalog);
+        }
+        let relations = catalog.tables.keys().chain(catalog.views.keys());
+        self.relations = Some(Rc::new(relations.cloned().collect()));
         let old = self.followed.table.clone();
         let is_same_table = self.followed.follow_columns(tables);
         if old.zip(self.followed.table.clone()).is_some_and(|(old, new)| old.columns != new.columns)
@@ -171,6 +195,35 @@ impl Checker {
         }
     }
 
+    /// Notes a statement that computes new text, in which a personal value could travel unseen. An
+    /// operand with another name may be an alias or a copy of a personal column.
+    fn note_derived_values(&mut self, sql: &str) {
+        let tokens: Vec<Token<'_>> = scan(sql).collect();
+        let operands = text_operands(&tokens);
+        if operands.iter().any(|name| self.is_personal_column(name)) {
+            self.has_derived_values = true;
+        } else if !operands.is_empty() && self.reads_relation(&tokens) {
+            self.unchecked_statements += 1;
+        }
+    }
+
+    /// Whether a personal column has this name, in the rule or after a rename.
+    fn is_personal_column(&self, name: &str) -> bool {
+        let has_name = |source: &Source| {
+            let position = source.table.column_position(name);
+            position.is_some_and(|position| source.personal.contains(&position))
+        };
+        self.rule.personal_columns.iter().any(|column| column == name)
+            || self.source.as_ref().is_some_and(has_name)
+    }
+
+    /// Whether a statement names a table or view other than as the target of an INSERT.
+    fn reads_relation(&self, tokens: &[Token<'_>]) -> bool {
+        let Some(relations) = &self.relations else { return false };
+        let sources = tokens.windows(2).filter(|pair| !pair[0].is("into"));
+        sources.filter_map(|pair| pair[1].name()).any(|name| relations.contains(&name))
+    }
+
     /// Whether the message carries new rows that have the table's present columns.
     fn has_current_rows(&self, message: &Message) -> bool {
         match message {
@@ -216,6 +269,9 @@ impl Checker {
     fn untested_reason(&self) -> Option<&'static str> {
         Some(if self.has_other_type {
             "a personal column is not text, and only text can be recognized in other places"
+        } else if self.has_derived_values {
+            "a statement computes new text from a personal column, which cannot be recognized in \
+             other places"
         } else if self.has_lost_column {
             "one of the columns was dropped"
         } else if self.is_replaced {
@@ -275,7 +331,10 @@ impl Observer for Checker {
             self.check(to, medium, table, values);
             self.check(sent.node, medium, table, values);
         });
-        self.unreadable_statements += u64::from(!is_readable);
+        self.unchecked_statements += u64::from(!is_readable);
+        if let Message::Statement(request) = message {
+            self.note_derived_values(&request.text);
+        }
         if let Some(catalog) = catalog_in(message) {
             self.check_catalog(to, catalog);
             self.check_catalog(sent.node, catalog);
@@ -338,7 +397,7 @@ impl Observer for Checker {
                 if let count @ 1.. = homeless.count() {
                     checked += &format!("; {} without a region unchecked", values(count));
                 }
-                Verdict::holds_except(checked, self.unreadable_statements, "statement")
+                Verdict::holds_except(checked, self.unchecked_statements, "statement")
             }
         })
     }

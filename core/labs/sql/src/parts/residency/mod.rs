@@ -6,10 +6,12 @@
 //!
 //! The part enforces nothing. Its observer (`checker`) learns the personal values from the table,
 //! and searches for them. `contents` lists the values in messages and on disks, `texts` extracts
-//! their pieces of text, and `sightings` remembers where each piece has been.
+//! their pieces of text, and `sightings` remembers where each piece has been. `operands` notices the
+//! statements that turn a value into text which the search would not recognize.
 
 mod checker;
 mod contents;
+mod operands;
 mod sightings;
 mod texts;
 

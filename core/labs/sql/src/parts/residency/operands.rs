@@ -1,0 +1,93 @@
+//! Finds the names from which a statement computes new text.
+//!
+//! The checker recognizes a personal value by its text, so it cannot follow one through
+//! `upper(email)` or `'Dear ' || name`. It must at least notice such an expression, or it would
+//! report that data stayed at home which has left in another form.
+//!
+//! For example, the only operand in `select region, upper(email) from people` is `email`. The search
+//! reads tokens, because a walk of the syntax tree omits definitions, such as the key of an
+//! expression index, the query of a view and the text of PREPARE.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql::functions::can_return_text;
+use shardlab_sql::parse::scanner::Token;
+
+/// Functions that compute text, but are aggregates or have a syntax of their own.
+const SPECIAL_FUNCTIONS: [&str; 5] = ["cast", "overlay", "string_agg", "substring", "trim"];
+
+/// The tokens beyond which the operands of `||` and `::` cannot extend.
+const SEPARATORS: [&str; 20] = [
+    ",", "=", "<>", "and", "as", "by", "default", "from", "having", "ilike", "in", "join", "like",
+    "on", "or", "returning", "select", "set", "values", "where",
+];
+
+/// The expression that is being read at one level of brackets.
+#[derive(Clone, Copy, Debug, Default)]
+struct Expression {
+    /// The position in `Search::names` at which the expression's names begin.
+    first_name: usize,
+    /// The brackets hold the arguments of a function that computes text.
+    is_argument: bool,
+    has_text_operator: bool,
+}
+
+/// The state of one pass over a statement.
+#[derive(Debug, Default)]
+struct Search {
+    /// All names so far, other than those of functions and types.
+    names: Vec<String>,
+    current: Expression,
+    /// The expressions whose brackets enclose `current`, outermost first.
+    enclosing: Vec<Expression>,
+    operands: BTreeSet<String>,
+}
+
+impl Search {
+    fn open_bracket(&mut self, is_argument: bool) {
+        let first_name = self.names.len();
+        self.enclosing.push(self.current);
+        self.current = Expression { first_name, is_argument, has_text_operator: false };
+    }
+
+    fn close_bracket(&mut self) {
+        self.end_expression();
+        self.current = self.enclosing.pop().unwrap_or(self.current);
+    }
+
+    fn end_expression(&mut self) {
+        if self.current.is_argument || self.current.has_text_operator {
+            self.operands.extend(self.names[self.current.first_name..].iter().cloned());
+        }
+        self.current.first_name = self.names.len();
+        self.current.has_text_operator = false;
+    }
+}
+
+fn is_text_function(token: &Token<'_>) -> bool {
+    token.is_any(&SPECIAL_FUNCTIONS) || token.name().is_some_and(|name| can_return_text(&name))
+}
+
+/// The names in the arguments of text functions, and in the operands of `||` and of casts.
+pub(super) fn text_operands(tokens: &[Token<'_>]) -> BTreeSet<String> {
+    let mut search = Search::default();
+    for (position, token) in tokens.iter().enumerate() {
+        let previous = tokens[..position].last();
+        if token.is_any(&["(", "[", "case"]) {
+            search.open_bracket(token.is("(") && previous.is_some_and(is_text_function));
+        } else if token.is_any(&[")", "]", "end"]) {
+            search.close_bracket();
+        } else if token.is_any(&SEPARATORS) {
+            search.end_expression();
+        } else if token.is_any(&["||", "::"]) {
+            search.current.has_text_operator = true;
+        } else {
+            let is_function = tokens.get(position + 1).is_some_and(|next| next.is("("));
+            let is_type = previous.is_some_and(|previous| previous.is("::"));
+            search.names.extend(token.name().filter(|_| !is_function && !is_type));
+        }
+    }
+    search.end_expression();
+    search.operands
+}
