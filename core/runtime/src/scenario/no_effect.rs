@@ -10,6 +10,7 @@
 
 use super::ast::{Command, LoadSource, Scenario, Statement, Subject, TargetedCommand};
 use super::check::{report, span_of, statement_diagnostic};
+use super::parse_command::DEFAULT_WEIGHT;
 use crate::lab::ClusterSpec;
 use alloc::format;
 use alloc::string::String;
@@ -27,6 +28,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
         // Misuse means naming a replica group where a node is expected, or the reverse.
         let misuse = super::replica_groups::group_misuse_warning(scenario, statement);
         let misuse = misuse.or_else(|| skipped_cluster_warning(scenario, &statement.command));
+        let misuse = misuse.or_else(|| ignored_weight_warning(scenario, &statement.command));
         if let Some(message) = misuse.or_else(|| no_effect_reason(scenario, &statement.command)) {
             let is_warning = true;
             report(diagnostics, statement_diagnostic(statement, message, is_warning));
@@ -233,6 +235,23 @@ fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> b
         })
     };
     names.iter().any(matches_cluster)
+}
+
+/// Warns about the weight of a `join` if none of the clusters that the nodes join uses it.
+fn ignored_weight_warning(scenario: &Scenario, command: &Command) -> Option<String> {
+    let Command::Join { nodes: names, weight } = command else { return None };
+    let is_joined = |cluster: &&ClusterSpec| {
+        cluster.lab_spec.lab().supports_join && may_target(scenario, cluster, names)
+    };
+    // Replica groups get hash shards in proportion to their weights, but ranges are spread evenly.
+    let uses_weight = |cluster: &ClusterSpec| {
+        let capabilities = cluster.lab_spec.capabilities();
+        let has_groups = !capabilities.initial_group_names().is_empty();
+        supports_weights(cluster) || has_groups && !capabilities.has_ranges()
+    };
+    let mut joined = scenario.clusters.iter().filter(is_joined).peekable();
+    (*weight != DEFAULT_WEIGHT && joined.peek().is_some() && !joined.any(uses_weight))
+        .then(|| String::from("the weight has no effect: this cluster ignores weights"))
 }
 
 /// Whether data partitions can be assigned to nodes manually.

@@ -34,7 +34,7 @@ const MAX_OPS_PER_SECOND: u64 = 1_000_000;
 const MAX_CAPTION_BYTES: usize = 1_000;
 const MAX_CLIENT_NAME_BYTES: usize = 24;
 /// A weight of 1, in hundredths.
-const DEFAULT_WEIGHT: u32 = 100;
+pub(super) const DEFAULT_WEIGHT: u32 = 100;
 /// Quantities are parsed in millionths; weights and slowdowns are stored in hundredths.
 const MILLIONTHS_PER_HUNDREDTH: u64 = 10_000;
 /// YCSB's default Zipf exponent of 0.99, in thousandths.

@@ -27,6 +27,16 @@ fn warning_lines(session: &Session) -> Vec<(u32, String)> {
 }
 
 #[test]
+fn warns_on_a_join_whose_weight_is_ignored() {
+    let warns = |cluster: &str| {
+        let session = Session::open(LABS, &format!("{cluster}\nat 1s join n20, weight 2"));
+        session.diagnostics().iter().any(|warning| warning.message.contains("ignores weights"))
+    };
+    assert!(warns("shards 3 regions") && warns("modulo 3 nodes"));
+    assert!(!warns("shards 10 shards") && !warns("ring 3 nodes"));
+}
+
+#[test]
 fn warns_on_count_compared_with_percentage() {
     // `failed` and `keys` are counts, whereas `available` and `balance` are ratios.
     let text = "raft 3 nodes\nend 2s\nat 1s c1: put x 1\nexpect failed < 100%\n\
