@@ -83,6 +83,21 @@ fn min_cell_side(width: f64, height: f64, count: usize, columns: usize) -> f64 {
     (width / columns as f64).min(height / count.div_ceil(columns) as f64)
 }
 
+/// The part of a stage that its drawings get if it also shows sheets, which are clusters rendered as
+/// HTML. It is the left half if there is room, and otherwise a band at the top.
+///
+/// The band's height must not depend on the stage's, because a narrow stage grows with its content.
+#[must_use]
+pub fn area_beside_sheets(width: f64, height: f64, is_thumbnail: bool) -> Rect {
+    const MIN_SIDE_BY_SIDE_WIDTH: f64 = 800.0;
+    const BAND_HEIGHT: f64 = 260.0;
+    if is_thumbnail || width > MIN_SIDE_BY_SIDE_WIDTH {
+        Rect { width: width / 2.0, height, ..Rect::default() }
+    } else {
+        Rect { width, height: BAND_HEIGHT, ..Rect::default() }
+    }
+}
+
 /// Maps a position in the 64-bit hash space to radians.
 #[must_use]
 pub fn ring_angle(position: u64) -> f64 {
@@ -155,6 +170,14 @@ mod tests {
         let tall = split_grid(360.0, 600.0, 2);
         assert_eq!((tall[0].x, tall[1].x), (0.0, 0.0));
         assert!(split_grid(10.0, 10.0, 0).is_empty());
+    }
+
+    #[test]
+    fn drawings_leave_room_for_sheets() {
+        let area = |width, height| area_beside_sheets(width, height, /* is_thumbnail */ false);
+        assert_eq!(area(1000.0, 600.0), Rect { width: 500.0, height: 600.0, ..Rect::default() });
+        assert!(area(400.0, 600.0).height < 300.0);
+        assert_eq!(area(400.0, 600.0), area(400.0, 2000.0));
     }
 
     #[test]

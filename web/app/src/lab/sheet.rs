@@ -4,16 +4,33 @@
 use leptos::prelude::*;
 use shardlab_ui::lab::MAX_STACKED_DESIGNS;
 
+use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{ColumnGroupView, ColumnLayoutView, QueryCostView, Session};
 use shardlab_ui::views::chart::Tables;
+
+/// The space, in pixels, that the sheets leave free for the stage's drawings and their controls.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct SheetMargins {
+    pub top: f64,
+    pub bottom: f64,
+    pub left: f64,
+}
+
+impl SheetMargins {
+    fn to_css(self) -> String {
+        let [top, bottom, left] = [self.top, self.bottom, self.left].map(format_px);
+        format!("{top}px 0 {bottom}px {left}px")
+    }
+}
 
 #[component]
 pub fn Sheets(
     player: Player,
     /// Shows only the heading and the diagram.
     thumbnail: bool,
+    margins: Memo<SheetMargins>,
 ) -> impl IntoView {
     // The (lab index, cluster index) of each cluster whose lab renders a sheet.
     let clusters = player.watch(move |session| {
@@ -59,7 +76,7 @@ pub fn Sheets(
     };
     view! {
         <Show when=move || !clusters.with(Vec::is_empty) || !tables.with(Vec::is_empty)>
-            <div class="sheets" class:small=thumbnail tabindex=(!thumbnail).then_some("0") role="group" aria-label="Sheets">
+            <div class="sheets" class:small=thumbnail style:margin=move || margins.get().to_css() tabindex=(!thumbnail).then_some("0") role="group" aria-label="Sheets">
                 <Show when=move || !thumbnail && !designs.read().is_empty()>
                     <div class="design-picker"><div class="switch" role="group" aria-label="Cluster">{move || designs.get().into_iter().enumerate().map(design_button).collect_view()}</div></div>
                 </Show>

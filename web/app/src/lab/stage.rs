@@ -7,9 +7,9 @@
 use leptos::html;
 use leptos::prelude::*;
 
-use super::sheet::Sheets;
+use super::sheet::{SheetMargins, Sheets};
 use crate::panels::empty_stage::EmptyStage;
-use shardlab_layout::point::{format_px, split_grid};
+use shardlab_layout::point::{Rect, area_beside_sheets, format_px, split_grid};
 use shardlab_ui::lab::{LabUi, StageContext};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::measure::use_element_size;
@@ -39,13 +39,53 @@ pub fn Stage(
             lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
         })
     });
-    let cluster_bounds = Memo::new(move |_| {
-        let ((width, height), footer_height) = (size.get(), footer_height.get());
-        if width < MIN_DRAWING_PX || height < MIN_DRAWING_PX + footer_height {
-            Vec::new()
+    let sheet_clusters = player.watch_text(move |session| {
+        let lab_uis = player.labs.used_by(session).filter(|lab_ui| lab_ui.sheet.is_some());
+        lab_uis.flat_map(|lab_ui| (lab_ui.clusters)(session)).collect::<Vec<usize>>()
+    });
+    let has_column_sheets = player.watch_text(|session| !session.column_layouts().is_empty());
+    let drawn_clusters = Memo::new(move |_| {
+        let sheet_clusters = sheet_clusters.get();
+        let clusters = 0..cluster_count.get();
+        clusters.filter(|cluster| !sheet_clusters.contains(cluster)).collect::<Vec<usize>>()
+    });
+    // Sheets lie on top of the drawings, so a stage that has both must divide its area.
+    let is_divided = Memo::new(move |_| {
+        let has_sheets = has_column_sheets.get() || !sheet_clusters.with(Vec::is_empty);
+        has_sheets && !drawn_clusters.with(Vec::is_empty)
+    });
+    let drawing_area = Memo::new(move |_| {
+        let (width, height) = size.get();
+        let height = height - footer_height.get();
+        if is_divided.get() {
+            area_beside_sheets(width, height, thumbnail)
         } else {
-            split_grid(width, height - footer_height, cluster_count.get())
+            Rect { width, height, ..Rect::default() }
         }
+    });
+    let sheet_margins = Memo::new(move |_| {
+        let (area, bottom) = (drawing_area.get(), footer_height.get());
+        if !is_divided.get() {
+            SheetMargins::default()
+        } else if area.width < size.get().0 {
+            SheetMargins { top: 0.0, bottom, left: area.width }
+        } else {
+            SheetMargins { top: area.height, bottom, left: 0.0 }
+        }
+    });
+    let cluster_bounds = Memo::new(move |_| {
+        let area = drawing_area.get();
+        if area.width < MIN_DRAWING_PX || area.height < MIN_DRAWING_PX {
+            return Vec::new();
+        }
+        // The entries of the clusters that are sheets are never used.
+        let mut bounds = vec![area; cluster_count.get()];
+        let drawn_clusters = drawn_clusters.get();
+        let frames = split_grid(area.width, area.height, drawn_clusters.len());
+        for (cluster, frame) in drawn_clusters.into_iter().zip(frames) {
+            bounds[cluster] = frame;
+        }
+        bounds
     });
     let frame_count = Memo::new(move |_| cluster_bounds.with(Vec::len));
     let stage_context = |lab_ui: &'static LabUi| {
@@ -90,7 +130,7 @@ pub fn Stage(
                 {drawing}
             </svg>
             {overlays}
-            <Sheets player=player thumbnail=thumbnail />
+            <Sheets player=player thumbnail=thumbnail margins=sheet_margins />
             <Show when=move || !thumbnail><EmptyStage player=player /></Show>
             <SimulationProgress player=player />
             <Show when=move || size.get().0 == 0.0>
