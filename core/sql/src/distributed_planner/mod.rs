@@ -205,7 +205,12 @@ impl<'p> Planner<'p> {
         let fragment = self.gather(fragment, &ColumnSet::from_columns(&plan.columns));
         self.subquery_explains.insert(0, fragment.explain);
         let explain = ExplainNode { children: self.subquery_explains, ..ExplainNode::default() };
-        Ok(DistributedPlan { stages: self.stages, root: fragment.physical_plan, explain, async_indexes: self.async_indexes })
+        Ok(DistributedPlan {
+            stages: self.stages,
+            root: fragment.physical_plan,
+            explain,
+            async_indexes: self.async_indexes,
+        })
     }
 
     /// Plans an operator. Columns outside `needed` may be dropped.

@@ -19,8 +19,26 @@ const SPECIAL_FUNCTIONS: [&str; 5] = ["cast", "overlay", "string_agg", "substrin
 
 /// The tokens beyond which the operands of `||` and `::` cannot extend.
 const SEPARATORS: [&str; 20] = [
-    ",", "=", "<>", "and", "as", "by", "default", "from", "having", "ilike", "in", "join", "like",
-    "on", "or", "returning", "select", "set", "values", "where",
+    ",",
+    "=",
+    "<>",
+    "and",
+    "as",
+    "by",
+    "default",
+    "from",
+    "having",
+    "ilike",
+    "in",
+    "join",
+    "like",
+    "on",
+    "or",
+    "returning",
+    "select",
+    "set",
+    "values",
+    "where",
 ];
 
 /// The expression that is being read at one level of brackets.
