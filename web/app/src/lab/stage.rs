@@ -17,6 +17,78 @@ use shardlab_ui::widgets::measure::use_element_size;
 /// No cluster is drawn in an area narrower or lower than this.
 const MIN_DRAWING_PX: f64 = 40.0;
 
+/// The division of the stage's area among the clusters.
+#[derive(Clone, Copy)]
+struct StageLayout {
+    /// The frame of each drawn cluster, by cluster index. Empty if the stage is too small.
+    cluster_bounds: Memo<Vec<Rect>>,
+    sheet_margins: Memo<SheetMargins>,
+}
+
+impl StageLayout {
+    fn watch(player: Player, size: Memo<(f64, f64)>, thumbnail: bool) -> Self {
+        let cluster_count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
+        // Height reserved under the drawings for a lab's own controls.
+        let footer_height = Memo::new(move |_| {
+            player.text.track();
+            let (width, _) = size.get();
+            player.read(|session| {
+                let lab_uis = player.labs.used_by(session).filter(|_| !thumbnail);
+                lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
+            })
+        });
+        let sheet_clusters = player.watch_text(move |session| {
+            let lab_uis = player.labs.used_by(session).filter(|lab_ui| lab_ui.sheet.is_some());
+            lab_uis.flat_map(|lab_ui| (lab_ui.clusters)(session)).collect::<Vec<usize>>()
+        });
+        let has_column_sheets = player.watch_text(|session| !session.column_layouts().is_empty());
+        let drawn_clusters = Memo::new(move |_| {
+            let sheet_clusters = sheet_clusters.get();
+            let clusters = 0..cluster_count.get();
+            clusters.filter(|cluster| !sheet_clusters.contains(cluster)).collect::<Vec<usize>>()
+        });
+        // Sheets lie on top of the drawings, so a stage that has both must divide its area.
+        let is_divided = Memo::new(move |_| {
+            let has_sheets = has_column_sheets.get() || !sheet_clusters.with(Vec::is_empty);
+            has_sheets && !drawn_clusters.with(Vec::is_empty)
+        });
+        let drawing_area = Memo::new(move |_| {
+            let (width, height) = size.get();
+            let height = height - footer_height.get();
+            if is_divided.get() {
+                area_beside_sheets(width, height, thumbnail)
+            } else {
+                Rect { width, height, ..Rect::default() }
+            }
+        });
+        let sheet_margins = Memo::new(move |_| {
+            let (area, bottom) = (drawing_area.get(), footer_height.get());
+            if !is_divided.get() {
+                SheetMargins::default()
+            } else if area.width < size.get().0 {
+                SheetMargins { top: 0.0, bottom, left: area.width }
+            } else {
+                SheetMargins { top: area.height, bottom, left: 0.0 }
+            }
+        });
+        let cluster_bounds = Memo::new(move |_| {
+            let area = drawing_area.get();
+            if area.width < MIN_DRAWING_PX || area.height < MIN_DRAWING_PX {
+                return Vec::new();
+            }
+            // The entries of the clusters that are sheets are never used.
+            let mut bounds = vec![area; cluster_count.get()];
+            let drawn_clusters = drawn_clusters.get();
+            let frames = split_grid(area.width, area.height, drawn_clusters.len());
+            for (cluster, frame) in drawn_clusters.into_iter().zip(frames) {
+                bounds[cluster] = frame;
+            }
+            bounds
+        });
+        Self { cluster_bounds, sheet_margins }
+    }
+}
+
 #[component]
 pub fn Stage(
     player: Player,
@@ -29,64 +101,7 @@ pub fn Stage(
 ) -> impl IntoView {
     let stage_ref = NodeRef::<html::Div>::new();
     let size = use_element_size(stage_ref);
-    let cluster_count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
-    // Height reserved under the drawings for a lab's own controls.
-    let footer_height = Memo::new(move |_| {
-        player.text.track();
-        let (width, _) = size.get();
-        player.read(|session| {
-            let lab_uis = player.labs.used_by(session).filter(|_| !thumbnail);
-            lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
-        })
-    });
-    let sheet_clusters = player.watch_text(move |session| {
-        let lab_uis = player.labs.used_by(session).filter(|lab_ui| lab_ui.sheet.is_some());
-        lab_uis.flat_map(|lab_ui| (lab_ui.clusters)(session)).collect::<Vec<usize>>()
-    });
-    let has_column_sheets = player.watch_text(|session| !session.column_layouts().is_empty());
-    let drawn_clusters = Memo::new(move |_| {
-        let sheet_clusters = sheet_clusters.get();
-        let clusters = 0..cluster_count.get();
-        clusters.filter(|cluster| !sheet_clusters.contains(cluster)).collect::<Vec<usize>>()
-    });
-    // Sheets lie on top of the drawings, so a stage that has both must divide its area.
-    let is_divided = Memo::new(move |_| {
-        let has_sheets = has_column_sheets.get() || !sheet_clusters.with(Vec::is_empty);
-        has_sheets && !drawn_clusters.with(Vec::is_empty)
-    });
-    let drawing_area = Memo::new(move |_| {
-        let (width, height) = size.get();
-        let height = height - footer_height.get();
-        if is_divided.get() {
-            area_beside_sheets(width, height, thumbnail)
-        } else {
-            Rect { width, height, ..Rect::default() }
-        }
-    });
-    let sheet_margins = Memo::new(move |_| {
-        let (area, bottom) = (drawing_area.get(), footer_height.get());
-        if !is_divided.get() {
-            SheetMargins::default()
-        } else if area.width < size.get().0 {
-            SheetMargins { top: 0.0, bottom, left: area.width }
-        } else {
-            SheetMargins { top: area.height, bottom, left: 0.0 }
-        }
-    });
-    let cluster_bounds = Memo::new(move |_| {
-        let area = drawing_area.get();
-        if area.width < MIN_DRAWING_PX || area.height < MIN_DRAWING_PX {
-            return Vec::new();
-        }
-        // The entries of the clusters that are sheets are never used.
-        let mut bounds = vec![area; cluster_count.get()];
-        let drawn_clusters = drawn_clusters.get();
-        let frames = split_grid(area.width, area.height, drawn_clusters.len());
-        for (cluster, frame) in drawn_clusters.into_iter().zip(frames) {
-            bounds[cluster] = frame;
-        }
-        bounds
-    });
+    let StageLayout { cluster_bounds, sheet_margins } = StageLayout::watch(player, size, thumbnail);
     let frame_count = Memo::new(move |_| cluster_bounds.with(Vec::len));
     let stage_context = |lab_ui: &'static LabUi| {
         let lab_clusters = player.watch_text(lab_ui.clusters);
