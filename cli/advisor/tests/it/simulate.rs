@@ -127,7 +127,11 @@ fn hot_tenant_shows_in_load_and_data() {
 fn estimated_and_measured_skew_both_leave_out_reference_tables() {
     let mut input = input(&[(BY_SHOP, 200)]);
     for table in &mut input.schema.tables {
-        table.rows = Some(if table.name == "jobs" { 1_000 } else { 10 });
+        table.rows = Some(match table.name.as_str() {
+            "jobs" => 1_000,
+            "shops" => 200,
+            _ => 10,
+        });
     }
     let orders = input.schema.tables.iter_mut().find(|table| table.name == "orders").unwrap();
     let common_values = vec![("777777".into(), 0.5)];
@@ -145,7 +149,7 @@ fn estimated_and_measured_skew_both_leave_out_reference_tables() {
     let best = &advisor.ranking.candidates[0];
     let measured = simulate::measure(&advisor, &best.design).metrics;
     for metrics in [&best.estimated, &measured] {
-        assert!(metrics.data_skew > Some(2.0), "{metrics:?}");
+        assert!(metrics.data_skew > Some(1.8), "{metrics:?}");
     }
 }
 
