@@ -14,8 +14,9 @@ use alloc::vec::Vec;
 use shardlab_sql::functions::can_return_text;
 use shardlab_sql::parse::scanner::Token;
 
-/// Functions that compute text, but are aggregates or have a syntax of their own.
-const SPECIAL_FUNCTIONS: [&str; 5] = ["cast", "overlay", "string_agg", "substring", "trim"];
+/// Functions that compute text, but that the parser or the binder treats specially.
+const SPECIAL_FUNCTIONS: [&str; 6] =
+    ["cast", "concat", "overlay", "string_agg", "substring", "trim"];
 
 /// The tokens beyond which the operands of `||` and `::` cannot extend.
 const SEPARATORS: [&str; 20] = [
