@@ -24,6 +24,7 @@ use shardlab_base::cow_log::CowLog;
 use shardlab_sql::gateway::TxnTrace;
 use shardlab_sql::shard::{Change, Effects, ShardRequest, ShardResponse, ShardStore};
 use shardlab_sql::txn::{Outcome, Timestamp, TxnContext, TxnId};
+use shardlab_sql::value::Row;
 
 /// Records are paged by transaction ID, so that checkpoints share all but the latest.
 const PAGE_TICKS: u32 = 256;
@@ -286,24 +287,34 @@ impl CommitChecker {
     /// Whether the asynchronous index `index` may lack a change that `snapshot` includes.
     ///
     /// A refresh applies all changes up to its own snapshot, which is no older than its transaction
-    /// ID. The index is therefore complete unless its table has changed since the last refresh began.
+    /// ID. The index is therefore complete unless an indexed row has changed since the last refresh
+    /// began. Other rows, such as those with a NULL key, do not count, because a refresh that finds
+    /// only those writes nothing and so cannot be seen here.
+    ///
     /// This searches all commits, so it is meant for the rare query whose result differs.
     pub(super) fn may_index_lag(&self, index: &str, snapshot: Timestamp) -> bool {
-        let (epoch, _) = self.history.epochs_at(snapshot, Time::ZERO);
-        let Some(feed) = epoch.catalog.feeds.get(index) else { return true };
-        let refreshes = self.writers_of(index, snapshot);
+        let catalog = &self.history.epochs_at(snapshot, Time::ZERO).0.catalog;
+        let Some(feed) = catalog.feeds.get(index) else { return true };
+        let Some((table, definition)) = catalog.tables.get(&feed.table).zip(catalog.index(index))
+        else {
+            return true;
+        };
+        let refreshes = self.changes_to(index, snapshot).map(|(txn, _)| txn);
         let complete_until = refreshes.fold(feed.created_at, Timestamp::max);
-        self.writers_of(&feed.table, snapshot)
-            .any(|txn| self.commit_timestamp(txn) > Some(complete_until))
+        let may_have_entry = |row: &Row| {
+            let has_other_columns = row.len() != table.columns.len() + 1;
+            has_other_columns || definition.global_entry(table, row).is_some()
+        };
+        self.changes_to(&feed.table, snapshot).any(|(_, change)| {
+            change.timestamp > complete_until && change.images().any(may_have_entry)
+        })
     }
 
-    /// The transactions that committed a change to a table or global index up to `snapshot`.
-    fn writers_of(&self, table: &str, snapshot: Timestamp) -> impl Iterator<Item = TxnId> {
+    /// The committed changes to a table or global index up to `snapshot`, each with its transaction.
+    fn changes_to(&self, table: &str, snapshot: Timestamp) -> impl Iterator<Item = (TxnId, &Change)> {
         let txns = self.records.values().flat_map(|page| page.keys().copied());
-        txns.filter(move |txn| {
-            self.changes(*txn)
-                .any(|(_, change)| *change.table == *table && change.timestamp <= snapshot)
-        })
+        txns.flat_map(move |txn| self.changes(txn).map(move |(_, change)| (txn, change)))
+            .filter(move |(_, change)| *change.table == *table && change.timestamp <= snapshot)
     }
 
     /// Whether some shard has yet to end `txn`.
