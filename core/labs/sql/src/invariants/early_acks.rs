@@ -13,16 +13,17 @@
 //! committed, although a shard has yet to apply one of its writes.
 
 use super::commits::CommitChecker;
-use super::logs::Logs;
+use super::logs::{Logs, ShardCommit, shard_call};
 use crate::Process;
 use crate::message::ShardCall;
 use crate::service::{AppliedCall, LogOutput, SqlService};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_raft::{App, EntryData, Index};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::{ApplyResult, ShardsApp};
+use shardlab_sharding::store::GroupStore;
 use shardlab_sql::shard::{ShardRequest, ShardStore};
 use shardlab_sql::txn::Timestamp;
 
@@ -33,6 +34,18 @@ pub(super) struct EarlyAcks {
     pub(super) calls: Vec<Rc<AppliedCall>>,
     /// The state of each affected shard after its last call.
     pub(super) shards: BTreeMap<usize, ShardStore>,
+    /// The transactions of which a shard first learns through one of the calls.
+    opened: BTreeSet<ShardCommit>,
+}
+
+fn shard_commit(call: &ShardCall) -> ShardCommit {
+    ShardCommit { txn: call.context.txn.id, shard: call.shard.index() }
+}
+
+/// Whether the transaction of `call` is open on the call's shard.
+fn is_open(group: &GroupStore<SqlService>, call: &ShardCall) -> bool {
+    let store = group.served_shard(call.shard);
+    store.is_some_and(|store| store.active_txns().any(|txn| txn.id == call.context.txn.id))
 }
 
 impl EarlyAcks {
@@ -56,13 +69,15 @@ impl EarlyAcks {
         if !logs.unapplied_calls(cluster).iter().any(|call| is_committed_write(call)) {
             return Self::default();
         }
-        // A retransmission may follow the commit even on a correct shard, but it has no effect.
+        let prediction = Self::run_logs(logs, cluster);
+        // A retransmission may follow the commit even on a correct shard, but it has no effect. An
+        // original write that matches no row still opens its transaction on the shard.
         let has_effect = |applied: &AppliedCall| {
             matches!(applied.call.request, ShardRequest::StageSchema { .. })
                 || applied.effects.rows_processed > 0
                 || applied.effects.ended.is_some()
+                || prediction.opened.contains(&shard_commit(&applied.call))
         };
-        let prediction = Self::run_logs(logs, cluster);
         let mut calls = prediction.calls.iter();
         let has_early_ack =
             calls.any(|applied| is_committed_write(&applied.call) && has_effect(applied));
@@ -84,12 +99,16 @@ impl EarlyAcks {
             let next = Index(replica.node().applied_index().0 + 1);
             for (index, entry) in replica.node().log().iter_from(next) {
                 let EntryData::Command(command) = &entry.data else { continue };
+                let was_open = shard_call(command).is_some_and(|call| is_open(&state.store, &call));
                 let result = ShardsApp::<SqlService>::apply(&mut state, index, command, &());
                 if let ApplyResult::Service(LogOutput::Shard(applied)) = result
                     && index > last_seen
                     && let Some(store) = state.store.served_shard(applied.call.shard)
                 {
                     prediction.shards.insert(applied.call.shard.index(), store.clone());
+                    if !was_open && is_open(&state.store, &applied.call) {
+                        prediction.opened.insert(shard_commit(&applied.call));
+                    }
                     prediction.calls.push(applied);
                 }
             }

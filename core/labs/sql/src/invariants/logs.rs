@@ -240,7 +240,7 @@ impl Logs {
     }
 }
 
-fn shard_call(command: &ShardCommand<SqlService>) -> Option<Rc<ShardCall>> {
+pub(super) fn shard_call(command: &ShardCommand<SqlService>) -> Option<Rc<ShardCall>> {
     match command {
         ShardCommand::Service(LogCommand::Shard { call, .. }) => Some(Rc::clone(call)),
         _ => None,
