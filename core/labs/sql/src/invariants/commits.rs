@@ -311,7 +311,11 @@ impl CommitChecker {
     }
 
     /// The committed changes to a table or global index up to `snapshot`, each with its transaction.
-    fn changes_to(&self, table: &str, snapshot: Timestamp) -> impl Iterator<Item = (TxnId, &Change)> {
+    fn changes_to(
+        &self,
+        table: &str,
+        snapshot: Timestamp,
+    ) -> impl Iterator<Item = (TxnId, &Change)> {
         let txns = self.records.values().flat_map(|page| page.keys().copied());
         txns.flat_map(move |txn| self.changes(txn).map(move |(_, change)| (txn, change)))
             .filter(move |(_, change)| *change.table == *table && change.timestamp <= snapshot)

@@ -10,7 +10,8 @@
 //!   `cursor`.
 //! - `consumer` and `standby` translate a delta into SQL, the latter through its `copier`. Each
 //!   has an observer.
-//! - `failover` promotes a standby when its source is lost.
+//! - `failover` promotes a standby when its source is lost, and `lost_writes` counts the
+//!   transactions that the copy then lacks.
 //! - `progress` tells both observers, from the shards' commits, which changes should have been
 //!   applied.
 
@@ -19,6 +20,7 @@ mod copier;
 mod cursor;
 mod delta;
 mod failover;
+mod lost_writes;
 mod pipeline;
 mod progress;
 pub(super) mod standby;

@@ -14,6 +14,7 @@ use super::FeedEvent;
 use super::copier::Copier;
 use super::delta::Checksum;
 use super::failover::{Follower, Monitor};
+use super::lost_writes::LostWrites;
 use super::pipeline::Pipeline;
 use super::progress::{Progress, table_checksum};
 use super::subscription::{self, Subscription};
@@ -24,6 +25,7 @@ use crate::parts::shape::identifier;
 use crate::parts::{
     Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Verdict,
 };
+use crate::service::LogOutput;
 use crate::spec::parse_interval;
 use crate::{Spec, SqlEvent};
 use alloc::boxed::Box;
@@ -38,7 +40,8 @@ use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::gateway::{CommitInfo, TxnTrace};
+use shardlab_sharding::app::ApplyResult;
+use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
 
@@ -163,8 +166,7 @@ impl PartSpec for Standby {
 struct StandbyObserver {
     copy: String,
     progress: Progress,
-    /// The acknowledged commits beyond the cursor that may have written to the source.
-    acknowledged: Rc<Vec<CommitInfo>>,
+    lost: LostWrites,
     /// The writes to the copy after its promotion.
     own_writes: Checksum,
     /// The changes that the worker's batches made to the copy, with their commit timestamps.
@@ -184,26 +186,9 @@ struct StandbyObserver {
 }
 
 impl StandbyObserver {
-    fn on_acknowledged(&mut self, trace: &TxnTrace) {
-        // A two-phase commit is acknowledged before all of its shards apply it.
-        if let Some(commit) =
-            trace.commit.as_ref().filter(|it| it.shards.len() > 1 || self.is_pending(it))
-        {
-            Rc::make_mut(&mut self.acknowledged).push(commit.clone());
-        }
-    }
-
-    /// Whether `commit` made a change to the source that the cursor has not passed.
-    fn is_pending(&self, commit: &CommitInfo) -> bool {
-        commit.shards.iter().any(|it| self.progress.pending.contains_key(&(commit.timestamp, *it)))
-    }
-
     fn on_changes(&mut self, meta: EventMeta, shard: usize, changes: &[Rc<Change>]) {
         let progress = &self.progress;
-        let is_applied = |commit: &CommitInfo| commit.timestamp <= progress.cursor.position;
-        if self.acknowledged.first().is_some_and(is_applied) {
-            Rc::make_mut(&mut self.acknowledged).retain(|it| !is_applied(it));
-        }
+        self.lost.prune(progress);
         // The worker's own batches are skipped here, and are recognised by their trace event.
         // Timestamps cannot tell a late batch from a write after the promotion, because a shard
         // that assigns its own timestamps may commit such a write below the promotion.
@@ -287,8 +272,7 @@ impl StandbyObserver {
     /// The number of acknowledged transactions that the promoted copy lacks, or zero without a
     /// promotion.
     fn lost_writes(&self) -> Number {
-        let unapplied = self.acknowledged.iter().filter(|it| self.is_pending(it));
-        Number::count(self.progress.promotion.map_or(0, |_| unapplied.count() as u64))
+        Number::count(self.progress.promotion.map_or(0, |_| self.lost.count(&self.progress)))
     }
 
     fn recovery_time(&self, now: Time) -> Option<Number> {
@@ -308,11 +292,17 @@ impl Observer for StandbyObserver {
             Observation::Committed { shard, changes, .. } => {
                 self.on_changes(meta, shard, changes);
             }
-            Observation::Other(SqlEvent::Acknowledged(trace)) => self.on_acknowledged(trace),
+            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
+                result: ApplyResult::Service(LogOutput::Shard(applied)),
+                ..
+            })) => self.lost.on_applied(applied, &self.progress.source),
+            Observation::Other(SqlEvent::Acknowledged(trace)) => {
+                self.lost.on_acknowledged(trace, &self.progress);
+            }
             Observation::Other(SqlEvent::Completed(outcome))
                 if outcome.result.reply().is_some() =>
             {
-                self.on_acknowledged(&outcome.trace);
+                self.lost.on_acknowledged(&outcome.trace, &self.progress);
             }
             _ => {}
         }

@@ -1,0 +1,82 @@
+//! Counts the acknowledged transactions whose writes to a standby's source the copy lacks.
+//!
+//! Most of them are commits that the source has applied and the cursor has not passed. A two-phase
+//! commit, however, is acknowledged as soon as its primary shard has applied it. For example, a
+//! transaction writes to `log` on s1 and to `orders` on s0, and s0 crashes just after s1 has
+//! committed. No change to `orders` is ever reported, yet the client has lost an order. The write
+//! intents that transactions leave on the source therefore count too.
+
+use super::progress::Progress;
+use crate::service::AppliedCall;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql::gateway::{CommitInfo, TxnTrace};
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::txn::TxnId;
+
+/// The transactions that a promotion of the standby would lose.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LostWrites {
+    /// The acknowledged commits beyond the cursor that may have written to the source.
+    acknowledged: Rc<BTreeMap<TxnId, CommitInfo>>,
+    /// The sequence numbers of the writes that have left intents on the source, by transaction and
+    /// shard. An entry is removed when the shard ends the transaction.
+    intents: BTreeMap<(TxnId, usize), Vec<u32>>,
+}
+
+/// Whether a call has written at least one row of `table`.
+fn writes_rows(applied: &AppliedCall, table: &str) -> bool {
+    let ShardResponse::Receipt(receipt) = &applied.response else { return false };
+    match &applied.call.request {
+        ShardRequest::Write { writes, .. } => {
+            writes.iter().any(|write| *write.table == *table && !write.rows.is_empty())
+        }
+        ShardRequest::Modify(modification) => {
+            modification.table.name == table && receipt.modified_rows > 0
+        }
+        _ => false,
+    }
+}
+
+impl LostWrites {
+    pub(super) fn on_applied(&mut self, applied: &AppliedCall, source: &str) {
+        let context = &applied.call.context;
+        let key = (context.txn.id, applied.call.shard.index());
+        let mut seqs = self.intents.remove(&key).unwrap_or_default();
+        seqs.extend(writes_rows(applied, source).then_some(context.seq));
+        seqs.retain(|seq| !context.rolled_back.contains(*seq));
+        if !seqs.is_empty() && applied.response.outcome().is_none() {
+            self.intents.insert(key, seqs);
+        }
+    }
+
+    pub(super) fn on_acknowledged(&mut self, trace: &TxnTrace, progress: &Progress) {
+        let (Some(txn), Some(commit)) = (trace.txn, &trace.commit) else { return };
+        if self.is_missing(txn, commit, progress) {
+            Rc::make_mut(&mut self.acknowledged).insert(txn, commit.clone());
+        }
+    }
+
+    /// Forgets the commits that the cursor has passed.
+    pub(super) fn prune(&mut self, progress: &Progress) {
+        let is_copied = |commit: &CommitInfo| commit.timestamp <= progress.cursor.position;
+        if self.acknowledged.values().next().is_some_and(is_copied) {
+            Rc::make_mut(&mut self.acknowledged).retain(|_, commit| !is_copied(commit));
+        }
+    }
+
+    /// Whether a committed transaction has a write to the source that the cursor has not passed.
+    fn is_missing(&self, txn: TxnId, commit: &CommitInfo, progress: &Progress) -> bool {
+        let has_write = |shard: &usize| {
+            progress.pending.contains_key(&(commit.timestamp, *shard))
+                || self.intents.contains_key(&(txn, *shard))
+        };
+        commit.timestamp > progress.cursor.position && commit.shards.iter().any(has_write)
+    }
+
+    pub(super) fn count(&self, progress: &Progress) -> u64 {
+        let commits = self.acknowledged.iter();
+        commits.filter(|(txn, commit)| self.is_missing(**txn, commit, progress)).count() as u64
+    }
+}
