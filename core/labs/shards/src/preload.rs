@@ -5,6 +5,7 @@
 //! has that entry, its initial copy stands in for its log, unless its disk has been wiped.
 
 use super::metrics::ledger_id;
+use super::replication::acknowledged_disk;
 use super::server::ShardingConfig;
 use super::{Config, Process, ReplicaState, ShardCommand, ShardsApp};
 use alloc::rc::Rc;
@@ -39,7 +40,7 @@ pub(super) fn initial_copy(
     let ShardingConfig { layout, preloaded_shards, initial_state, bugs, .. } = &*config.sharding;
     let initial_config = &layout.initial_config;
     if !initial_config.group(group)?.machines.contains(&node)
-        || !awaits_bootstrap(cluster.durable(node)?, group)
+        || !awaits_bootstrap(acknowledged_disk(cluster, node)?.as_ref(), group)
     {
         return None;
     }

@@ -16,11 +16,12 @@ use super::configuration::CONTROLLER;
 use super::data::ShardData;
 use super::preload::initial_copy;
 use super::{Config, Process, ReplicaState, ShardsApp};
+use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
-use shardlab_raft::host::GroupId;
+use shardlab_raft::host::{self, GroupId};
 use shardlab_raft::{App, Durable, EntryData, Index, Log, Membership};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
@@ -33,6 +34,16 @@ pub(super) struct UnderReplicatedKey {
     pub(super) written_at: Time,
     /// The groups that have the version, and whose missing copies nothing prevents from arriving.
     pub(super) replicating_groups: Vec<GroupId>,
+}
+
+/// The node's disk, including the writes that a lying disk has acknowledged but not yet synced. The
+/// node cannot tell those from durable ones, and only a crash loses them.
+pub(super) fn acknowledged_disk<'w>(
+    cluster: &ClusterView<'w, Process>,
+    node: NodeId,
+) -> Option<Cow<'w, host::Durable<ShardsApp>>> {
+    let unsynced = cluster.acked_unsynced_state(node).map(Cow::Owned);
+    unsynced.or_else(|| cluster.durable(node).map(Cow::Borrowed))
 }
 
 /// Whether `replicas` running nodes host the group and can all reach each other.
@@ -55,9 +66,9 @@ pub(super) fn is_fully_connected(
 /// Whether some running replica of the group has a log that corruption has cut short.
 fn has_corrupt_log(cluster: ClusterView<'_, Process>, group: GroupId) -> bool {
     let running = cluster.nodes().filter(|node| cluster.running_machine(*node).is_some());
-    let mut replicas =
-        running.filter_map(|node| cluster.durable(node)).flat_map(|disk| &disk.groups);
-    replicas.any(|(id, storage)| *id == group && storage.disk.loses_entries_on_recovery())
+    running.filter_map(|node| acknowledged_disk(&cluster, node)).any(|disk| {
+        disk.groups.get(&group).is_some_and(|storage| storage.disk.loses_entries_on_recovery())
+    })
 }
 
 /// The Raft membership in the most up-to-date log of the group's running or paused replicas; `None`
@@ -129,9 +140,10 @@ pub(super) fn under_replicated(
 fn disks_by_group(cluster: ClusterView<'_, Process>) -> BTreeMap<GroupId, Vec<Durable<ShardsApp>>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let running = cluster.nodes().filter(|node| cluster.running_machine(*node).is_some());
-    let replicas = running.filter_map(|node| cluster.durable(node)).flat_map(|disk| &disk.groups);
-    for (group, storage) in replicas.filter(|(group, _)| **group != CONTROLLER) {
-        groups.entry(*group).or_default().push(storage.disk.recover().durable);
+    for disk in running.filter_map(|node| acknowledged_disk(&cluster, node)) {
+        for (group, storage) in disk.groups.iter().filter(|(group, _)| **group != CONTROLLER) {
+            groups.entry(*group).or_default().push(storage.disk.recover().durable);
+        }
     }
     groups
 }
@@ -144,9 +156,8 @@ impl SurvivingLogs {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for node in cluster.nodes() {
             // A running node still has in memory what its disk has not synced or has corrupted.
-            let (is_running, unsynced) =
-                (cluster.machine(node).is_some(), cluster.acked_unsynced_state(node));
-            let Some(disk) = unsynced.as_ref().or(cluster.durable(node)) else { continue };
+            let is_running = cluster.machine(node).is_some();
+            let Some(disk) = acknowledged_disk(cluster, node) else { continue };
             for (group, storage) in &disk.groups {
                 let log =
                     if is_running { storage.disk.clone() } else { storage.disk.recover().durable };

@@ -18,8 +18,8 @@ use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
 use crate::preload::{initial_copy, record_holders};
 use crate::replication::{
-    LostDelete, SurvivingLogs, is_fully_connected, lost_deletes, lost_keys, raft_membership,
-    shard_contents, under_replicated,
+    LostDelete, SurvivingLogs, acknowledged_disk, is_fully_connected, lost_deletes, lost_keys,
+    raft_membership, shard_contents, under_replicated,
 };
 use crate::{Config, Process, ReplicaState, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -401,8 +401,7 @@ impl ShardCheckers {
     fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
         for group in self.group_nodes.keys() {
             let has_replica = |node: &NodeId| {
-                let unsynced = cluster.acked_unsynced_state(*node);
-                let disk = unsynced.as_ref().or(cluster.durable(*node));
+                let disk = acknowledged_disk(cluster, *node);
                 disk.is_some_and(|disk| disk.groups.contains_key(group))
                     || initial_copy(cluster, *node, *group).is_some()
             };
