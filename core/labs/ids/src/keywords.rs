@@ -21,7 +21,7 @@ pub const EVENTS: &[KeywordDoc] = &[
 pub const METRICS: &[KeywordDoc] = &[
     ("ids", "IDs generated"),
     ("collisions", "duplicate IDs generated"),
-    ("out-of-order", "IDs smaller than a previously generated ID"),
+    ("out-of-order", "IDs smaller than one that was handed out earlier"),
     ("refused", "ID requests rejected"),
     ("waits", "ID requests deferred"),
     ("traceable", "fraction of IDs that encode the node that generated them"),

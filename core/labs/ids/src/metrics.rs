@@ -1,5 +1,6 @@
-//! Metrics of the ID generators. To measure insert locality, all IDs are inserted, in generation
-//! order, into a model of a B-tree index's leaf pages.
+//! Metrics of the ID generators. To measure insert locality, all IDs are inserted into a model
+//! of a B-tree index's leaf pages, in the order in which they are handed out. A generator hands out
+//! an ID only after a disk write, so a slow disk can put its IDs behind later ones of other nodes.
 
 use super::generator::unix_millis;
 use super::message::{GeneratorEvent, IdBatch};
