@@ -146,7 +146,7 @@ pub(crate) const STATEMENT_METRICS: &[KeywordDoc] = &[
     ("bytes-moved", "bytes transferred by the last statement, overall or per client"),
     ("rows-read", "rows scanned by the last statement, overall or per client"),
     ("query-time", "latency of the last statement, overall or per client"),
-    ("result", "first value of the named client's last result, if numeric"),
+    ("result", "first value of the named client's last result; true is 1 and false is 0"),
     ("shard-reads", "read requests sent to shards, overall or per client"),
     ("scatters", "statements that read from all shards, overall or per client"),
     ("hedges", "reads also sent to a second replica, overall or per client"),

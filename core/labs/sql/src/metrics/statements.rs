@@ -98,6 +98,8 @@ impl StatementMetrics {
         }
         Some(match reply.rows.first().and_then(|row| row.first()) {
             None | Some(Value::Null) => QueryResult::Missing,
+            // A bound cannot be a boolean, and as a text, false would satisfy `result != 0`.
+            Some(Value::Boolean(truth)) => QueryResult::Number(u8::from(*truth).to_string()),
             Some(Value::Integer(number)) => QueryResult::Number(number.to_string()),
             Some(Value::Numeric(number)) => QueryResult::Number(number.to_string()),
             // A float prints as the shortest decimal that identifies it, so 2.01 stays 2.01.
@@ -217,6 +219,7 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
             // The first value of the first row, rounded for display; expectations compare
             // `query_result` instead. Only a ratio shows its decimals.
             let millionths = match outcome.result.reply()?.rows.first()?.first()? {
+                Value::Boolean(truth) => i64::from(*truth) * 1_000_000,
                 Value::Integer(number) => number.checked_mul(1_000_000)?,
                 Value::Float4(number) => nearest_millionths(f64::from(*number))?,
                 Value::Real(number) => nearest_millionths(*number)?,
