@@ -21,6 +21,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::TxnTrace;
 use shardlab_sql::shard::{Change, Effects, ShardRequest, ShardResponse, ShardStore};
 use shardlab_sql::txn::{Outcome, Timestamp, TxnContext, TxnId};
@@ -292,8 +293,12 @@ impl CommitChecker {
     /// only those writes nothing and so cannot be seen here.
     ///
     /// This searches all commits, so it is meant for the rare query whose result differs.
-    pub(super) fn may_index_lag(&self, index: &str, snapshot: Timestamp) -> bool {
-        let catalog = &self.history.epochs_at(snapshot, Time::ZERO).0.catalog;
+    pub(super) fn may_index_lag(
+        &self,
+        catalog: &Catalog,
+        index: &str,
+        snapshot: Timestamp,
+    ) -> bool {
         let Some(feed) = catalog.feeds.get(index) else { return true };
         let Some((table, definition)) = catalog.tables.get(&feed.table).zip(catalog.index(index))
         else {

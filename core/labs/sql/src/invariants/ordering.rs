@@ -128,7 +128,7 @@ mod tests {
         match check_query(&mut cluster, query, &replies[0].rows, replies[1].rows.len()).unwrap() {
             Finding::Correct => Some(true),
             Finding::Incorrect(_) => Some(false),
-            Finding::Unchecked => None,
+            Finding::Stale | Finding::Unchecked => None,
         }
     }
 

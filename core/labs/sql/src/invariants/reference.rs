@@ -30,6 +30,8 @@ use shardlab_sql::{Cluster, Reply, SqlError, SqlResult, SqlState, Value};
 pub(super) enum Finding {
     Correct,
     Incorrect(String),
+    /// The result differs, but was read from an asynchronous index that lagged.
+    Stale,
     Unchecked,
 }
 
@@ -70,7 +72,8 @@ impl Reference {
         Ok(Self { cluster, catalog, loaded, snapshot })
     }
 
-    /// One finding per step, up to the first after which the reference may have diverged.
+    /// One finding per step, up to the first that is incorrect or after which the reference may have
+    /// diverged. A wrong commit is attributed to the last step.
     pub(super) fn replay(
         &mut self,
         replay: &Replay,
@@ -79,15 +82,30 @@ impl Reference {
         self.cluster.set_wall_clock(replay.steps[0].outcome.trace.started_at);
         self.cluster.run("begin")?;
         let mut findings = Vec::new();
+        let mut can_continue = true;
         for step in &replay.steps {
-            if findings.last().is_none_or(|it| *it == Finding::Correct) {
-                findings.push(self.run(step));
+            let finding = match self.run(step) {
+                Finding::Incorrect(_) if self.read_lagging_index(step, commits) => Finding::Stale,
+                finding => finding,
+            };
+            can_continue = match finding {
+                Finding::Correct => true,
+                Finding::Incorrect(_) => false,
+                // A read changes no row, so the later steps and the commit can still be checked.
+                Finding::Stale | Finding::Unchecked => {
+                    step.is_successful_read() && !self.has_failed()
+                }
+            };
+            findings.push(finding);
+            if !can_continue {
+                break;
             }
         }
-        if let (Some((txn, _)), Some(last @ Finding::Correct)) =
-            (replay.commit, findings.last_mut())
+        if can_continue
+            && let (Some((txn, _)), Some(last)) = (replay.commit, findings.last_mut())
+            && let Err(description) = self.check_effects(txn, commits)
         {
-            *last = self.check_effects(txn, commits).into();
+            *last = Finding::Incorrect(description);
         }
         self.cluster.run("rollback")?;
         let steps = &replay.steps[..findings.len()];
@@ -97,6 +115,28 @@ impl Reference {
             *last = Finding::Unchecked;
         }
         Ok(findings)
+    }
+
+    /// Whether an error has aborted the reference's transaction.
+    fn has_failed(&self) -> bool {
+        self.cluster.block_status(/* session */ 0).is_none_or(|block| block.has_failed)
+    }
+
+    /// Whether the step that has just run is a query that read an asynchronous index which may have
+    /// lacked some rows. No such index has the uncommitted writes of the query's own transaction.
+    fn read_lagging_index(&self, step: &Step, commits: &CommitChecker) -> bool {
+        let trace = &step.outcome.trace;
+        let may_lag = |index: &str| {
+            let has_own_writes =
+                self.catalog.feeds.get(index).is_some_and(|feed| {
+                    self.cluster.shards()[0].intents(&feed.table).next().is_some()
+                });
+            has_own_writes
+                || trace
+                    .snapshot
+                    .is_some_and(|snapshot| commits.may_index_lag(&self.catalog, index, snapshot))
+        };
+        step.is_plain_query() && trace.async_indexes.iter().any(|index| may_lag(index))
     }
 
     /// Whether one of the steps may rightly have written other rows on the shards than here. Each

@@ -31,21 +31,20 @@ pub(super) struct Step {
 }
 
 impl Step {
-    pub(super) fn is_plain_query(&self) -> bool {
-        let statement =
-            self.prepared.as_ref().map_or(&*self.statement, |prepared| &prepared.template);
-        matches!(statement, Statement::Query(query) if query.is_read_only())
+    /// The statement itself, or the one that it executes.
+    fn template(&self) -> &Statement {
+        self.prepared.as_ref().map_or(&*self.statement, |prepared| &prepared.template)
     }
 
-    /// Whether the statement is a query that read an asynchronous index which may have lacked some
-    /// rows. No such index has the uncommitted writes of the query's own transaction.
-    pub(super) fn read_lagging_index(&self, commits: &CommitChecker) -> bool {
-        let trace = &self.outcome.trace;
-        let may_lag = |index: &str| {
-            trace.had_writes
-                || trace.snapshot.is_some_and(|snapshot| commits.may_index_lag(index, snapshot))
-        };
-        self.is_plain_query() && trace.async_indexes.iter().any(|index| may_lag(index))
+    pub(super) fn is_plain_query(&self) -> bool {
+        matches!(self.template(), Statement::Query(query) if query.is_read_only())
+    }
+
+    /// Whether the statement is a query that neither wrote a row nor aborted its transaction. It may
+    /// have locked rows.
+    pub(super) fn is_successful_read(&self) -> bool {
+        self.outcome.result.reply().is_some()
+            && matches!(self.template(), Statement::Query(query) if !query.has_writing_cte())
     }
 }
 

@@ -315,7 +315,6 @@ impl ResultChecker {
         }
         for (step, finding) in replay.steps.iter().zip(findings) {
             match finding {
-                Finding::Incorrect(_) if step.read_lagging_index(commits) => self.lagging += 1,
                 Finding::Incorrect(description) => {
                     self.violations.record(Some(step.seq), Err(description));
                 }
@@ -327,6 +326,7 @@ impl ResultChecker {
                     self.has_correct_reply_from_shard |=
                         has_reply && !step.outcome.cost.shards.is_empty();
                 }
+                Finding::Stale => self.lagging += 1,
                 Finding::Unchecked => self.unchecked += 1,
             }
         }
