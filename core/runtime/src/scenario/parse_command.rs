@@ -33,6 +33,8 @@ const MAX_CLIENTS: u64 = 1_000;
 const MAX_OPS_PER_SECOND: u64 = 1_000_000;
 const MAX_CAPTION_BYTES: usize = 1_000;
 const MAX_CLIENT_NAME_BYTES: usize = 24;
+/// The options of `network` and `link`.
+const LINK_OPTIONS: [&str; 6] = ["latency", "bandwidth", "loss", "duplicate", "reorder", "slow"];
 /// A weight of 1, in hundredths.
 pub(super) const DEFAULT_WEIGHT: u32 = 100;
 /// Quantities are parsed in millionths; weights and slowdowns are stored in hundredths.
@@ -462,9 +464,8 @@ fn parse_bandwidth(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u
 
 fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
     let (mut change, mut seen) = (LinkChange::default(), Vec::new());
-    let options = ["latency", "bandwidth", "loss", "duplicate", "reorder", "slow"];
     loop {
-        match parse_unique_option(reader, &options, &mut seen)? {
+        match parse_unique_option(reader, &LINK_OPTIONS, &mut seen)? {
             "latency" => change.latency = Some(parse_delay(reader, "a latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
             "loss" => {
@@ -478,7 +479,7 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
                 change.reorder_ppm = Some(parse_fraction_ppm(reader, "a percentage of messages")?);
             }
             "slow" => change.slowdown_percent = Some(parse_slowdown_percent(reader)?),
-            other => return reader.fail_not_one_of(other, &options),
+            other => return reader.fail_not_one_of(other, &LINK_OPTIONS),
         }
         if !reader.accept(",") {
             return Ok(change);
@@ -516,7 +517,18 @@ fn parse_link(
             && reader.peek_text().starts_with(|c: char| c.is_ascii_digit());
     let (mut from, mut to, mut bidirectional) = (Vec::new(), Vec::new(), false);
     if !all_links {
-        from = qualify(reader.names("node names")?);
+        let names = reader.names("node names")?;
+        // A group of nodes may be called `slow`, so a word is an option only if a value follows it.
+        let is_before_value = reader.peek_text() == "none"
+            || reader.peek_text().starts_with(|c: char| c.is_ascii_digit());
+        let option = names.first().filter(|name| LINK_OPTIONS.contains(&name.as_str()));
+        if let Some(option) = option.filter(|_| keyword == "link" && is_before_value) {
+            return reader.fail(format!(
+                "expected node names, found `{option}`; write `link n1 n2 {option} …`, or \
+                 `network {option} …` for all links"
+            ));
+        }
+        from = qualify(names);
         if reader.accept("->") {
             to = qualify(reader.names("node names")?);
         } else if reader.accept("|") {

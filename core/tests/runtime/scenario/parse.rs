@@ -28,6 +28,7 @@ fn diagnostics_have_spans_and_suggestions() {
         ("ring 2 nodes\ngroup left: n1\nlink n2 | left 5ms", "5ms", "", false),
         ("ring 2 nodes\nat 0s node n1 cpu 50us", "cpu", "", false),
         ("ring 2 nodes\nlink n1 n2 none", "none", "", false),
+        ("ring 2 nodes\nlink bandwidth 1MB/s", "bandwidth", "", false),
         ("ring 2 nodes\ntraffic 20 clints", "clints", "", false),
         ("raft 5 vnodes", "vnodes", "", false),
         ("ids ulid, 7 apples", "apples", "", false),
