@@ -145,6 +145,10 @@ impl Layered {
     pub fn assign(&mut self, partition: usize, node: NodeId) {
         self.table.assign(partition, node);
     }
+
+    pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
+        self.table.set_weights(specs);
+    }
 }
 
 impl Placement for Layered {

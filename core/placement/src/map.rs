@@ -118,6 +118,16 @@ impl PlacementMap {
         }
     }
 
+    /// Changes the weights of members in one step. Lookups are invalid until `advance_rebuild`
+    /// returns true.
+    pub fn set_weights_deferred(&mut self, specs: &[NodeSpec<'_>]) {
+        match self {
+            Self::Slots(slots) => slots.set_weights(specs),
+            Self::Layered(layered) => layered.set_weights(specs),
+            _ => self.join_deferred(specs),
+        }
+    }
+
     /// Lookups are invalid until `advance_rebuild` returns true.
     pub fn leave_deferred(&mut self, node: NodeId) {
         match self {

@@ -58,6 +58,10 @@ impl Slots {
         self.table.join_all(specs);
     }
 
+    pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
+        self.table.set_weights(specs);
+    }
+
     #[must_use]
     pub fn slot(&self, key: HashedKey<'_>) -> usize {
         let count = self.table.partition_owners().len();

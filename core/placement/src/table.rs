@@ -98,6 +98,17 @@ impl PartitionTable {
         self.rebalance();
     }
 
+    /// Changes the weights of several members and then rebalances once. Rebalancing after each one
+    /// would move partitions for the sake of quotas that the next change overturns.
+    pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
+        for (node, weight) in &mut self.nodes {
+            if let Some(spec) = specs.iter().find(|spec| spec.node == *node) {
+                *weight = spec.weight.max(1);
+            }
+        }
+        self.rebalance();
+    }
+
     pub fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|(other, _)| *other != node);
         self.rebalance();

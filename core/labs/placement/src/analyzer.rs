@@ -254,7 +254,7 @@ impl PlacementAnalyzer {
             _ => true,
         };
         next.expected_moved_ppm =
-            match has_formula(&self.config.strategy, self.nodes.len(), next.nodes.len()) {
+            match has_formula(&self.config.strategy, &self.nodes, &next.nodes) {
                 true => expected_movement(
                     &self.config.strategy,
                     &self.nodes,
@@ -490,9 +490,28 @@ impl PendingChange {
     /// Adds a member, or changes its weight.
     fn join(&mut self, name: &Rc<str>, weight: u32, placement: &mut PlacementMap) {
         let (node, weight) = (self.intern_node(name), weight.max(1));
+        self.record_member(node, weight);
+        placement.join_deferred(&[NodeSpec { node, name, weight }]);
+    }
+
+    fn record_member(&mut self, node: NodeId, weight: u32) {
         self.nodes.retain(|(other, _)| *other != node);
         self.nodes.push((node, weight));
-        placement.join_deferred(&[NodeSpec { node, name, weight }]);
+    }
+
+    /// Applies the new weights among `steps` together.
+    fn set_weights(&mut self, steps: &[PlacementChange], placement: &mut PlacementMap) {
+        let mut specs = Vec::new();
+        for step in steps {
+            if let PlacementChange::SetWeight { name, weight } = step
+                && let Some(node) = self.find_member(name)
+            {
+                let weight = (*weight).max(1);
+                self.record_member(node, weight);
+                specs.push(NodeSpec { node, name, weight });
+            }
+        }
+        placement.set_weights_deferred(&specs);
     }
 
     /// Applies a change to the members and to `placement`. Rebuilding its lookup tables is left to
@@ -501,17 +520,18 @@ impl PendingChange {
     fn apply(&mut self, change: &PlacementChange, placement: &mut PlacementMap) {
         match change {
             PlacementChange::Initial => {}
+            PlacementChange::Batch(steps)
+                if matches!(steps.first(), Some(PlacementChange::SetWeight { .. })) =>
+            {
+                self.set_weights(steps, placement);
+            }
             PlacementChange::Batch(steps) => {
                 for step in steps {
                     self.apply(step, placement);
                 }
             }
             PlacementChange::Join { name, weight } => self.join(name, *weight, placement),
-            PlacementChange::SetWeight { name, weight } => {
-                if self.find_member(name).is_some() {
-                    self.join(name, *weight, placement);
-                }
-            }
+            PlacementChange::SetWeight { .. } => self.set_weights(change.steps(), placement),
             PlacementChange::Leave(name) => {
                 if let Some(node) = self.find_member(name) {
                     self.nodes.retain(|(other, _)| *other != node);
@@ -582,19 +602,36 @@ fn count_moves(
 }
 
 /// Whether the expected key movement has a closed form.
-fn has_formula(strategy: &Strategy, old_node_count: usize, new_node_count: usize) -> bool {
+fn has_formula(strategy: &Strategy, before: &[(NodeId, u32)], after: &[(NodeId, u32)]) -> bool {
+    let (old_node_count, new_node_count) = (before.len(), after.len());
     match strategy {
-        // In tree-based rendezvous hashing, the last leaf replaces a removed node. That changes the
-        // weights of branches, so the movement depends on the tree's shape.
-        Strategy::Skeleton { .. } => new_node_count >= old_node_count,
+        // In tree-based rendezvous hashing, every change alters the weights of whole branches. Keys
+        // therefore also move between unchanged nodes, in numbers that depend on the tree's shape.
+        Strategy::Skeleton { .. } => false,
         // Each removal under jump hashing may renumber a node that a later one removes.
         Strategy::Jump => new_node_count + 1 >= old_node_count,
         // AnchorHash has `capacity` buckets. Exceeding that doubles them and reassigns all keys.
         Strategy::Anchor { capacity } => new_node_count <= old_node_count.max(*capacity as usize),
         // Cassandra's tokens bisect the longest arcs, so a node's share depends on the layout.
-        Strategy::Ring { space: hash_space, .. } => *hash_space != HashSpace::Cassandra,
+        Strategy::Ring { space: HashSpace::Cassandra, .. } => false,
+        // libketama gives a node points in proportion to its share of the total weight. Unless all
+        // weights are equal, a change therefore adds or removes points of the other nodes too.
+        Strategy::Ring { space: HashSpace::Ketama, .. } => [before, after].iter().all(|nodes| {
+            let weights: BTreeSet<u32> = nodes.iter().map(|(_, weight)| *weight).collect();
+            weights.len() <= 1
+        }),
+        // Nodes that all gain points also take keys from each other, which their shares do not show.
+        Strategy::Ring { .. } => count_changed_weights(before, after) <= 1,
         _ => true,
     }
+}
+
+/// The number of nodes that remain members, but with another weight.
+fn count_changed_weights(before: &[(NodeId, u32)], after: &[(NodeId, u32)]) -> usize {
+    let old_weights: BTreeMap<NodeId, u32> = before.iter().copied().collect();
+    let has_changed =
+        |(node, weight): &&(NodeId, u32)| old_weights.get(node).is_some_and(|old| old != weight);
+    after.iter().filter(has_changed).count()
 }
 
 /// Monte Carlo estimate of the fraction of keys moved, in millionths.
@@ -616,8 +653,11 @@ fn expected_movement(
     after: &[(NodeId, u32)],
     is_last_bucket: bool,
 ) -> u32 {
-    let total_weight =
-        |nodes: &[(NodeId, u32)]| nodes.iter().map(|(_, weight)| u64::from(*weight)).sum::<u64>();
+    let effective_weight =
+        |weight: u32| u64::from(if strategy.supports_weights() { weight } else { DEFAULT_WEIGHT });
+    let total_weight = |nodes: &[(NodeId, u32)]| {
+        nodes.iter().map(|(_, weight)| effective_weight(*weight)).sum::<u64>()
+    };
     let fraction = |part: u64, total: u64| (part * 1_000_000 / total.max(1)) as u32;
     let (old, new) = (before.len() as u64, after.len() as u64);
     match strategy {
@@ -638,11 +678,11 @@ fn expected_movement(
             let (weight_before, weight_after) = (total_weight(before), total_weight(after));
             let mut gained = 0;
             for (node, weight) in after {
-                let previous =
-                    before.iter().find(|(other, _)| other == node).map_or(0, |(_, weight)| *weight);
+                let member = before.iter().find(|(other, _)| other == node);
+                let previous = member.map_or(0, |(_, weight)| effective_weight(*weight));
                 let (previous, current) = (
-                    fraction(u64::from(previous), weight_before),
-                    fraction(u64::from(*weight), weight_after),
+                    fraction(previous, weight_before),
+                    fraction(effective_weight(*weight), weight_after),
                 );
                 gained += current.saturating_sub(previous);
             }
