@@ -360,7 +360,7 @@ impl ClientMetrics {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
             Some(item) if item.version > latest_ack.version => self.replay_stale_since(item, at),
-            Some(item) => write_history.stale_since(key, item.version, latest_ack, at),
+            Some(item) => write_history.stale_since(item, latest_ack, at),
             // Absence is correct if an unfinished or acknowledged delete may be the last write.
             None if self.pending_deletes.may_be_absent(key)
                 || write_history.explains_absence(key, (latest_ack.last_write_start, at)) =>
@@ -369,7 +369,9 @@ impl ClientMetrics {
             }
             // Treat the read as having returned the newest tombstone.
             None if latest_ack.is_tombstone => {
-                write_history.stale_since(key, latest_ack.version, latest_ack, at)
+                let tombstone =
+                    Item { key: key.clone(), version: latest_ack.version, value: Value::Tombstone };
+                write_history.stale_since(&tombstone, latest_ack, at)
             }
             // No delete explains the absence, so the read missed a write.
             None => {

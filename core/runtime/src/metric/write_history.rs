@@ -1,6 +1,6 @@
 //! Acknowledged writes per key, used to detect stale reads and measure their staleness.
 //!
-//! In the queries below, `found` is the version that a read returned, and `at` is the time at which
+//! In the queries below, `found` is what a read returned, and `at` is the time at which
 //! the read began. Of the key's writes acknowledged by then, `newest` has the highest version, and
 //! `last_write_start` is the latest time at which any of them started.
 
@@ -40,13 +40,29 @@ impl AckedWrite {
     }
 }
 
-/// The acknowledged writes of one key, sorted by version.
+/// The acknowledged writes of one key, sorted by version and then by time of acknowledgement.
+///
+/// A faulty store can give two writes the same version, for example if two groups serve one shard
+/// and count independently. Such writes are told apart by their values.
 #[derive(Clone, Debug)]
 struct KeyHistory {
     key: Key,
     /// Shared to keep clones cheap: after a simulation checkpoint, updating one key of the
     /// copy-on-write map also clones its neighbors.
     writes: Rc<Vec<AckedWrite>>,
+}
+
+impl KeyHistory {
+    /// The acknowledged write that stored `item`. If several have its version, this is the last one
+    /// with its value, or else the first, which may be a preloaded one without a known value.
+    fn write_of(&self, item: &Item) -> Option<&AckedWrite> {
+        let start = self.writes.partition_point(|write| write.version < item.version);
+        let end = self.writes.partition_point(|write| write.version <= item.version);
+        let (first, later) = self.writes[start..end].split_first()?;
+        let has_value =
+            |write: &&AckedWrite| write.value_digest == Some(StableHasher::of(&item.value));
+        Some(later.iter().rfind(has_value).unwrap_or(first))
+    }
 }
 
 /// Versions kept per key. Staleness of older reads is measured from the oldest retained version.
@@ -98,13 +114,14 @@ impl WriteHistory {
             self.keys.put(KeyHistory { key: item.key.clone(), writes });
         }
         let Some(history) = self.keys.get_mut(&item.key) else { return };
-        let index = history.writes.partition_point(|write| write.version < item.version);
+        let index = history.writes.partition_point(|write| write.version <= item.version);
         let is_tombstone = item.value == Value::Tombstone;
         let value_digest = Some(StableHasher::of(&item.value));
         let next = history.writes.get(index);
-        if next.is_some_and(|write| write.version == item.version) {
+        let previous = history.writes[..index].last();
+        if previous.is_some_and(|write| write.version == item.version && write.acked_at == now) {
             // A batch that writes a key twice gives both writes one version, and the last one wins.
-            let write = &mut Rc::make_mut(&mut history.writes)[index];
+            let write = &mut Rc::make_mut(&mut history.writes)[index - 1];
             (write.is_tombstone, write.value_digest) = (is_tombstone, value_digest);
             return;
         }
@@ -129,14 +146,8 @@ impl WriteHistory {
     /// The earliest acknowledgement, up to `at`, of a write that follows `found`; `None` if the
     /// read is fresh. An unacknowledged `found` is compared by version only, ignoring `at`.
     #[must_use]
-    pub fn stale_since(
-        &self,
-        key: &Key,
-        found: Version,
-        newest: LatestAck,
-        at: Time,
-    ) -> Option<Time> {
-        let is_older_version = found < newest.version;
+    pub fn stale_since(&self, found: &Item, newest: LatestAck, at: Time) -> Option<Time> {
+        let (key, is_older_version) = (&found.key, found.version < newest.version);
         // A key without history was only preloaded, at time zero.
         let Some(history) = self.keys.get(key) else {
             return is_older_version.then_some(Time::ZERO);
@@ -148,10 +159,9 @@ impl WriteHistory {
         if is_older_version && is_newest_unlisted && newest.last_write_start <= at {
             return Some(newest.last_write_start);
         }
-        let index = history.writes.partition_point(|write| write.version < found);
-        let Some(observed) = history.writes.get(index).filter(|write| write.version == found)
-        else {
-            return is_older_version.then(|| self.superseded_at(key, Some(found), newest.version));
+        let Some(observed) = history.write_of(found) else {
+            return is_older_version
+                .then(|| self.superseded_at(key, Some(found.version), newest.version));
         };
         // Fast path: no write has a higher version or started after `observed` was acknowledged, so
         // none follows it.
@@ -316,7 +326,7 @@ mod tests {
             value_digest: None,
         };
         let stale_since = |found, last_write_start, at| {
-            history.stale_since(&key, Version(found), newest(last_write_start), Time(at))
+            history.stale_since(&item(found, None), newest(last_write_start), Time(at))
         };
         assert_eq!(
             stale_since(7, 30, 50),
@@ -333,7 +343,7 @@ mod tests {
         let mut history = WriteHistory::default();
         history.record_acked_write(&item(7, Some("a")), None, Time(10), Time(25));
         history.record_acked_write(&item(3, Some("b")), None, Time(20), Time(40));
-        let stale_since = |found| history.stale_since(&key, Version(found), newest(20), Time(50));
+        let stale_since = |found| history.stale_since(&item(found, None), newest(20), Time(50));
         assert_eq!([stale_since(7), stale_since(3)], [None, Some(Time(25))]);
         // Deletes follow the same rules.
         let mut history = WriteHistory::default();
