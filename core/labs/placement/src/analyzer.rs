@@ -253,16 +253,13 @@ impl PlacementAnalyzer {
             // `expected_movement` reads the flag only when a node leaves under jump hashing.
             _ => true,
         };
-        next.expected_moved_ppm =
-            match has_formula(&self.config.strategy, &self.nodes, &next.nodes) {
-                true => expected_movement(
-                    &self.config.strategy,
-                    &self.nodes,
-                    &next.nodes,
-                    is_last_bucket,
-                ),
-                false => sampled_movement(&self.placement, &placement),
-            };
+        next.expected_moved_ppm = match has_formula(&self.config.strategy, &self.nodes, &next.nodes)
+        {
+            true => {
+                expected_movement(&self.config.strategy, &self.nodes, &next.nodes, is_last_bucket)
+            }
+            false => sampled_movement(&self.placement, &placement),
+        };
         next.job = Some(PlacementJob::after_change(placement, &self.config.keys, &self.owners));
         Ok(next)
     }

@@ -396,6 +396,15 @@ impl ReplicaLedger {
         });
     }
 
+    /// Makes the acknowledged `item` the newest write of its key, although a lost write had a higher
+    /// version.
+    pub fn replace_lost_write(&mut self, item: &Item, now: Time) {
+        self.update_entry(&item.key, now, |entry, _| {
+            entry.highest_acked_version = item.version;
+            entry.is_tombstone = item.value == Value::Tombstone;
+        });
+    }
+
     /// Replaces the keys that the lab found to be lost by inspecting its replicas. Each counts as
     /// lost until it is written again.
     pub fn report_lost(&mut self, keys: BTreeSet<Key>) {

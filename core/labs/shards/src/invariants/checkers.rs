@@ -9,7 +9,9 @@ use super::locks::LockChecker;
 use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
 use super::stuck_groups::has_stuck_key;
-use super::unreachable_keys::{PassSchedule, up_to_date_stores, update_unreachable_keys};
+use super::unreachable_keys::{
+    PassSchedule, replaces_lost_write, up_to_date_stores, update_unreachable_keys,
+};
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::ControllerCommand;
@@ -34,7 +36,7 @@ use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_runtime::metric::{CommonMetrics, ImplicitAck};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sim::Fault;
-use shardlab_storage::Key;
+use shardlab_storage::{Item, Key};
 
 /// A healthy follower has stored an entry within this time.
 const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
@@ -341,16 +343,22 @@ impl ShardCheckers {
         self.latest_config.clone().filter(|_| !self.has_lost_configurations)
     }
 
-    /// Checks that the owner of `key` has the write that was just acknowledged.
+    /// Checks that the owner of its key has `item`, whose write was just acknowledged.
     fn check_owner(
         &mut self,
-        key: &Key,
+        item: &Item,
         cluster: &ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
+        ledger: &mut ReplicaLedger,
     ) {
         let Some(latest) = self.trusted_config() else { return };
+        let key = &item.key;
         let owner = latest.owner(latest.shard(key));
         let stores = up_to_date_stores(owner.into_iter(), &self.applied, *cluster);
+        if let Some(ack) = ledger.latest_ack(key).filter(|ack| ack.version > item.version)
+            && stores.values().any(|store| replaces_lost_write(store, item, ack))
+        {
+            ledger.replace_lost_write(item, cluster.now());
+        }
         self.unreachable_keys.remove(key);
         let keys = core::iter::once(key);
         update_unreachable_keys(&mut self.unreachable_keys, keys, &latest, &stores, ledger);
@@ -599,7 +607,7 @@ impl Monitor<Process> for ShardCheckers {
             }) => {
                 self.misplaced_writes.on_acknowledged(item);
                 self.atomicity.on_acknowledged(item);
-                self.check_owner(&item.key, cluster, &common.ledger);
+                self.check_owner(item, cluster, &mut common.ledger);
                 let metrics_changed = self.report_writes(meta.at, common);
                 MonitorResult { violated: false, metrics_changed }
             }

@@ -10,6 +10,10 @@
 //! Only applied state counts, because a logged entry may never commit. A later version stands in
 //! for the acknowledged one, whether or not it was itself acknowledged.
 //!
+//! An owner that never saw the lost write counts its versions independently. For example, x = 1 is
+//! lost at version 5, and the owner then stores x = 2 at version 3. Once that write is acknowledged,
+//! it replaces the lost one despite its lower version.
+//!
 //! A key is examined when its write is acknowledged. All keys are examined after a group has gained
 //! or lost a shard, as often as the [`PassSchedule`] allows, and once more at the end of the run.
 
@@ -21,7 +25,7 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::{LatestAck, ReplicaLedger};
 use shardlab_sharding::applied::AppliedIndexes;
-use shardlab_storage::{Key, Value};
+use shardlab_storage::{Item, Key, Value};
 
 /// Decides when to make a pass over all keys.
 ///
@@ -75,6 +79,13 @@ pub(super) fn update_unreachable_keys<'k>(
             None => {}
         }
     }
+}
+
+/// Whether the owner's `store` holds `item` in place of an acknowledged write with a higher version.
+pub(super) fn replaces_lost_write(store: &GroupStore, item: &Item, ack: LatestAck) -> bool {
+    let shard = store.configuration().and_then(|config| store.shard(config.shard(&item.key)));
+    lacks_write(store, &item.key, ack) == Some(true)
+        && shard.is_some_and(|shard| shard.data.item(&item.key) == Some(item))
 }
 
 /// Whether the store lacks the acknowledged write; `None` if the write may still be on its way.
