@@ -27,6 +27,7 @@ pub use shardlab_runtime::{client, lab, metric, scenario, session};
 pub use shardlab_sharding as sharding;
 pub use shardlab_sim as sim;
 pub use shardlab_sql as sql;
+pub use shardlab_sql_import as sql_import;
 pub use shardlab_storage as storage;
 pub use shardlab_workload as workload;
 

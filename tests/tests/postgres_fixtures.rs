@@ -61,7 +61,7 @@ fn fixtures_match_postgres() {
             return;
         }
     };
-    let files = paths::files(&paths::root().join("core/sql/src/tests/postgres_fixtures"));
+    let files = paths::files(&paths::root().join("core/sql/tests/it/statements/postgres_fixtures"));
     assert!(files.len() >= 5, "{files:?}");
     for path in files {
         let text = paths::read(&path).expect("the file can be read");

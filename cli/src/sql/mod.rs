@@ -14,8 +14,8 @@ use std::time::Instant;
 use shardlab::labs::sql::command;
 use shardlab::sql::limits::DEFAULT_MEMORY_LIMIT;
 use shardlab::sql::parse::scanner::scan;
-use shardlab::sql::schema_import::{ImportWarning, import_files, needs_import};
 use shardlab::sql::{Cluster, DefaultSharding, Dialect, Reply, Settings, SqlError, Value, csv};
+use shardlab::sql_import::{ImportWarning, import_files, needs_import};
 
 use crate::{fs, terminal};
 

@@ -1,8 +1,9 @@
 //! Benchmark workload: four queries over 1,000,000 orders and 100,000 users. Shared by the native
 //! and browser benchmarks.
 
-use super::{Cluster, Settings};
+use crate::Cluster;
 use alloc::format;
+use shardlab_sql_query::Settings;
 
 /// Name and SQL of each query.
 pub const QUERIES: [(&str, &str); 4] = [

@@ -36,46 +36,20 @@ extern crate alloc;
 extern crate std;
 
 pub mod benchmark;
-pub mod bind;
-pub mod bugs;
-pub mod catalog;
-pub mod clock;
-mod constraints;
-pub mod csv;
-pub mod dialect;
-pub mod distributed_planner;
-pub mod error;
-pub mod executor;
-pub mod functions;
 pub mod gateway;
-pub mod limits;
-pub mod memory;
 pub mod metadata;
-pub mod operator;
-pub mod optimizer;
-pub mod parse;
-pub mod partial_index;
-pub mod partitions;
-pub mod plan;
-mod relations;
-pub mod schema_import;
-pub mod sequence;
 pub mod shard;
-pub mod sqlstate;
-pub mod statistics;
-mod system_names;
-pub mod time_partitions;
 pub mod txn;
-pub mod types;
-pub mod value;
-pub mod variables;
 
-#[cfg(test)]
-mod tests;
-
-pub use dialect::Dialect;
-pub use error::{SqlError, SqlResult};
-pub use gateway::{Cluster, DefaultSharding, Progress, Reply, Settings};
-pub use parse::{quote_identifier, quote_literal};
-pub use sqlstate::SqlState;
-pub use value::Value;
+pub use gateway::{Cluster, Progress, Reply};
+pub use shardlab_sql_query::{
+    DefaultSharding, Settings, bind, bugs, catalog, clock, distributed_planner, executor,
+    functions, optimizer, partial_index, partitions, plan, sequence, statistics, time_partitions,
+    types, variables,
+};
+pub use shardlab_sql_syntax as parse;
+pub use shardlab_sql_syntax::{quote_identifier, quote_literal};
+pub use shardlab_sql_value as value;
+pub use shardlab_sql_value::{
+    Dialect, SqlError, SqlResult, SqlState, Value, csv, error, limits, memory, operator,
+};

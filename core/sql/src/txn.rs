@@ -1,70 +1,16 @@
 //! Transaction identifiers and state that gateways, shards and the metadata service exchange.
 
-use crate::shard::TableColumn;
-use crate::{Settings, SqlError, SqlState};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
 use core::ops::Range;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::catalog::TableColumn;
+use shardlab_sql_value::{SqlError, SqlState};
 
-/// A position in the global order of snapshots and commits. No physical clock is involved.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Timestamp {
-    /// The Raft term of the oracle that issued it, so that failover needs no reserved range.
-    pub term: u32,
-    pub tick: u32,
-    /// Orders one-phase commits between two ticks. Zero in timestamps from the oracle.
-    pub logical: u32,
-}
-
-impl Timestamp {
-    pub const ZERO: Self = Self { term: 0, tick: 0, logical: 0 };
-    pub const MAX: Self = Self { term: u32::MAX, tick: u32::MAX, logical: u32::MAX };
-
-    /// The smallest later timestamp. It precedes the oracle's next tick.
-    #[must_use]
-    pub fn successor(self) -> Self {
-        Self { logical: self.logical.saturating_add(1), ..self }
-    }
-
-    /// Whether this transaction ID was made by a gateway, for a transaction on a single shard.
-    #[must_use]
-    pub fn is_local(self) -> bool {
-        self.logical > 0
-    }
-
-    pub(crate) fn whole_tick(self) -> Self {
-        Self { logical: 0, ..self }
-    }
-
-    /// The exclusive upper bound for the one-phase commit of a serializable transaction that was
-    /// certified at this timestamp. It lets the certifier order a commit that is never reported.
-    pub(crate) fn commit_deadline(self) -> Self {
-        const WINDOW_TICKS: u32 = 1 << 16;
-        Self { tick: self.tick.saturating_add(WINDOW_TICKS), ..self }
-    }
-
-    /// The inverse of `Display`.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        let parts: Option<Vec<u32>> = text.split('.').map(|part| part.parse().ok()).collect();
-        match parts?[..] {
-            [term, tick] => Some(Self { term, tick, logical: 0 }),
-            [term, tick, logical] => Some(Self { term, tick, logical }),
-            _ => None,
-        }
-    }
-}
-
-impl fmt::Display for Timestamp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.term, self.tick)?;
-        if self.logical > 0 { write!(f, ".{}", self.logical) } else { Ok(()) }
-    }
-}
+pub use shardlab_sql_value::logical_time::Timestamp;
 
 /// A transaction is identified by its start timestamp, as in Percolator. Stale reads use zero.
 pub type TxnId = Timestamp;
@@ -181,9 +127,4 @@ impl GcHorizon {
 pub(crate) fn restart_error(reason: &str) -> SqlError {
     SqlError::new(SqlState::SerializationFailure, format!("transaction was aborted: {reason}"))
         .hint("the transaction might succeed if retried")
-}
-
-/// The error for a response that does not match its request.
-pub(crate) fn protocol_error() -> SqlError {
-    SqlError::new(SqlState::InternalError, "unexpected response from another node")
 }

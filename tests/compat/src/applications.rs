@@ -7,8 +7,8 @@ use crate::engines::{self, Answer, Database, Rows};
 use crate::grade::{Grade, Graded};
 use crate::rows::Generator;
 use crate::{Result, read, script};
-use shardlab_sql::schema_import::import_schema;
 use shardlab_sql::{Cluster, Dialect, csv};
+use shardlab_sql_import::import_schema;
 use std::path::Path;
 
 /// Applications create partitions at run time, and the import reports that it drops triggers.

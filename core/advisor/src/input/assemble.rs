@@ -18,7 +18,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::take;
-use shardlab_sql::schema_import::reader::QualifiedName;
+use shardlab_sql_import::reader::QualifiedName;
 
 /// Scales the relative `n_distinct` of a table of unknown size. ANALYZE samples this many rows.
 const ASSUMED_ROWS: u64 = 30_000;

@@ -12,9 +12,9 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::quote_literal;
-use shardlab_sql::schema_import::Definitions;
-use shardlab_sql::schema_import::draft::ColumnDraft;
-use shardlab_sql::schema_import::lexer::TokenKind;
+use shardlab_sql_import::Definitions;
+use shardlab_sql_import::draft::ColumnDraft;
+use shardlab_sql_import::lexer::TokenKind;
 
 /// PostgreSQL's built-in types that the simulated database approximates.
 const APPROXIMATED_TYPES: [&str; 22] = [

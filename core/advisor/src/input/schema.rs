@@ -15,11 +15,11 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql::schema_import::draft::{
+use shardlab_sql_import::draft::{
     ForeignKeyDraft, IndexDraft, TableDistribution, TableDraft, UniqueKeyDraft,
 };
-use shardlab_sql::schema_import::reader::QualifiedName;
-use shardlab_sql::schema_import::{Definitions, ImportWarning};
+use shardlab_sql_import::reader::QualifiedName;
+use shardlab_sql_import::{Definitions, ImportWarning};
 
 const MAX_LISTED: usize = 10;
 const MAX_WARNINGS: usize = 20;

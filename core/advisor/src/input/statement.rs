@@ -8,8 +8,8 @@ use super::scanner::{Class, Scanner, Syntax, Token, scan};
 use super::template::{instantiate, parameterize};
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql::schema_import::reader::QualifiedName;
 use shardlab_sql::{Dialect, parse::parse};
+use shardlab_sql_import::reader::QualifiedName;
 
 const UTILITIES: [&str; 31] = [
     "analyze",

@@ -8,16 +8,15 @@ use super::Gateway;
 use super::ddl::command_complete;
 use super::dml::{Continuation, with_filter};
 use super::state::JobState;
-use crate::bind::Binder;
-use crate::catalog::Table;
-use crate::error::SqlResult;
-use crate::operator::Comparison;
-use crate::parse::ast::Ident;
-use crate::plan::{ColumnId, Expr, Function, PlanExpr};
-use crate::value::{Row, Value};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::plan::{ColumnId, Expr, Function, PlanExpr};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::operator::Comparison;
+use shardlab_sql_value::{Row, SqlResult, Value};
 
 /// The expected sample size, which is enough to estimate any fraction of a table with a standard
 /// error below one percentage point.
@@ -51,7 +50,8 @@ impl Gateway {
         let mut binder = Binder::new(&self.catalog, &self.settings);
         let (scan, _) =
             binder.bind_dml_target(&table, /* alias */ None, /* from */ &[])?;
-        let row_count = crate::statistics::row_count(&self.estimates.row_counts, &table);
+        let row_count =
+            shardlab_sql_query::statistics::row_count(&self.estimates.row_counts, &table);
         let condition = is_sampled(scan.columns[table.columns.len()], row_count);
         let plan = with_filter(scan, condition);
         let mut read = self.plan_read(plan, &binder.columns, /* is_explain */ false)?;

@@ -18,21 +18,19 @@ use super::lock_wait::LockBatch;
 use super::schema_change::to_all_shards;
 use super::state::{JobState, ShardRequests};
 use super::{Gateway, Reply, Responses};
-use crate::catalog::{Feed, Table};
 use crate::metadata::MetadataRequest;
-use crate::parse::ast::Ident;
 use crate::shard::{Change, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse};
 use crate::txn::Timestamp;
-use crate::value::{Row, Value};
-use crate::{Dialect, SqlError, SqlResult, SqlState, csv};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
-use alloc::string::String;
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
+use shardlab_sql_query::catalog::{Feed, Table};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value, csv};
 
 /// The result columns of FETCH CHANGES.
 pub(super) const FETCH_COLUMNS: [&str; 5] = ["commit_ts", "shard", "operation", "before", "after"];

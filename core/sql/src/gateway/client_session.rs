@@ -4,18 +4,15 @@
 
 use super::transaction::{Session, TxnStatus};
 use super::{Cluster, Footprint, PreparedStatement, PreparedStatements};
-use crate::SqlResult;
-use crate::error::Span;
-use crate::parse::ast::Ident;
-use crate::parse::schema::DropOptions;
-use crate::parse::statement::DropStatement;
-use crate::parse::statement::Statement;
-use crate::parse::statement::TransactionModes;
-use crate::value::Type;
-use crate::variables::Variables;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::variables::Variables;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::schema::DropOptions;
+use shardlab_sql_syntax::statement::{DropStatement, Statement, TransactionModes};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{SqlResult, Type};
 
 /// The internal session that drops the temporary relations of closed sessions.
 const CLEANUP_SESSION: u32 = u32::MAX;

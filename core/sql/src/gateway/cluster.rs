@@ -4,16 +4,18 @@
 //! directly. No other session can run in the meantime, so a statement that must wait for one is set
 //! aside as *blocked*. The caller runs other statements and then calls `resume_next_blocked`.
 
-use super::{Gateway, Job, JobStep, Reply, Responses, Round, Settings};
+use super::{Gateway, Job, JobStep, Reply, Responses, Round};
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
-use crate::parse::{parse, statement::Statement};
 use crate::shard::{Effects, ShardStore};
 use crate::txn::Timestamp;
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Duration, Time};
+use shardlab_sql_query::Settings;
+use shardlab_sql_syntax::parse;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// Time stands still in process, so the gateway's lease never expires and no drain waits.
 const SERVICE_CONFIG: ServiceConfig =

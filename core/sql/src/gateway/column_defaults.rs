@@ -3,43 +3,19 @@
 //! This module also enforces GENERATED ALWAYS, and applies the OVERRIDING clause of an INSERT to
 //! identity columns.
 
-use crate::catalog::{Column, Table};
-use crate::parse::ast::{Expr, ExprKind, Query, QueryTerm};
-use crate::parse::schema::{Identity, Overriding};
-use crate::{Settings, SqlError, SqlResult, SqlState, Value};
 use alloc::borrow::Cow;
 use alloc::format;
-use alloc::rc::Rc;
-use alloc::string::String;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Query, QueryTerm};
+use shardlab_sql_syntax::schema::{Identity, Overriding};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 /// The target position of a value that OVERRIDING USER VALUE discards.
 const DISCARDED: usize = usize::MAX;
 
 fn is_discarded(column: &Column, overriding: Option<Overriding>) -> bool {
     column.identity.is_some() && overriding == Some(Overriding::User)
-}
-
-impl Table {
-    /// The columns whose default in the root table does not apply to the target partition.
-    pub(super) fn columns_without_default(&self) -> &[String] {
-        let name = self.target_partition.as_ref();
-        let partition = name.and_then(|name| self.partitions.partitions.get(name));
-        partition.map_or(&[], |partition| &partition.columns_without_default)
-    }
-
-    /// The table as a write to its target partition sees it, without the defaults that only the
-    /// root has.
-    pub(super) fn with_partition_defaults(mut self: Rc<Self>) -> Rc<Self> {
-        for name in self.columns_without_default().to_vec() {
-            if let Some(position) = self.column_position(&name) {
-                let column = &mut Rc::make_mut(&mut self).columns[position];
-                let (not_null, generated) = (column.not_null, column.generated.take());
-                *column =
-                    Column { not_null, generated, ..Column::new(&name, column.declared_type()) };
-            }
-        }
-        self
-    }
 }
 
 /// Fails if the column accepts only DEFAULT.

@@ -23,13 +23,13 @@ use super::transaction::{Transaction, TxnStatus};
 use super::{CommitInfo, Gateway, Job, Responses};
 use crate::metadata::{DecidedTxn, MetadataRequest, MetadataResponse, Participants, PreparedTxn};
 use crate::shard::{ShardRequest, ShardResponse};
-use crate::txn::{Outcome, Timestamp, TxnRef, protocol_error};
-use crate::{SqlError, SqlResult, SqlState};
+use crate::txn::{Outcome, Timestamp, TxnRef};
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
+use alloc::{format, vec};
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The next step of a commit, or of a statement that prepares or finishes a named transaction.
 #[derive(Clone, Debug)]

@@ -5,16 +5,16 @@
 use super::Gateway;
 use super::commit::CommitPhase;
 use super::ddl::command_complete;
-use crate::functions::unsupported;
+use shardlab_sql_value::error::unsupported;
 
 use super::state::JobState;
 use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};
-use crate::SqlState;
+use shardlab_sql_value::SqlState;
 
-use crate::error::{SqlError, SqlResult};
 use crate::metadata::MetadataRequest;
+use shardlab_sql_value::{SqlError, SqlResult};
 
-use crate::parse::statement::{Statement, TransactionControl, TransactionModes};
+use shardlab_sql_syntax::statement::{Statement, TransactionControl, TransactionModes};
 
 use alloc::format;
 

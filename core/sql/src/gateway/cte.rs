@@ -3,8 +3,8 @@
 
 use super::Gateway;
 use super::state::JobState;
-use crate::error::SqlResult;
-use crate::parse::ast::Cte;
+use shardlab_sql_syntax::ast::Cte;
+use shardlab_sql_value::SqlResult;
 
 impl Gateway {
     /// Runs `plan_statement` with the CTEs in scope.

@@ -5,18 +5,17 @@
 use super::Reply;
 use super::control::no_transaction_error;
 use super::transaction::Transaction;
-use crate::limits::MAX_CURSORS;
-use crate::memory::row_bytes;
-use crate::parse::ast::Ident;
-use crate::parse::cursor::{CursorCommand, FetchDirection};
-use crate::txn::protocol_error;
-use crate::value::{Row, Type};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::cursor::{CursorCommand, FetchDirection};
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::limits::MAX_CURSORS;
+use shardlab_sql_value::memory::row_bytes;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type};
 
 /// The cursors of one transaction, by name.
 #[derive(Clone, Debug, Default)]

@@ -9,24 +9,21 @@ use super::schema_edit::choose_name;
 use super::state::JobState;
 use super::time_partitions::check_partitioned_index;
 use super::{Gateway, Reply};
-use crate::SqlState;
-use crate::bind::Binder;
-use crate::catalog::{Index, Table, View};
-use crate::error::{SqlError, SqlResult};
-use crate::executor::{ColumnSlot, PhysicalExpr};
-use crate::functions::unsupported;
-use crate::limits;
-use crate::parse::ast::{Expr, Ident};
-use crate::parse::quote_identifier;
-use crate::parse::statement::{CreateIndex, CreateView, IndexScope, Statement};
-use crate::partial_index::IndexPredicate;
-use crate::partitions::Bound;
 use crate::shard::SchemaOp;
-use crate::value::Row;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Index, Table, View};
+use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::partial_index::IndexPredicate;
+use shardlab_sql_query::partitions::Bound;
+use shardlab_sql_syntax::ast::{Expr, Ident};
+use shardlab_sql_syntax::quote_identifier;
+use shardlab_sql_syntax::statement::{CreateIndex, CreateView, IndexScope, Statement};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 
 /// The final state of a statement that returns only a command tag, such as `CREATE VIEW`.
 pub(super) fn command_complete(tag: &str) -> JobState {
@@ -252,7 +249,7 @@ impl Gateway {
             quote_identifier(&table.name),
             not_null.join(" AND "),
         );
-        let statements = crate::parse::parse(&text, self.settings.dialect)?;
+        let statements = shardlab_sql_syntax::parse(&text, self.settings.dialect)?;
         let Some((Statement::Query(query), _)) = statements.first() else {
             return Err(SqlError::new(
                 SqlState::InternalError,

@@ -9,19 +9,18 @@ use super::dml::Continuation;
 use super::state::JobState;
 use super::write::WriteOptions;
 use super::{Gateway, PreparedStatement};
-use crate::SqlResult;
-use crate::bind::{SubstatementMode, Substatements, writing_cte};
-use crate::catalog::Table;
-use crate::parse::ast::{Expr, Parameter, QueryTerm, SelectItem};
-use crate::parse::cursor::CursorCommand;
-use crate::parse::parse_with_parameters;
-use crate::parse::statement::{Assignment, Insert, SessionCommand, Statement};
-use crate::plan::{ColumnId, ColumnInfo};
-use crate::value::Type;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::{SubstatementMode, Substatements, writing_cte};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::plan::{ColumnId, ColumnInfo};
+use shardlab_sql_syntax::ast::{Expr, Parameter, QueryTerm, SelectItem};
+use shardlab_sql_syntax::cursor::CursorCommand;
+use shardlab_sql_syntax::parse_with_parameters;
+use shardlab_sql_syntax::statement::{Assignment, Insert, SessionCommand, Statement};
+use shardlab_sql_value::{SqlResult, Type};
 
 /// The types of `columns`. As in PostgreSQL, an unknown type resolves to TEXT.
 pub(super) fn column_types(columns: &[ColumnId], column_info: &[ColumnInfo]) -> Vec<Type> {

@@ -7,8 +7,8 @@
 
 use super::schema_edit::PendingEdit;
 use super::sequence_calls::SequenceCalls;
-use crate::functions::unsupported;
-use crate::system_names::catalog_refusal;
+use shardlab_sql_query::system_names::catalog_refusal;
+use shardlab_sql_value::error::unsupported;
 
 use super::insert::{InsertSource, PendingInsert};
 use super::read::QueryExecution;
@@ -17,23 +17,20 @@ use super::state::JobState;
 use super::type_change::PendingTypeChange;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Reply, column_defaults};
-use crate::SqlState;
-use crate::bind::{Binder, DeferredOutputs, LockingSelect};
-use crate::catalog::Table;
-use crate::distributed_planner::Planner;
-use crate::error::{SqlError, SqlResult};
 use crate::metadata::predicate_locks;
-use crate::optimizer::optimize;
-use crate::parse::ast::{Ident, Query, QueryTerm};
-use crate::parse::statement::{ConflictResolution, ConflictTarget, ExplainOptions, Insert};
-use crate::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
-use crate::value::{Row, Value};
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::{Binder, DeferredOutputs, LockingSelect};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::distributed_planner::Planner;
+use shardlab_sql_query::optimizer::optimize;
+use shardlab_sql_query::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_syntax::ast::{Ident, Query, QueryTerm};
+use shardlab_sql_syntax::statement::{ConflictResolution, ConflictTarget, ExplainOptions, Insert};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// The consumer of the rows produced by a read phase.
 #[derive(Clone, Debug)]

@@ -5,12 +5,11 @@
 use super::dml::explain_reply;
 use super::read::QueryExecution;
 use super::{Reply, Traffic};
-use crate::distributed_planner::ExplainNode;
-use crate::parse::statement::ExplainOptions;
-use alloc::format;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::distributed_planner::ExplainNode;
+use shardlab_sql_syntax::statement::ExplainOptions;
 
 /// The size of one shard's response for one stage (a subplan that runs on the shards).
 #[derive(Clone, Copy, Debug)]

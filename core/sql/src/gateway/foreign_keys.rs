@@ -15,21 +15,19 @@
 use super::Gateway;
 use super::state::JobState;
 use super::write::RowChanges;
-use crate::SqlState;
-use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
-use crate::error::{Span, SqlError, SqlResult};
-use crate::executor::KeyInterner;
-use crate::parse::ast::{
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::catalog::{ForeignKeyConstraint, Table};
+use shardlab_sql_query::executor::KeyInterner;
+use shardlab_sql_syntax::ast::{
     Expr, ExprKind, FunctionCall, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm,
     Select, SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
-use crate::parse::schema::Deferral;
-use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
-use crate::value::{Row, Type, Value};
-use alloc::format;
-use alloc::rc::Rc;
-use alloc::vec;
-use alloc::vec::Vec;
+use shardlab_sql_syntax::schema::Deferral;
+use shardlab_sql_syntax::statement::{Delete, ReferentialAction, Statement, Update};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
 /// A generated statement that checks a foreign key or cascades a write.
 #[derive(Clone, Debug)]
@@ -99,27 +97,6 @@ fn forbid_children(children: Children, keys: &[Vec<Value>], error: SqlError) -> 
     }
 }
 
-impl Catalog {
-    /// Returns the foreign keys that reference `table`, with their child tables.
-    pub(super) fn referencing<'c>(
-        &'c self,
-        table: &'c str,
-    ) -> impl Iterator<Item = (&'c Rc<Table>, &'c ForeignKeyConstraint)> {
-        let foreign_keys =
-            self.tables.values().flat_map(|it| it.foreign_keys.iter().map(move |key| (it, key)));
-        foreign_keys.filter(move |(_, key)| key.referenced_table == table)
-    }
-
-    /// Whether the table is the parent or child of any foreign key.
-    #[must_use]
-    pub fn has_foreign_key_links(&self, table: &str) -> bool {
-        self.tables.values().any(|child| {
-            let is_referenced = child.foreign_keys.iter().any(|key| key.referenced_table == table);
-            is_referenced || child.name == table && !child.foreign_keys.is_empty()
-        })
-    }
-}
-
 fn ident(text: &str) -> Ident {
     Ident { text: text.into(), span: Span::default() }
 }
@@ -186,7 +163,7 @@ fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> State
         assignments,
         from: Vec::new(),
         filter: Some(filter),
-        conflict_resolution: crate::parse::statement::ConflictResolution::Fail,
+        conflict_resolution: shardlab_sql_syntax::statement::ConflictResolution::Fail,
         returning: Vec::new(),
     })
 }

@@ -14,14 +14,15 @@ use super::dml::as_row_id;
 use super::schema_change::SchemaOps;
 use super::state::ShardRequests;
 use super::write::RowChanges;
-use crate::catalog::{Index, Table};
-use crate::parse::statement::IndexScope;
-use crate::shard::{Layout, RowWrite, SchemaOp, ShardRequest, Sharding, ShardingRule, TableWrite};
-use crate::value::Row;
+use crate::shard::{RowWrite, SchemaOp, ShardRequest, TableWrite};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::storage::{Layout, Sharding, ShardingRule};
+use shardlab_sql_syntax::statement::IndexScope;
+use shardlab_sql_value::Row;
 
 /// Row writes grouped by shard and table.
 #[derive(Debug, Default)]

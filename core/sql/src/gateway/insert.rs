@@ -8,17 +8,16 @@ use super::sequence_calls::{CallStep, SequenceRequest};
 use super::state::JobState;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Responses};
-use crate::catalog::Table;
-use crate::functions::unsupported;
-use crate::memory::{value_bytes, values_bytes};
 use crate::metadata::{MetadataRequest, MetadataResponse};
-use crate::parse::statement::CopyData;
-use crate::value::{Row, Value, apply_numeric_affinity};
-use crate::{SqlError, SqlResult, SqlState, csv};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::statement::CopyData;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::memory::{value_bytes, values_bytes};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value, apply_numeric_affinity, csv};
 
 /// The number of row IDs reserved beyond those that the current statement needs.
 const BLOCK_SIZE: i64 = 1_000;

@@ -19,18 +19,18 @@ use super::read::{QueryExecution, QueryStep};
 use super::state::{JobState, ShardRequests};
 use super::transaction::{Session, Transaction, TxnStatus};
 use super::{Gateway, Reply, ReshardProgress, Traffic, TxnTrace};
-use crate::distributed_planner::ExplainNode;
 use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
-use crate::parse::statement::Statement;
 use crate::shard::{ShardRequest, ShardResponse};
-use crate::txn::{Outcome, Timestamp, TxnContext, protocol_error, restart_error};
-use crate::types::padding::pad_rows;
-use crate::value::Type;
-use crate::{SqlResult, SqlState};
+use crate::txn::{Outcome, Timestamp, TxnContext, restart_error};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::distributed_planner::ExplainNode;
+use shardlab_sql_query::types::padding::pad_rows;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{SqlResult, SqlState, Type};
 use smallvec::SmallVec;
 
 /// A running statement, or a background task such as releasing a transaction's locks.

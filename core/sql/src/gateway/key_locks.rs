@@ -17,16 +17,14 @@ use super::dml::as_row_id;
 use super::lock_wait::LockBatch;
 use super::state::{JobState, ShardRequests};
 use super::write::{Probe, WriteExecution};
-use crate::SqlResult;
-use crate::parse::statement::ConflictResolution;
-use crate::shard::{
-    ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse, ShardingRule,
-};
-use crate::value::{Row, Value};
+use crate::shard::{ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
+use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_syntax::statement::ConflictResolution;
+use shardlab_sql_value::{Row, SqlResult, Value};
 
 /// A lock target and the shard whose lock table has it.
 type LockAddress = (usize, LockTarget);

@@ -17,9 +17,9 @@ use super::Gateway;
 use super::dml::Continuation;
 use super::state::JobState;
 use super::transaction::{Transaction, TxnStatus};
-use crate::SqlResult;
-use crate::parse::statement::Statement;
 use crate::txn::{Timestamp, TxnId, restart_error};
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::SqlResult;
 
 /// The timestamp from which the gateway currently derives the IDs of local transactions.
 #[derive(Clone, Copy, Debug, Default)]

@@ -8,12 +8,12 @@ use super::ddl::command_complete;
 use super::dml::column_position;
 use super::foreign_keys::ForeignKeyAction;
 use super::state::JobState;
-use crate::catalog::Table;
-use crate::functions::unsupported;
-use crate::parse::schema::{Maintenance, Truncate};
-use crate::parse::{parse, quote_identifier, quote_regclass};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::schema::{Maintenance, Truncate};
+use shardlab_sql_syntax::{parse, quote_identifier, quote_regclass};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 impl Gateway {
     /// Checks that the named tables and columns exist, and does nothing else.

@@ -70,7 +70,6 @@ mod schema_change;
 mod schema_edit;
 mod sequence_calls;
 mod session_commands;
-mod settings;
 mod sharding;
 mod show;
 mod snapshot;
@@ -89,20 +88,15 @@ pub use client_session::BlockStatus;
 pub use cluster::{Cluster, Progress};
 pub use footprint::Footprint;
 pub use job::{Job, JobStep, Responses, Round};
-pub(crate) use options::OPTION_NAMES;
 pub use options::SCATTER_DISABLED_MESSAGE;
 pub use prepared::PreparedQuery;
 pub use prepared_statement::{PreparedStatement, PreparedStatements};
 pub use reply::{Reply, Traffic};
 pub use reshard::{ReshardPhase, ReshardProgress};
-pub use settings::{DefaultSharding, Settings};
+use shardlab_sql_query::Settings;
 pub use transaction::{CommitInfo, TxnTrace};
 
-use crate::catalog::Catalog;
-use crate::metadata::{
-    GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, SequenceId,
-};
-use crate::statistics::Estimates;
+use crate::metadata::{GatewayReport, MetadataReply, MetadataRequest, MetadataResponse};
 use crate::txn::{LiveTxns, Timestamp, TxnId};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -111,6 +105,9 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_query::sequence::SequenceId;
+use shardlab_sql_query::statistics::Estimates;
 use transaction::Session;
 
 /// The state of one gateway node: its sessions, and its cached copies of the catalog, the

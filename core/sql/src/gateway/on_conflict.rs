@@ -14,21 +14,18 @@ use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
 use super::write::{Probe, WriteExecution, WritePhase};
 use super::{Gateway, column_defaults};
-use crate::SqlState;
-use crate::bind::{Binder, RowProjection};
-use crate::catalog::{Index, Table};
-use crate::error::{SqlError, SqlResult};
-use crate::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
-use crate::parse::ast::{Expr, ExprKind, Ident};
-use crate::parse::statement::{self, ConflictTarget};
-use crate::partial_index::IndexPredicate;
 use crate::shard::ProbedRow;
-use crate::value::{Row, Value};
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::{Binder, RowProjection};
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
+use shardlab_sql_query::partial_index::IndexPredicate;
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
+use shardlab_sql_syntax::statement::{self, ConflictTarget};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// A new row that has the same arbiter key as an existing row.
 #[derive(Clone, Debug)]

@@ -9,14 +9,14 @@ use super::ddl::command_complete;
 use super::dml::column_position;
 use super::schema_edit::drop_column;
 use super::state::JobState;
-use crate::catalog::{Catalog, Table};
-use crate::distributed_planner::{Stage, StageKind};
-use crate::parse::ast::Ident;
-use crate::parse::schema::AlterTableAction;
-use crate::parse::statement::{CreateTable, Statement};
 use crate::shard::{ColumnName, ShardRequest};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::{format, vec};
+use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_query::distributed_planner::{Stage, StageKind};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::schema::AlterTableAction;
+use shardlab_sql_syntax::statement::{CreateTable, Statement};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 fn unsupported<T>(message: &str) -> SqlResult<T> {
     Err(SqlError::new(SqlState::FeatureNotSupported, message))

@@ -6,10 +6,9 @@ use super::Gateway;
 use super::ddl::parse_choice;
 use super::read::QueryExecution;
 use super::session_commands::on_off;
-use crate::SqlState;
-use crate::distributed_planner::{JoinStrategy, Rewrites};
-use crate::error::{SqlError, SqlResult};
-use crate::parse::ast::Ident;
+use shardlab_sql_query::distributed_planner::{JoinStrategy, Rewrites};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The error message for a statement that `SET scatter = off` rejects.
 pub const SCATTER_DISABLED_MESSAGE: &str =
@@ -27,9 +26,6 @@ pub(super) struct SessionOptions {
     /// The optional query rewrites that the planner applies.
     pub(super) rewrites: Rewrites,
 }
-
-pub(crate) const OPTION_NAMES: [&str; 5] =
-    ["scatter", "join_strategy", "semi_join", "eager_aggregate", "follower_reads"];
 
 impl SessionOptions {
     /// The option's value as SHOW prints it; `None` if `name` is not an option.

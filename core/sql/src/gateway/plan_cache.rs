@@ -11,20 +11,20 @@ use super::Gateway;
 use super::dml::Continuation;
 use super::read::QueryExecution;
 use super::state::JobState;
-use crate::catalog::Table;
-use crate::distributed_planner::{DistributedPlan, StageKind};
-use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
-use crate::operator::{BinaryOp, Comparison};
-use crate::parse::ast::{
-    Expr as AstExpr, ExprKind, Ident, Query, QueryTerm, Select, SelectItem, TableRefKind,
-};
-use crate::plan::Expr;
-use crate::shard::{AccessPath, ShardingRule, TableColumn};
-use crate::value::{Type, Value};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::{Table, TableColumn};
+use shardlab_sql_query::distributed_planner::{DistributedPlan, StageKind};
+use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
+use shardlab_sql_query::plan::Expr;
+use shardlab_sql_query::storage::{AccessPath, ShardingRule};
+use shardlab_sql_syntax::ast::{
+    Expr as AstExpr, ExprKind, Ident, Query, QueryTerm, Select, SelectItem, TableRefKind,
+};
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
+use shardlab_sql_value::{Type, Value};
 
 const CAPACITY: usize = 16;
 
@@ -223,7 +223,9 @@ impl Gateway {
         let is_schema_unchanged = Rc::ptr_eq(table, &cached.table);
         // The planner prefers a sequential scan once the table is small.
         let rows: u64 = self.estimates.row_counts.get(&lookup.table.text)?.iter().sum();
-        if !is_schema_unchanged || rows <= crate::distributed_planner::SEQ_SCAN_MAX_ROWS {
+        if !is_schema_unchanged
+            || rows <= shardlab_sql_query::distributed_planner::SEQ_SCAN_MAX_ROWS
+        {
             return None;
         }
         cached.rebind(lookup.parameter, self.settings.shards)?;

@@ -4,15 +4,13 @@
 //! `prepared_statement`.
 
 use super::{Cluster, PreparedStatement};
-use crate::SqlState;
-use crate::catalog::Table;
-use crate::error::{SqlError, SqlResult};
-use crate::parse::ast::{ExprKind, SelectItem};
-use crate::parse::statement::Statement;
-use crate::shard::ShardingRule;
-use crate::value::{Row, Value};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_syntax::ast::{ExprKind, SelectItem};
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// A query with one integer parameter, `$1`.
 #[derive(Clone, Debug)]

@@ -5,19 +5,18 @@
 use super::Gateway;
 use super::ddl::command_complete;
 use super::state::JobState;
-use crate::bind::Binder;
-use crate::limits::MAX_SESSION_OBJECTS;
-use crate::parse::ast::Parameter;
-use crate::parse::parse_with_parameters;
-use crate::parse::statement::{Execute, Prepare, Statement};
 use crate::txn::Timestamp;
-use crate::value::{Type, Value};
-use crate::{Dialect, SqlError, SqlResult, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_syntax::ast::Parameter;
+use shardlab_sql_syntax::parse_with_parameters;
+use shardlab_sql_syntax::statement::{Execute, Prepare, Statement};
+use shardlab_sql_value::limits::MAX_SESSION_OBJECTS;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
 
 /// The text of a statement, with the types of its parameters and result columns.
 #[derive(Clone, Debug, Default, PartialEq)]

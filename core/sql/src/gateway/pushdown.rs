@@ -16,18 +16,18 @@ use super::read::QueryExecution;
 use super::row_locks::with_row_locks;
 use super::state::JobState;
 use super::{Gateway, Reply};
-use crate::catalog::Table;
-use crate::constraints::references;
-use crate::distributed_planner::{DistributedPlan, StageKind};
-use crate::executor::{PhysicalPlan, has_subquery};
-use crate::optimizer::has_volatile_call;
-use crate::parse::statement::{ConflictResolution, IndexScope};
 use crate::shard::{Modification, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::constraints::references;
+use shardlab_sql_query::distributed_planner::{DistributedPlan, StageKind};
+use shardlab_sql_query::executor::{PhysicalPlan, has_subquery};
+use shardlab_sql_query::optimizer::has_volatile_call;
+use shardlab_sql_syntax::statement::{ConflictResolution, IndexScope};
 
 /// An UPDATE or DELETE that has been sent to the shards and awaits their responses.
 #[derive(Clone, Debug)]

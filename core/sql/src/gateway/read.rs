@@ -12,21 +12,22 @@
 //!
 //! A recursive CTE repeats a range of stages until it yields no new rows (see `recursion`).
 
-use super::Settings;
 use super::explain::StageStats;
 use super::recursion::RecursionState;
-use crate::distributed_planner::{DistributedPlan, Exchange, ExplainNode, Stage, StageKind};
-use crate::error::SqlResult;
-use crate::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
-use crate::memory::{MemoryBudget, values_bytes};
 use crate::metadata::PredicateLock;
 use crate::shard::{ShardRequest, ShardResponse};
-use crate::value::{Row, Type};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cell::Cell;
 use core::ops::Range;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::distributed_planner::{
+    DistributedPlan, Exchange, ExplainNode, Stage, StageKind,
+};
+use shardlab_sql_query::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
+use shardlab_sql_value::memory::{MemoryBudget, values_bytes};
+use shardlab_sql_value::{Row, SqlResult, Type};
 use smallvec::SmallVec;
 
 /// Tells `StageOutput::new` not to build a hash set of the rows. Only `IN` subqueries need one.
@@ -278,7 +279,7 @@ impl QueryExecution {
                     }
                     Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
                     Some(ShardResponse::PartialAggregates(block)) => partial_aggregates.push(block),
-                    _ => return Err(crate::txn::protocol_error()),
+                    _ => return Err(shardlab_sql_value::error::protocol_error()),
                 }
             }
             self.store_output(stage_index, rows, partial_aggregates, memory)?;

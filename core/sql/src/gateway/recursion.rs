@@ -8,15 +8,12 @@
 //! UNION discards a as already seen, which ends the loop. UNION ALL would go on until it reaches a
 //! limit.
 
-use super::Settings;
-use crate::SqlState;
-use crate::error::{SqlError, SqlResult};
-use crate::executor::{KeyInterner, ResourceMeter};
-use crate::limits;
-use crate::memory::MemoryBudget;
-use crate::value::Row;
 use alloc::format;
 use alloc::vec::Vec;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::executor::{KeyInterner, ResourceMeter};
+use shardlab_sql_value::memory::MemoryBudget;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 
 /// The state of one recursive CTE between iterations.
 #[derive(Clone, Debug)]

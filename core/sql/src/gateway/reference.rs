@@ -6,21 +6,19 @@
 use super::dml::Continuation;
 use super::job::Owner;
 use super::state::JobState;
-use super::{Cluster, Gateway, Job, Progress, Settings};
-use crate::bind::Binder;
-use crate::catalog::{Catalog, Table};
-use crate::executor::{Executor, PhysicalExpr};
+use super::{Cluster, Gateway, Job, Progress};
 use crate::metadata::Metadata;
-use crate::parse::ast::Expr;
-use crate::parse::statement::{IndexScope, Prepare, Statement};
-use crate::plan::{ColumnInfo, LogicalPlan};
-use crate::shard::{SchemaOp, ShardStore, Sharding, ShardingRule};
-use crate::txn::protocol_error;
-use crate::value::{Row, Value};
-use crate::{Dialect, SqlResult};
+use crate::shard::{SchemaOp, ShardStore};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_query::plan::{ColumnInfo, LogicalPlan};
+use shardlab_sql_query::storage::{Sharding, ShardingRule};
+use shardlab_sql_syntax::statement::{IndexScope, Prepare, Statement};
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{Row, SqlResult};
 
 /// Keeps the IDs of inserted rows apart from those of loaded ones.
 const MIN_ROW_ID: i64 = 1 << 60;
@@ -93,34 +91,5 @@ impl Cluster {
             Progress::Done(reply) => Ok(reply?.rows),
             Progress::Blocked => Err(protocol_error()),
         }
-    }
-}
-
-impl Catalog {
-    /// Compiles an immutable expression over the columns of `table`, for [`Table::column_value`].
-    pub fn compile_row_expr(&self, table: &Table, expr: &Expr) -> SqlResult<PhysicalExpr> {
-        Ok(Binder::new(self, &Settings::default()).bind_row_expr(table, expr)?.0)
-    }
-}
-
-impl Table {
-    /// Evaluates `expr` on `row`, and converts the result as an assignment to a column would.
-    pub fn column_value(
-        &self,
-        position: usize,
-        expr: &PhysicalExpr,
-        row: &[Value],
-    ) -> SqlResult<Value> {
-        let meter = Settings::default().meter();
-        let value = Executor::scalar(Dialect::Postgres, &meter).evaluate(expr, row)?;
-        self.coerce_value(position, &value, Dialect::Postgres)
-    }
-
-    /// Whether `row` belongs to the declarative partition `name` or to one of its descendants.
-    #[must_use]
-    pub fn is_in_partition(&self, row: &[Value], name: &str) -> bool {
-        let meter = Settings::default().meter();
-        let leaf = self.partitions.route(row, &Executor::scalar(Dialect::Postgres, &meter));
-        leaf.is_ok_and(|leaf| self.partitions.is_within(leaf, name))
     }
 }

@@ -2,10 +2,10 @@
 //! network traffic that it caused.
 
 use crate::shard::{ShardRequest, ShardResponse, WireSize};
-use crate::value::{Row, Type};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_value::{Row, Type};
 
 /// The result of a successful statement.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -21,21 +21,18 @@ use super::dml::{Continuation, as_row_id};
 use super::lock_wait::{BatchedLock, LockBatch};
 use super::read::QueryExecution;
 use super::state::JobState;
-use crate::SqlState;
-use crate::bind::RowLockTarget;
-use crate::catalog::Table;
-use crate::error::{SqlError, SqlResult};
 use crate::metadata::MetadataRequest;
-use crate::parse::ast::{LockMode, LockWaitPolicy};
 use crate::shard::{ConcurrentChange, LockStatus, LockTarget, ShardResponse};
 use crate::txn::{LiveTxns, RecheckRows, TxnRef};
-use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::rc::Rc;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::RowLockTarget;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::ast::{LockMode, LockWaitPolicy};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// NOWAIT and SKIP LOCKED poll this often for the release of an ended transaction's locks, which
 /// takes about a second. Locks that remain longer are stuck behind an unavailable shard, and count

@@ -14,16 +14,16 @@ use super::ddl::command_complete;
 use super::state::{JobState, ShardRequests};
 use super::transaction::TxnStatus;
 use super::{Gateway, Responses};
-use crate::SqlResult;
-use crate::catalog::Catalog;
 use crate::metadata::MetadataRequest;
-use crate::parse::statement::Statement;
 use crate::shard::{SchemaOp, ShardRequest};
 use crate::txn::restart_error;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::SqlResult;
 
 /// The phases of a schema change, in order. A boxed `JobState` is the state to enter afterwards.
 #[derive(Clone, Debug)]

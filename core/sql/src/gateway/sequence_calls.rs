@@ -13,18 +13,21 @@
 use super::dml::Continuation;
 use super::state::JobState;
 use super::{Gateway, Responses};
-use crate::bind::DeferredOutputs;
-use crate::catalog::Catalog;
-use crate::executor::{Evaluation, Executor, PhysicalExpr};
-use crate::limits::MAX_SEQUENCE_CALLS;
-use crate::memory::payload_bytes;
-use crate::metadata::{MetadataRequest, MetadataResponse, SequenceId, SequenceUpdate};
-use crate::parse::relation_name;
-use crate::sequence::{Position, Sequence, SequenceFunction};
+use crate::metadata::{MetadataRequest, MetadataResponse, SequenceUpdate};
 use crate::txn::Timestamp;
-use crate::value::Row;
-use crate::{Dialect, SqlError, SqlResult, SqlState, Value};
-use alloc::{boxed::Box, collections::BTreeMap, format, rc::Rc, vec::Vec};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::DeferredOutputs;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_query::executor::{Evaluation, Executor, PhysicalExpr};
+use shardlab_sql_query::sequence::{Position, Sequence, SequenceId};
+use shardlab_sql_syntax::{SequenceFunction, relation_name};
+use shardlab_sql_value::limits::MAX_SEQUENCE_CALLS;
+use shardlab_sql_value::memory::payload_bytes;
+use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value};
 
 /// The unused part of a gateway's reservation.
 #[derive(Clone, Debug)]
@@ -321,7 +324,9 @@ fn reservation(sequence: &Rc<Sequence>, demand: i64) -> SequenceRequest {
 
 #[cfg(test)]
 mod tests {
-    use crate::{Cluster, Settings, Value};
+    use crate::Cluster;
+    use shardlab_sql_query::Settings;
+    use shardlab_sql_value::Value;
 
     #[test]
     fn a_restart_invalidates_the_reservations_of_other_gateways() {

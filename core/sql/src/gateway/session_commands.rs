@@ -4,21 +4,21 @@
 
 use super::Gateway;
 use super::ddl::command_complete;
-use super::options::{OPTION_NAMES, SessionOptions};
+use super::options::SessionOptions;
 use super::show::show;
 use super::state::JobState;
 use super::transaction::{Session, TxnStatus};
-use crate::bind::Binder;
-use crate::parse::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectItem};
-use crate::parse::statement::{
-    IsolationLevel, SessionCommand, TransactionControl, TransactionModes,
-};
-use crate::value::{Row, Type, Value, cast};
-use crate::variables::{Variables, display_name};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::variables::OPTION_NAMES;
+use shardlab_sql_query::variables::{Variables, display_name};
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectItem};
+use shardlab_sql_syntax::statement::{
+    IsolationLevel, SessionCommand, TransactionControl, TransactionModes,
+};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, cast};
 
 pub(super) fn on_off(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }

@@ -6,22 +6,19 @@
 //! hashing. With subpartitioning, the *outer* rule selects a partition, and the *inner* rule one of
 //! that partition's shards.
 
+use super::Gateway;
 use super::ddl::parse_choice;
 use super::dml::column_position;
-use super::{DefaultSharding, Gateway};
-use crate::SqlState;
-use crate::bind::Binder;
-use crate::catalog::Table;
-use crate::error::{SqlError, SqlResult};
-use crate::limits;
-use crate::parse::ast::{Expr, Ident};
-use crate::parse::statement::{ShardBy, ShardMethod};
-use crate::shard::{Sharding, ShardingRule, Subpartitioning, VendorHash};
-use crate::value::{Type, Value};
 use alloc::collections::BTreeMap;
-use alloc::format;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::DefaultSharding;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::storage::{Sharding, ShardingRule, Subpartitioning, VendorHash};
+use shardlab_sql_syntax::ast::{Expr, Ident};
+use shardlab_sql_syntax::statement::{ShardBy, ShardMethod};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 
 const MAX_SUBPARTITIONS: i64 = 4_096;
 

@@ -3,12 +3,11 @@
 
 use super::state::JobState;
 use super::{Gateway, Reply};
-use crate::SqlResult;
-use crate::parse::ast::Ident;
-use crate::value::{Row, Type, Value};
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::{Row, SqlResult, Type, Value};
 
 /// Builds the reply to a SHOW statement. A column is BOOLEAN if it holds a boolean, else TEXT.
 pub(super) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {

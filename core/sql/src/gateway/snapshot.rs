@@ -11,11 +11,11 @@
 
 use super::state::JobState;
 use super::{Gateway, Responses};
-use crate::SqlResult;
 use crate::metadata::{MetadataRequest, SerializableMode};
-use crate::parse::statement::{IsolationLevel, TransactionModes};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
+use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
+use shardlab_sql_value::SqlResult;
 
 /// The progress of obtaining a snapshot from the metadata service.
 #[derive(Clone, Copy, Debug)]

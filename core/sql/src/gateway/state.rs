@@ -22,18 +22,17 @@ use super::snapshot::SnapshotPhase;
 use super::survey::SurveyPhase;
 use super::write::WriteExecution;
 use super::{Gateway, Reply};
-use crate::memory::MemoryBudget;
 use crate::metadata::MetadataRequest;
-use crate::parse::ast::CteBody;
-use crate::parse::cursor::CursorCommand;
-use crate::parse::statement::{SessionCommand, Statement};
 use crate::shard::ShardRequest;
-use crate::value::Row;
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::CteBody;
+use shardlab_sql_syntax::cursor::CursorCommand;
+use shardlab_sql_syntax::statement::{SessionCommand, Statement};
+use shardlab_sql_value::memory::MemoryBudget;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 /// Requests sent in parallel, each with its destination shard.
 pub(super) type ShardRequests = Vec<(usize, ShardRequest)>;

@@ -13,17 +13,16 @@ use super::state::JobState;
 use super::transaction::Transaction;
 use super::write::RowChanges;
 use super::{Gateway, Reply};
-use crate::bind::{Substatement, SubstatementMode, Substatements, writing_cte};
-use crate::catalog::Table;
-use crate::error::Span;
-use crate::parse::statement::Statement;
-use crate::value::Row;
-use crate::{SqlError, SqlResult, SqlState, limits};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::{Substatement, SubstatementMode, Substatements, writing_cte};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 
 /// The progress of a statement with substatements, each identified by its span in the SQL text.
 #[derive(Clone, Debug, Default)]

@@ -13,11 +13,12 @@
 
 use super::state::JobState;
 use super::{Gateway, Responses};
-use crate::SqlResult;
 use crate::metadata::{MetadataRequest, MetadataResponse};
-use crate::txn::{Timestamp, protocol_error};
+use crate::txn::Timestamp;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::error::protocol_error;
 
 /// The progress of a survey. The timestamps are those of the metadata service's reply that every
 /// gateway must have caught up with.

@@ -6,58 +6,10 @@
 //! two relations have that name, we refuse to create the second.
 
 use super::Gateway;
-use crate::catalog::Catalog;
-use crate::functions::unsupported;
-use crate::parse::ast::Ident;
 use crate::txn::Timestamp;
-use crate::{SqlError, SqlResult, SqlState};
-use alloc::format;
-
-const HIDDEN_HINT: &str = "a temporary relation of another session has this name";
-
-impl SqlError {
-    /// Whether the statement failed only because a relation belongs to another session.
-    #[must_use]
-    pub fn is_hidden_relation(&self) -> bool {
-        self.hint.as_deref() == Some(HIDDEN_HINT)
-    }
-}
-
-impl Catalog {
-    /// The transaction that created the relation, if that is temporary.
-    #[must_use]
-    pub fn temporary_id(&self, name: &str) -> Option<Timestamp> {
-        if let Some(table) = self.table(name).or_else(|| self.table_of_index(name).cloned()) {
-            return table.is_temporary.then_some(table.created_at);
-        }
-        if let Some(view) = self.views.get(name) {
-            return view.temporary_id;
-        }
-        let sequence = self.sequences.get(name)?;
-        let belongs_to = |(owner, _): &(Timestamp, _)| {
-            self.tables.values().any(|table| table.is_temporary && table.created_at == *owner)
-        };
-        match &sequence.owner {
-            Some(owner) if belongs_to(owner) => Some(owner.0),
-            _ => sequence.is_temporary.then_some(sequence.id.0),
-        }
-    }
-
-    /// Fails if `name` is a temporary relation that none of the transactions in `own` created.
-    fn check_owned(&self, name: &str, own: &[Timestamp]) -> SqlResult<()> {
-        if self.temporary_id(name).is_none_or(|id| own.contains(&id)) {
-            return Ok(());
-        }
-        Err(SqlError::new(SqlState::UndefinedTable, format!("relation \"{name}\" does not exist"))
-            .hint(HIDDEN_HINT))
-    }
-
-    /// Fails if the statement being planned names a temporary relation of another session.
-    pub(crate) fn check_visible(&self, name: &Ident) -> SqlResult<()> {
-        let Some(own) = &self.own_temporaries else { return Ok(()) };
-        self.check_owned(&name.text, own).map_err(|error| error.with_span(name.span))
-    }
-}
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::error::unsupported;
 
 impl Gateway {
     /// Fails if `name` is a temporary relation of another session.

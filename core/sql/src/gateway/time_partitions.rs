@@ -7,17 +7,16 @@
 
 use super::Gateway;
 use super::dml::column_position;
-use crate::bind::Binder;
-use crate::catalog::{Index, Table};
-use crate::clock::timestamp_at;
-use crate::executor::{ColumnSlot, PhysicalExpr};
-use crate::parse::ast::{Expr, Ident};
-use crate::parse::statement::{IndexScope, PartitionAction, PartitionBy};
-use crate::time_partitions::{MAX_PARTITIONS, TimePartitions, position};
-use crate::value::{MICROS_PER_DAY, Type, Value, cast};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
 use alloc::rc::Rc;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::clock::timestamp_at;
+use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::time_partitions::{MAX_PARTITIONS, TimePartitions, position};
+use shardlab_sql_syntax::ast::{Expr, Ident};
+use shardlab_sql_syntax::statement::{IndexScope, PartitionAction, PartitionBy};
+use shardlab_sql_value::{MICROS_PER_DAY, SqlError, SqlResult, SqlState, Type, Value, cast};
 
 /// Together, these keep all arithmetic on positions within `i64`.
 const MAX_WIDTH: i64 = 1 << 50;

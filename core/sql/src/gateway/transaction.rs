@@ -16,14 +16,9 @@ use super::sequence_calls::SessionSequences;
 use super::state::JobState;
 use super::substatements::CompoundStatement;
 use super::{Footprint, Gateway, PreparedStatements};
-use crate::memory::MemoryBudget;
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
-use crate::parse::statement::{IsolationLevel, TransactionModes};
-use crate::shard::{ShardRequest, TableColumn};
+use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
-use crate::value::Row;
-use crate::variables::Variables;
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -31,6 +26,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Time;
+use shardlab_sql_query::catalog::TableColumn;
+use shardlab_sql_query::variables::Variables;
+use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
+use shardlab_sql_value::memory::MemoryBudget;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 pub(super) const TXN_ABORTED_MESSAGE: &str =
     "current transaction is aborted, commands ignored until end of transaction block";

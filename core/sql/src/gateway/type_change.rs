@@ -5,14 +5,13 @@
 use super::Gateway;
 use super::dml::Continuation;
 use super::state::JobState;
-use crate::SqlResult;
-use crate::catalog::{Catalog, Table};
 use crate::shard::SchemaOp;
-use crate::value::{CastContext, Row};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_value::{CastContext, Row, SqlResult};
 
 /// A planned change of a type, which commits once the affected tables have been checked.
 #[derive(Clone, Debug)]

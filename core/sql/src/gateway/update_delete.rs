@@ -8,15 +8,13 @@ use super::dml::{Continuation, ReadMode, column_position, with_filter};
 use super::state::JobState;
 use super::write::WriteOptions;
 use super::{Gateway, column_defaults};
-use crate::SqlState;
-use crate::bind::Binder;
-use crate::error::{SqlError, SqlResult};
-use crate::parse::statement::{ConflictResolution, Delete, ExplainOptions, Update};
-use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
-use alloc::format;
 use alloc::rc::Rc;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_syntax::statement::{ConflictResolution, Delete, ExplainOptions, Update};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// Deduplicates by row ID, because a join with FROM or USING can match a target row several times.
 fn dedup_target_rows(

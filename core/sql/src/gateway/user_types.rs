@@ -5,19 +5,20 @@
 use super::Gateway;
 use super::state::JobState;
 use super::type_change::PendingTypeChange;
-use crate::bind::Binder;
-use crate::catalog::{Catalog, Table};
-use crate::functions::unsupported;
-use crate::parse::TypeName;
-use crate::parse::ast::Ident;
-use crate::parse::type_ddl::{DomainChange, LabelPosition, TypeAction, TypeChange, TypeStatement};
-use crate::types::{Domain, EnumType, UserType, UserTypeKind};
-use crate::value::{EnumId, Type};
-use crate::{SqlError, SqlResult, SqlState, limits};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_query::types::{Domain, EnumType, UserType, UserTypeKind};
+use shardlab_sql_syntax::TypeName;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::type_ddl::{
+    DomainChange, LabelPosition, TypeAction, TypeChange, TypeStatement,
+};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{EnumId, SqlError, SqlResult, SqlState, Type, limits};
 
 impl Gateway {
     pub(super) fn plan_type_statement(&mut self, statement: &TypeStatement) -> SqlResult<JobState> {

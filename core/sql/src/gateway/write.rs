@@ -22,23 +22,20 @@ use super::lock_wait::LockBatch;
 use super::on_conflict::{BoundOnConflict, RowConflict};
 use super::state::{JobState, ShardRequests};
 use super::{Gateway, Reply};
-use crate::SqlState;
-use crate::bind::{DeferredOutputs, RowProjection};
-use crate::catalog::{Index, Table};
-use crate::error::{SqlError, SqlResult};
-use crate::executor::KeyInterner;
 use crate::metadata::PredicateLock;
-use crate::parse::statement::ConflictResolution;
 use crate::shard::{ProbedRow, RowWrite, ShardRequest, ShardResponse};
-use crate::txn::protocol_error;
-use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::{DeferredOutputs, RowProjection};
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::executor::KeyInterner;
+use shardlab_sql_syntax::statement::ConflictResolution;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// The rows written by a statement. An update is a delete plus an insert.
 #[derive(Clone, Debug, Default)]

@@ -3,10 +3,10 @@
 //! Declaring a running transaction abandoned is safe: its record decides the outcome either way.
 
 use super::{GatewayReport, MetadataResponse, MetadataService};
-use crate::statistics::Estimates;
 use crate::txn::{LiveTxns, Timestamp};
 use alloc::rc::Rc;
 use shardlab_base::Time;
+use shardlab_sql_query::statistics::Estimates;
 
 impl MetadataService {
     pub(super) fn heartbeat(&mut self, report: &Rc<GatewayReport>, now: Time) -> MetadataResponse {

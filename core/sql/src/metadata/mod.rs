@@ -18,19 +18,20 @@ pub(crate) use ssi::predicate_locks;
 pub use ssi::{PredicateLock, WrittenRow};
 pub use wire::{
     DecidedTxn, GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, Participants,
-    PreparedTxn, SequenceId, SerializableMode,
+    PreparedTxn, SerializableMode,
 };
 
-use crate::catalog::Catalog;
-use crate::statistics::Estimates;
 use crate::txn::{GcHorizon, LiveTxns, Timestamp, TxnId, restart_error};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_query::sequence::SequenceId;
+use shardlab_sql_query::statistics::Estimates;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The replicated state.
 #[derive(Clone, Debug, Default)]

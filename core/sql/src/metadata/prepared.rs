@@ -2,11 +2,11 @@
 
 use super::{DecidedTxn, Metadata, MetadataService, PreparedTxn};
 use crate::txn::{Timestamp, TxnId, restart_error};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 #[derive(Clone, Debug)]
 pub(super) struct Registration {

@@ -5,11 +5,11 @@
 //! The timeout then doubles, so that overlapping long transactions cannot starve the change.
 
 use super::{MetadataResponse, MetadataService};
-use crate::catalog::Catalog;
 use crate::txn::{Outcome, Timestamp, TxnId, restart_error};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::rc::Rc;
 use shardlab_base::Time;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SchemaLock {

@@ -1,10 +1,10 @@
 //! The current positions of sequences, which are not transactional.
 
 use super::{MetadataResponse, MetadataService};
-use crate::SqlResult;
-use crate::sequence::{Position, Sequence};
 use crate::txn::restart_error;
 use alloc::rc::Rc;
+use shardlab_sql_query::sequence::{Position, Sequence};
+use shardlab_sql_value::SqlResult;
 
 #[derive(Clone, Copy, Debug)]
 pub enum SequenceUpdate {

@@ -10,19 +10,17 @@
 //! themselves. They also match rows that are inserted later, which catches phantoms.
 
 use super::SerializableMode;
-use crate::SqlState;
-use crate::dialect::Dialect;
-use crate::error::{SqlError, SqlResult};
-use crate::executor::{PhysicalExpr, may_satisfy};
+use shardlab_sql_query::executor::{PhysicalExpr, may_satisfy};
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState};
 
-use crate::optimizer::compile_scalar;
-use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
-use crate::shard::{ValueVisitor, visit_expr};
 use crate::txn::{Timestamp, TxnId, restart_error};
-use crate::value::{Row, Value};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql_query::contents::{ValueVisitor, visit_expr};
+use shardlab_sql_query::optimizer::compile_scalar;
+use shardlab_sql_query::plan::{LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_value::{Row, Value};
 
 const SERIALIZATION_FAILURE: &str =
     "could not serialize access due to read/write dependencies among transactions";

@@ -1,17 +1,16 @@
 //! Requests to the metadata service. `calls` makes them safe to duplicate and delay.
 
 use super::{PredicateLock, SequenceUpdate, WrittenRow};
-use crate::SqlResult;
-use crate::catalog::Catalog;
-use crate::sequence::{Position, Sequence};
-use crate::statistics::Estimates;
 use crate::txn::{GcHorizon, LiveTxns, Outcome, Timestamp, TxnContext, TxnId};
-use alloc::collections::BTreeMap;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_query::sequence::{Position, Sequence, SequenceId};
+use shardlab_sql_query::statistics::Estimates;
+use shardlab_sql_value::SqlResult;
 
 #[derive(Clone, Debug)]
 pub enum MetadataRequest {
@@ -92,9 +91,6 @@ pub enum SerializableMode {
     ReadOnly,
     Deferrable,
 }
-
-/// A sequence's creation timestamp and original name.
-pub type SequenceId = (Timestamp, String);
 
 /// The shards on which a transaction has state.
 #[derive(Clone, Debug, Default)]

@@ -3,19 +3,21 @@
 //! Every command is idempotent, because gateways retransmit across leader changes and migrations.
 
 use super::intents::ShardTxn;
-use super::partition::{report_write_progress, row_id};
+use super::partition::report_write_progress;
 use super::store::TxnRecord;
 use super::{
-    Change, LockRequest, LockStatus, LockTarget, Receipt, RowCounts, ShardRequest, ShardResponse,
-    ShardStore, TableWrite,
+    Change, LockRequest, LockStatus, LockTarget, Receipt, ShardRequest, ShardResponse, ShardStore,
+    TableWrite,
 };
-use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, protocol_error, restart_error};
-use crate::value::{Row, Value};
-use crate::{SqlError, SqlResult, SqlState};
+use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, restart_error};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
+use shardlab_sql_query::statistics::RowCounts;
+use shardlab_sql_query::storage::row_id;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// The side effects of a command, for cost accounting and checkers.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]

@@ -3,12 +3,12 @@
 use super::read_view::Overlay;
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{LockTarget, RowWrite, SchemaOp, ShardResponse, TableWrite};
-use crate::catalog::Table;
 use crate::txn::{SeqSet, Timestamp, TxnRef};
-use crate::value::Row;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_value::Row;
 use smallvec::SmallVec;
 
 /// A transaction's writes to one row with their sequence numbers, oldest first. Overwritten ones

@@ -4,18 +4,14 @@
 //! dropped attribute in PostgreSQL, and the shard rejects every statement that names it.
 
 use super::{ShardRequest, ShardStore};
-use crate::catalog::Table;
-use crate::executor::PhysicalPlan;
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::String;
+use shardlab_sql_query::catalog::{Table, TableColumn};
+use shardlab_sql_query::executor::PhysicalPlan;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The end of the error message for a column that the catalog has and the shard lacks.
 pub const MISSING_ON_SHARD: &str = "does not exist on this shard";
-
-/// A table and the position of one of its columns.
-pub type TableColumn = (Rc<Table>, usize);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ColumnName {

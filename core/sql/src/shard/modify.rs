@@ -5,16 +5,16 @@ use super::{
     ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, RowWrite, ShardResponse,
     ShardStore, TableWrite,
 };
-use crate::SqlResult;
-use crate::catalog::Table;
-use crate::executor::{Executor, PhysicalExpr, PhysicalPlan};
-use crate::memory::{MemoryBudget, row_bytes};
-use crate::txn::{TxnContext, protocol_error};
-use crate::value::{Row, Value};
+use crate::txn::TxnContext;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::executor::{Executor, PhysicalExpr, PhysicalPlan};
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::memory::{MemoryBudget, row_bytes};
+use shardlab_sql_value::{Row, SqlResult, Value};
 
 #[derive(Clone, Debug)]
 pub struct Modification {

@@ -2,16 +2,16 @@
 //!
 //! The trees are persistent, so Raft snapshots and simulation checkpoints share unchanged rows.
 
-use super::chunk::{Chunk, ChunkCache};
 use super::time_partitions::Children;
+use shardlab_sql_query::storage::chunk::{Chunk, ChunkCache};
+use shardlab_sql_query::storage::row_id;
 
-use crate::SqlState;
-use crate::catalog::{Index, Table};
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_value::SqlState;
 
-use crate::error::{SqlError, SqlResult};
-use crate::executor::report_progress;
-use crate::time_partitions::ALL_PARTITIONS;
-use crate::value::{Row, Value};
+use shardlab_sql_query::executor::report_progress;
+use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
+use shardlab_sql_value::{Row, SqlError, SqlResult, Value};
 
 use alloc::format;
 use alloc::rc::Rc;
@@ -80,10 +80,6 @@ fn index_key(index: &Index, row: &Row) -> IndexKey {
 /// The size of a row without its ID.
 fn row_bytes(row: &Row) -> u64 {
     row.iter().rev().skip(1).map(Value::size_bytes).sum()
-}
-
-pub(super) fn row_id(row: &Row) -> i64 {
-    if let Some(Value::Integer(row_id)) = row.last() { *row_id } else { 0 }
 }
 
 impl TablePartition {

@@ -1,19 +1,21 @@
 //! Read views: the latest committed rows, overlaid with older versions and the transaction's own
 //! writes.
 
-use super::partition::{TablePartition, row_id};
+use super::ShardStore;
+use super::partition::TablePartition;
 use super::time_partitions::prune;
-use super::{Chunk, ShardStore};
-use crate::catalog::Table;
-use crate::error::SqlResult;
-use crate::executor::{PhysicalExpr, RowFlow};
-use crate::time_partitions::ALL_PARTITIONS;
-use crate::value::{Row, Value};
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::executor::{PhysicalExpr, RowFlow};
+use shardlab_sql_query::storage::row_id;
+use shardlab_sql_query::storage::{Chunk, RowSource, RowVisitor, ScanRole, TableScan};
+use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
+use shardlab_sql_value::{Row, SqlResult, Value};
 
 /// Versions that replace the latest committed ones, by row ID. `None` hides the row.
 pub(super) type RowOverrides<'r> = BTreeMap<i64, Option<&'r Row>>;
@@ -72,14 +74,6 @@ pub struct ReadView<'s> {
     pub(super) recheck_overlays: Option<&'s Overlays>,
 }
 
-/// Whether a statement locks a scan's rows. A recheck refreshes only locked scans, so the other side
-/// of a self-join stays at the snapshot, as in PostgreSQL's EvalPlanQual.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ScanRole {
-    Unlocked,
-    Locked,
-}
-
 /// A table as visible to one statement.
 #[derive(Clone, Debug)]
 pub struct TableReadView<'s> {
@@ -90,7 +84,7 @@ pub struct TableReadView<'s> {
 }
 
 impl<'s> ReadView<'s> {
-    pub(crate) fn for_role(self, role: ScanRole) -> Self {
+    fn for_role(self, role: ScanRole) -> Self {
         match (role, self.recheck_overlays) {
             (ScanRole::Locked, Some(overlays)) => Self { overlays, ..self },
             _ => self,
@@ -109,7 +103,30 @@ impl<'s> ReadView<'s> {
     }
 }
 
-type RowVisitor<'f> = &'f mut dyn FnMut(&Row) -> SqlResult<RowFlow>;
+impl RowSource for ReadView<'_> {
+    fn open_table(
+        &self,
+        table: &str,
+        role: ScanRole,
+        conditions: &[PhysicalExpr],
+    ) -> Option<Box<dyn TableScan + '_>> {
+        let view = self.for_role(role).table_partition(table)?;
+        let time_range = prune(view.partition.table(), conditions);
+        Some(Box::new(TableReadView { time_range, ..view }))
+    }
+
+    fn chunks(&self, table: &str) -> Option<&[Rc<Chunk>]> {
+        // The columnar copy holds the latest committed rows, so it is of no use under an overlay.
+        let view = self.table_partition(table)?;
+        view.partition.chunks().filter(|_| view.overlay.is_none())
+    }
+
+    fn min_row_count(&self, table: &str) -> Option<usize> {
+        let view = self.table_partition(table)?;
+        let hidden_rows = view.overlay.map_or(0, |overlay| overlay.hidden_row_ids.len());
+        Some(view.partition.len().saturating_sub(hidden_rows))
+    }
+}
 
 /// Visits both inputs in key order, skipping hidden base rows.
 fn merge_scan<'r, K: Ord + 'r>(
@@ -137,33 +154,7 @@ fn merge_scan<'r, K: Ord + 'r>(
     Ok(RowFlow::Continue)
 }
 
-impl<'s> TableReadView<'s> {
-    pub(crate) fn pruned(self, conditions: &[PhysicalExpr]) -> Self {
-        Self { time_range: prune(self.partition.table(), conditions), ..self }
-    }
-
-    pub(crate) fn time_partition_count(&self) -> usize {
-        self.partition.children.range(self.time_range.clone()).count()
-    }
-
-    /// The columnar copy of the rows, for vectorized scans, if it covers all and no overlay
-    /// applies.
-    #[must_use]
-    pub fn chunks(&self) -> Option<&'s [Rc<Chunk>]> {
-        self.partition.chunks().filter(|_| self.overlay.is_none())
-    }
-
-    /// A lower bound on the number of visible rows.
-    #[must_use]
-    pub fn min_row_count(&self) -> usize {
-        self.partition.len().saturating_sub(self.overlay.map_or(0, |it| it.hidden_row_ids.len()))
-    }
-
-    /// Visits all rows in row ID order.
-    pub fn scan(&self, visit: RowVisitor<'_>) -> SqlResult<RowFlow> {
-        self.scan_from(i64::MIN, visit)
-    }
-
+impl TableReadView<'_> {
     pub(super) fn look_up(&self, index: usize, key: &[Value]) -> SqlResult<Vec<Row>> {
         let mut found = Vec::new();
         self.scan_index(index, key, /* low */ None, /* high */ None, &mut |row| {
@@ -190,10 +181,18 @@ impl<'s> TableReadView<'s> {
         }
         Ok(RowFlow::Continue)
     }
+}
 
-    /// Visits the index entries with this `prefix` whose next column is within the inclusive
-    /// bounds.
-    pub fn scan_index(
+impl TableScan for TableReadView<'_> {
+    fn time_partition_count(&self) -> usize {
+        self.partition.children.range(self.time_range.clone()).count()
+    }
+
+    fn scan(&self, visit: RowVisitor<'_>) -> SqlResult<RowFlow> {
+        self.scan_from(i64::MIN, visit)
+    }
+
+    fn scan_index(
         &self,
         index: usize,
         prefix: &[Value],

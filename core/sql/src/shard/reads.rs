@@ -1,25 +1,26 @@
 //! Snapshot reads, and the conditions under which a request must wait.
 
 use super::intents::ShardTxn;
-use super::partition::row_id;
-use super::read_view::{Overlays, ReadView, RowOverrides, ScanRole};
+use super::read_view::{Overlays, ReadView, RowOverrides};
 use super::store::unknown_table;
 use super::{
     ConcurrentChange, LockTarget, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore,
     TablePartition, TableReadView,
 };
-use crate::SqlResult;
-use crate::executor::{
-    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, StageOutput, may_satisfy,
-    visit_scanned_columns,
-};
-use crate::memory::MemoryBudget;
-use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, protocol_error, restart_error};
-use crate::value::Row;
+use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, restart_error};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_sql_query::executor::{
+    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, StageOutput, may_satisfy,
+    visit_scanned_columns,
+};
+use shardlab_sql_query::storage::ScanRole;
+use shardlab_sql_query::storage::row_id;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::memory::MemoryBudget;
+use shardlab_sql_value::{Row, SqlResult};
 
 impl ShardStore {
     /// Whether the request depends on another transaction's next command. The caller must hold it
@@ -223,13 +224,13 @@ impl ShardStore {
         for (stage, rows) in inputs {
             stages[*stage] = Some(Rc::clone(rows));
         }
-        let store = Some(ReadView {
+        let view = ReadView {
             store: self,
             overlays: &overlays,
             recheck_overlays: recheck_overlays.as_ref(),
-        });
+        };
         let executor = Executor {
-            store,
+            store: Some(&view),
             stage_outputs: &stages,
             ..Executor::scalar(context.settings.dialect, meter)
         };

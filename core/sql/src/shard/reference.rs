@@ -3,9 +3,8 @@
 use super::ShardStore;
 use super::partition::report_write_progress;
 use super::store::unknown_table;
-use crate::SqlResult;
-use crate::value::Row;
 use shardlab_base::BudgetRef;
+use shardlab_sql_value::{Row, SqlResult};
 
 impl ShardStore {
     /// Returns the table's new row count.

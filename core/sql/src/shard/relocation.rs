@@ -1,15 +1,15 @@
 //! Copying rows between shards, for resharding and asynchronous indexes.
 
-use super::partition::row_id;
 use super::{ShardResponse, ShardStore};
-use crate::SqlResult;
-use crate::catalog::{Index, Table};
-use crate::executor::RowFlow;
 use crate::txn::TxnContext;
-use crate::value::Row;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::executor::RowFlow;
+use shardlab_sql_query::storage::TableScan;
+use shardlab_sql_query::storage::row_id;
+use shardlab_sql_value::{Row, SqlResult};
 
 /// Rows that one `Export` request scans.
 const PAGE_ROWS: u64 = 500;

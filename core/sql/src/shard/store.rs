@@ -8,12 +8,12 @@ use super::local_schema::{Absence, ColumnName};
 use super::wire::ITEM_BYTES;
 use super::{Change, LockTarget, Receipt, SchemaOp, TablePartition};
 use crate::txn::{GcHorizon, Timestamp, TxnId, TxnRef};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use shardlab_base::hash::StableHasher;
 use shardlab_mvcc::{LockTable, VersionHistory};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The recent changes of one table, by row ID.
 pub(super) type TableHistory = VersionHistory<i64, Timestamp, Rc<Change>>;

@@ -1,13 +1,13 @@
 //! The time partitions of one table on one shard. Each has its own rows and indexes.
 
 use super::{ShardRequest, ShardStore, TablePartition};
-use crate::catalog::Table;
-use crate::executor::{ColumnSlot, PhysicalExpr};
-use crate::time_partitions::ALL_PARTITIONS;
-use crate::value::Row;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use core::ops::Range;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
+use shardlab_sql_value::Row;
 
 /// A partition is created by its first row, and stored as an unpartitioned table.
 #[derive(Clone, Debug, Default)]

@@ -4,16 +4,16 @@
 //! were applied, which both repairs that scan and transfers the old versions. `TxnState` follows at
 //! cut-over.
 
-use super::partition::row_id;
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{Change, SchemaOp, ShardStore, TxnState};
-use crate::catalog::Table;
 use crate::txn::Timestamp;
-use crate::value::Row;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::StableHasher;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::storage::row_id;
+use shardlab_sql_value::Row;
 
 /// The progress of a copy. The source derives the next batch from the cursor alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -4,16 +4,16 @@
 //! all replicas apply in log order.
 
 use super::{ColumnName, Modification, Relocation};
-use crate::catalog::Table;
-use crate::executor::{PhysicalPlan, RowBlock, StageOutput};
 use crate::txn::{Outcome, Timestamp, TxnId, TxnRef};
-use crate::value::{Row, Value};
-use crate::{SqlError, SqlState};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::executor::{PhysicalPlan, RowBlock, StageOutput};
+use shardlab_sql_query::statistics::RowCounts;
+use shardlab_sql_value::{Row, SqlError, SqlState, Value};
 
 #[derive(Clone, Debug)]
 pub enum ShardRequest {
@@ -190,14 +190,6 @@ pub struct ProbedRow {
     pub has_writer: bool,
     /// The row was written after the transaction's snapshot.
     pub is_changed: bool,
-}
-
-/// Table sizes on one shard, for the planner.
-#[derive(Clone, Debug, Default)]
-pub struct RowCounts {
-    /// Grows with each command that the shard applies.
-    pub version: u64,
-    pub tables: Vec<(Rc<str>, u64)>,
 }
 
 /// The response to a command that writes rows or advances a commit.

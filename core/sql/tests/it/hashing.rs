@@ -1,8 +1,8 @@
 //! Tables that are sharded by different hash functions.
 
 use shardlab_sql::Value;
-use shardlab_sql::schema_import::import_schema;
 use shardlab_sql::shard::{ShardingRule, VendorHash};
+use shardlab_sql_import::import_schema;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 #[test]

@@ -1,6 +1,6 @@
 //! The schema importer reads dumps as their own databases would, and loses nothing silently.
 
-use shardlab_sql::schema_import::{ImportWarning, import_files, import_schema, needs_import};
+use shardlab_sql_import::{ImportWarning, import_files, import_schema, needs_import};
 use shardlab_testkit_sql::{cluster, rows};
 
 /// Asserts that the dump yields `tables` tables, and returns the generated SQL and the warnings.

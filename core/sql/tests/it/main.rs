@@ -13,6 +13,7 @@ mod resharding;
 mod routing;
 mod shard_keys;
 mod sql_text;
+mod statements;
 mod temporary;
 mod transfer;
 mod vendor_hashes;

@@ -4,7 +4,7 @@
 //! between nodes. `rows` returns only the rows, as text with NULL as the empty string.
 
 use shardlab_sql::Cluster;
-use shardlab_sql::schema_import::import_schema;
+use shardlab_sql_import::import_schema;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 /// Six shards with a table of all pairs of digits.

@@ -2,8 +2,8 @@
 
 use shardlab_sql::parse::scanner::{Syntax, unescape};
 use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS, parse, without_double_quotes};
-use shardlab_sql::schema_import::{import_schema, needs_import};
 use shardlab_sql::{Dialect, Value, quote_identifier, quote_literal};
+use shardlab_sql_import::{import_schema, needs_import};
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 /// Each starts, ends or escapes a token in at least one syntax.
@@ -129,4 +129,18 @@ fn scripts_split_only_at_real_semicolons() {
     let script = "; select ';' -- ;\n, $$;$$ /* ; */;; /* only a comment */; select \";\"";
     let statements: Vec<&str> = Syntax::Postgres.statements(script).collect();
     assert_eq!(statements, ["select ';' -- ;\n, $$;$$", "select \";\""]);
+}
+
+#[test]
+fn requoting_preserves_results() {
+    let text = "create table \"a `b\" (\"Id\" int, t text); -- \"comment\"\n\
+            insert into \"a `b\" values (1, 'say \"it''s\" \\'); select \"Id\", t, $$\"$$ from \"a `b\"";
+    let rewritten = shardlab_sql::parse::without_double_quotes(text);
+    assert!(!rewritten.contains('"'), "{rewritten}");
+    let rows = |text: &str| {
+        let mut cluster = shardlab_sql::Cluster::new(shardlab_sql::Settings::default());
+        let replies = cluster.run(text).unwrap_or_else(|it| panic!("{}", it.render(text)));
+        replies.last().map(|it| it.rows.clone())
+    };
+    assert_eq!(rows(text), rows(&rewritten));
 }

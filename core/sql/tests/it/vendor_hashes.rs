@@ -1,9 +1,9 @@
 //! Known answers of other databases' hash functions, and composite keys.
 
-use shardlab_sql::schema_import::import_schema;
 use shardlab_sql::shard::{ShardingRule, VendorHash};
 use shardlab_sql::value::cast;
 use shardlab_sql::{Cluster, Dialect, Settings};
+use shardlab_sql_import::import_schema;
 
 #[test]
 fn keys_land_on_their_recorded_shards() {

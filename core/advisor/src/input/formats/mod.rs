@@ -23,7 +23,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql::schema_import::reader::QualifiedName;
+use shardlab_sql_import::reader::QualifiedName;
 
 pub(super) const MAX_RECORD_BYTES: usize = 32 << 20;
 /// The number of lines in which a log must show its format.

@@ -21,7 +21,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::csv::column_of;
-use shardlab_sql::schema_import::reader::QualifiedName;
+use shardlab_sql_import::reader::QualifiedName;
 
 /// The names under which a field may appear, best first.
 type Field<'a> = &'a [&'a str];

@@ -4,17 +4,17 @@
 use super::SchemaEdit;
 use super::columns::check_new_column;
 use super::constraints::drop_constraint;
-use crate::catalog::Table;
-use crate::functions::unsupported;
 use crate::gateway::ddl::command_complete;
 use crate::gateway::dml::column_position;
 use crate::gateway::state::JobState;
-use crate::parse::ast::Ident;
-use crate::parse::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
-use crate::parse::statement::CreateTable;
 use crate::shard::{ColumnName, SchemaOp};
-use crate::{SqlError, SqlResult, SqlState, Value};
 use alloc::{format, rc::Rc, vec, vec::Vec};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
+use shardlab_sql_syntax::statement::CreateTable;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 impl SchemaEdit<'_> {
     pub(super) fn alter_table(&mut self, alter: &AlterTable) -> SqlResult<JobState> {

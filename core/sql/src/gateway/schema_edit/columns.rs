@@ -3,22 +3,22 @@
 //! the table.
 
 use super::SchemaEdit;
-use crate::catalog::{Column, Table};
-use crate::clock::StoredExpr;
-use crate::constraints::references;
-use crate::executor::{Executor, PhysicalExpr};
-use crate::functions::unsupported;
 use crate::gateway::dml::column_position;
-use crate::memory::value_bytes;
-use crate::optimizer::has_volatile_call;
-use crate::parse::TypeName;
-use crate::parse::ast::{Expr, ExprKind, Ident};
-use crate::parse::schema::{ColumnAction, ColumnDefault};
-use crate::parse::statement::ColumnDef;
-use crate::shard::ShardingRule;
-use crate::value::{CastContext, Type};
-use crate::{SqlError, SqlResult, SqlState, Value, limits};
-use alloc::{format, rc::Rc};
+use alloc::format;
+use alloc::rc::Rc;
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_query::clock::StoredExpr;
+use shardlab_sql_query::constraints::references;
+use shardlab_sql_query::executor::{Executor, PhysicalExpr};
+use shardlab_sql_query::optimizer::has_volatile_call;
+use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_syntax::TypeName;
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
+use shardlab_sql_syntax::schema::{ColumnAction, ColumnDefault};
+use shardlab_sql_syntax::statement::ColumnDef;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::memory::value_bytes;
+use shardlab_sql_value::{CastContext, SqlError, SqlResult, SqlState, Type, Value, limits};
 
 /// Fails if the table already has a column with this name.
 pub(super) fn check_new_column(table: &Table, name: &str) -> SqlResult<()> {

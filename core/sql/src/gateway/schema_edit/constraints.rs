@@ -4,17 +4,17 @@
 
 use super::SchemaEdit;
 use super::drop::require_cascade;
-use crate::catalog::{Catalog, Check, ForeignKeyConstraint, Index, Table};
-use crate::constraints::references;
-use crate::functions::unsupported;
 use crate::gateway::dml::column_positions;
 use crate::gateway::foreign_keys::{distinct_keys, missing_parent_error};
 use crate::gateway::time_partitions::check_partitioned_index;
-use crate::parse::ast::{Expr, Ident};
-use crate::parse::schema::{DropOptions, UniqueConstraint};
-use crate::parse::statement::{CreateTable, ForeignKey, IndexScope};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::{format, rc::Rc, string::String, vec::Vec};
+use shardlab_sql_query::catalog::{Catalog, Check, ForeignKeyConstraint, Index, Table};
+use shardlab_sql_query::constraints::references;
+use shardlab_sql_syntax::ast::{Expr, Ident};
+use shardlab_sql_syntax::schema::{DropOptions, UniqueConstraint};
+use shardlab_sql_syntax::statement::{CreateTable, ForeignKey, IndexScope};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 const MAX_NAME_BYTES: usize = 63;
 
@@ -104,10 +104,12 @@ impl SchemaEdit<'_> {
             + create.unique_constraints.len()
             + create.checks.len()
             + create.foreign_keys.len()
-            > crate::limits::MAX_CONSTRAINTS
+            > shardlab_sql_value::limits::MAX_CONSTRAINTS
         {
-            let message =
-                format!("tables can have at most {} constraints", crate::limits::MAX_CONSTRAINTS);
+            let message = format!(
+                "tables can have at most {} constraints",
+                shardlab_sql_value::limits::MAX_CONSTRAINTS
+            );
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }
         create.unique_constraints.iter().try_for_each(|it| self.add_unique(table, create, it))?;
@@ -215,8 +217,10 @@ impl SchemaEdit<'_> {
         if child.name == name {
             return Ok(Rc::new(child.clone()));
         }
-        self.gateway
-            .resolve_table(&Ident { text: name.into(), span: crate::error::Span::default() })
+        self.gateway.resolve_table(&Ident {
+            text: name.into(),
+            span: shardlab_sql_value::error::Span::default(),
+        })
     }
 
     fn bind_foreign_key(

@@ -3,23 +3,25 @@
 //! key.
 
 use super::{SchemaEdit, choose_name};
-use crate::bind::Binder;
-use crate::catalog::{Catalog, Column, Index, Table};
-use crate::functions::unsupported;
 use crate::gateway::Gateway;
 use crate::gateway::column_defaults::check_writable;
 use crate::gateway::ddl::command_complete;
 use crate::gateway::dml::{Continuation, as_row_id};
 use crate::gateway::state::JobState;
 use crate::gateway::time_partitions::check_partitioned_index;
-use crate::parse::ast::Query;
-use crate::parse::schema::LikeClause;
-use crate::parse::statement::{CreateTable, IndexScope};
-use crate::plan::PlanExpr;
-use crate::shard::{Sharding, ShardingRule};
-use crate::value::{Row, Type, Value};
-use crate::{SqlError, SqlResult, SqlState};
-use alloc::{format, rc::Rc, string::String, vec::Vec};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, Column, Index, Table};
+use shardlab_sql_query::plan::PlanExpr;
+use shardlab_sql_query::storage::{Sharding, ShardingRule};
+use shardlab_sql_syntax::ast::Query;
+use shardlab_sql_syntax::schema::LikeClause;
+use shardlab_sql_syntax::statement::{CreateTable, IndexScope};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
 impl Gateway {
     /// Plans the query of CREATE TABLE AS, whose rows go to `next`.

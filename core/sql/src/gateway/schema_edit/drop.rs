@@ -3,13 +3,13 @@
 //! are dropped under CASCADE, and are an error otherwise.
 
 use super::SchemaEdit;
-use crate::catalog::{Column, Table};
 use crate::gateway::ddl::command_complete;
 use crate::gateway::state::JobState;
-use crate::parse::ast::Ident;
-use crate::parse::statement::DropStatement;
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::{format, rc::Rc};
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::statement::DropStatement;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// Reports that `dependent` blocks the drop, unless the statement has CASCADE.
 pub(super) fn require_cascade(cascade: bool, kind: &str, dependent: &str) -> SqlResult<()> {

@@ -4,15 +4,15 @@
 
 use super::SchemaEdit;
 use super::drop::require_cascade;
-use crate::catalog::{Catalog, Table};
-use crate::clock::CLOCK_SLOTS;
-use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::gateway::dml::{as_row_id, column_position};
-use crate::parse::ast::Ident;
-use crate::parse::schema::DropOptions;
-use crate::plan::{Expr, ExprRewriter};
-use crate::{SqlError, SqlResult, SqlState};
 use alloc::{format, rc::Rc};
+use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_query::clock::CLOCK_SLOTS;
+use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, SubPlan};
+use shardlab_sql_query::plan::{Expr, ExprRewriter};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::schema::DropOptions;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The position of a dropped column. Used to renumber references to the columns after it.
 struct DroppedColumn(usize);

@@ -33,16 +33,18 @@ use super::global_index::global_index_table;
 use super::read::QueryExecution;
 use super::schema_change::SchemaOps;
 use super::state::JobState;
-use crate::SqlResult;
-use crate::bind::Binder;
-use crate::catalog::{Catalog, Table};
-use crate::parse::ast::Query;
-use crate::parse::statement::Statement;
 use crate::shard::SchemaOp;
-use crate::txn::{Timestamp, protocol_error};
-use crate::value::Row;
+use crate::txn::Timestamp;
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::{rc::Rc, string::String, vec::Vec};
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_syntax::ast::Query;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{Row, SqlResult};
 
 /// The rows of several tables, keyed by `Table::created_at`, which a rename preserves.
 type TableRows = BTreeMap<Timestamp, Vec<Row>>;

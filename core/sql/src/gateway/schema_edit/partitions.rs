@@ -9,20 +9,23 @@
 
 use super::SchemaEdit;
 use super::drop::require_cascade;
-use crate::catalog::{Column, ForeignKeyConstraint, Index, Table};
-use crate::executor::Executor;
-use crate::functions::unsupported;
 use crate::gateway::dml::{as_row_id, column_positions};
 use crate::gateway::time_partitions::check_partitioned_index;
-use crate::memory::value_bytes;
-use crate::parse::ast::{Expr, ExprKind, Ident};
-use crate::parse::schema::{BoundSpec, PartitionStrategy};
-use crate::parse::statement::CreateTable;
-use crate::partitions::{Bound, Partition, PartitionKey, PartitionTree, ROOT, RangeValue};
-use crate::shard::VendorHash;
-use crate::value::{Row, Type};
-use crate::{SqlError, SqlResult, SqlState, Value, limits};
-use alloc::{format, rc::Rc, vec::Vec};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql_query::catalog::{Column, ForeignKeyConstraint, Index, Table};
+use shardlab_sql_query::executor::Executor;
+use shardlab_sql_query::partitions::{
+    Bound, Partition, PartitionKey, PartitionTree, ROOT, RangeValue,
+};
+use shardlab_sql_query::storage::VendorHash;
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
+use shardlab_sql_syntax::schema::{BoundSpec, PartitionStrategy};
+use shardlab_sql_syntax::statement::CreateTable;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::memory::value_bytes;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, limits};
 
 fn invalid(message: &str) -> SqlError {
     SqlError::new(SqlState::InvalidObjectDefinition, message)

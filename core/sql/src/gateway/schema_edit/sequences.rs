@@ -3,18 +3,19 @@
 //! their values.
 
 use super::{SchemaEdit, choose_name};
-use crate::catalog::{Column, Table};
-use crate::executor::Executor;
-use crate::functions::unsupported;
 use crate::gateway::ddl::command_complete;
 use crate::gateway::dml::column_position;
 use crate::gateway::state::JobState;
-use crate::parse::schema::{ColumnDefault, DefineSequence, SequenceOptions};
-use crate::parse::{parse_expression, quote_regclass};
-use crate::plan::{Expr, Function};
-use crate::sequence::{Sequence, SequenceFunction, has_call};
-use crate::{SqlError, SqlResult, SqlState, Value};
-use alloc::{format, rc::Rc};
+use alloc::format;
+use alloc::rc::Rc;
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_query::executor::Executor;
+use shardlab_sql_query::plan::{Expr, Function};
+use shardlab_sql_query::sequence::{Sequence, has_call};
+use shardlab_sql_syntax::schema::{ColumnDefault, DefineSequence, SequenceOptions};
+use shardlab_sql_syntax::{SequenceFunction, parse_expression, quote_regclass};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 /// The default CACHE of a column's sequence, which spares most inserts a round trip.
 const COLUMN_CACHE: i64 = 1_000;

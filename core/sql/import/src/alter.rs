@@ -1,0 +1,239 @@
+//! Applies the ALTER statements of an imported schema dump to *drafts*: the table definitions
+//! collected so far. Also records CockroachDB's geographic regions, and each table's
+//! *distribution*, which is how it is sharded.
+//!
+//! `reader.at` tests for a sequence of tokens, and `reader.eat` also consumes it.
+
+use crate::draft::{TableDistribution, TableDraft};
+use crate::reader::{TokenReader, split_commas};
+use crate::{IGNORED_REASON, MISSING_NAME_REASON, SchemaImporter};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// Reads the comma-separated names after REGION or REGIONS.
+fn read_region_names(reader: &mut TokenReader<'_>) -> Vec<String> {
+    reader.eat(&["if", "not", "exists"]);
+    reader.eat(&["if", "exists"]);
+    reader.eat(&["="]);
+    let mut names = Vec::new();
+    while let Some(name) = reader.next() {
+        names.push(name.text.clone());
+        if !reader.eat(&[","]) {
+            break;
+        }
+    }
+    names
+}
+
+impl SchemaImporter {
+    pub(crate) fn read_alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        if reader.eat(&["database"]) {
+            return self.read_database(reader, line);
+        }
+        if let Some(kind) = reader.eat_any(&["type", "domain", "sequence"]) {
+            let name = reader.qualified_name().unwrap_or_default().name;
+            self.read_sequence_owner(&name, &mut reader, line);
+            if reader.at(&["owner"]) {
+                self.warn(line, &name, IGNORED_REASON);
+            } else if reader.peek().is_some() {
+                let sql = format!(
+                    "alter {kind} {} {}",
+                    crate::quote_identifier(&name),
+                    self.translate(reader.tokens)
+                );
+                self.add_prerequisite(&sql, &name, line);
+            }
+            return;
+        }
+        if !reader.eat(&["table"]) {
+            return self.skip_alter(reader, line);
+        }
+        reader.eat(&["if", "exists"]);
+        reader.eat(&["only"]);
+        let Some(table_name) = reader.qualified_name() else {
+            return self.warn(line, "ALTER TABLE", MISSING_NAME_REASON);
+        };
+        // Dumps also use ALTER TABLE … OWNER for views and sequences.
+        if reader.at(&["owner"]) && reader.tokens.len() <= 3 {
+            return self.warn(line, &table_name.name, IGNORED_REASON);
+        }
+        if reader.eat(&["attach", "partition"]) {
+            if let Some(partition) = reader.qualified_name().and_then(|it| self.find_draft_mut(&it))
+            {
+                partition.is_partition = true;
+            }
+            self.attach_partition(&table_name, reader, line);
+            return;
+        }
+        let Some(index) = self.draft_index(&table_name) else {
+            return self.warn(line, &table_name.name, "ALTER TABLE skipped: table does not exist");
+        };
+        // Take the draft out so that `self` can be borrowed mutably; it is put back below.
+        let mut draft = core::mem::take(&mut self.drafts[index]);
+        if reader.at(&["partition", "by"])
+            || reader.at(&["shard", "by"])
+            || reader.eat(&["set", "locality"])
+        {
+            self.read_table_options(&mut draft, reader);
+        } else if !draft.is_partition {
+            // Partitions do not become tables of their own, so changes to them are skipped.
+            for action in split_commas(reader.tokens) {
+                self.read_alter_action(&mut draft, TokenReader::new(action), line);
+            }
+        } else if reader.skip_to(&["foreign", "check"]) {
+            self.warn(line, &draft.name, "foreign key or CHECK on a single partition skipped");
+        } else {
+            self.warn(line, &draft.name, "ALTER TABLE of a single partition skipped");
+        }
+        self.drafts[index] = draft;
+    }
+
+    fn read_alter_action(
+        &mut self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+        line: u32,
+    ) {
+        if self.is_drafting_only && self.migrate(draft, reader).is_some() {
+            return;
+        }
+        let action_start = reader;
+        if reader.eat(&["add"]) {
+            reader.eat(&["column"]);
+            reader.eat(&["if", "not", "exists"]);
+            // MySQL adds several columns in parentheses.
+            match reader.bracketed() {
+                Some(elements) => {
+                    split_commas(elements)
+                        .into_iter()
+                        .for_each(|it| self.read_table_element(draft, TokenReader::new(it)));
+                }
+                None => self.read_table_element(draft, reader),
+            }
+        } else if reader.eat(&["modify"]) || reader.eat(&["change"]) {
+            reader.eat(&["column"]);
+            let old_name = reader.peek().map(|it| it.text.clone()).unwrap_or_default();
+            if action_start.at(&["change"]) {
+                // MySQL's CHANGE names the old column before the new definition; MODIFY does not.
+                reader.next();
+            }
+            // The names of MySQL's columns are not case-sensitive, even in backticks.
+            let is_old = |name: &str| name.to_lowercase() == old_name.to_lowercase();
+            let Some(position) = draft.columns.iter().position(|column| is_old(&column.name))
+            else {
+                self.warn(line, &format!("{}.{old_name}", draft.name), "column does not exist");
+                return;
+            };
+            // `read_column` appends the new definition, if valid, which then replaces the old one.
+            let column_count = draft.columns.len();
+            self.read_column(draft, reader);
+            if draft.columns.len() > column_count {
+                let old = draft.columns.swap_remove(position);
+                let new_name = draft.columns[position].name.clone();
+                if is_old(&new_name) {
+                    draft.columns[position].name = old.name;
+                } else {
+                    self.rename_column(draft, &old.name, &new_name);
+                }
+            }
+        } else if reader.eat(&["alter"]) {
+            reader.eat(&["column"]);
+            let name = reader.name().unwrap_or_default();
+            let Some(column) = draft.columns.iter_mut().find(|it| it.name == name) else {
+                self.warn(line, &format!("{}.{name}", draft.name), "column does not exist");
+                return;
+            };
+            if reader.eat(&["set", "default"]) {
+                column.default = Some(reader.tokens.into());
+            } else if reader.eat(&["drop", "default"]) {
+                column.default = None;
+            } else if reader.eat(&["set", "not", "null"]) {
+                column.not_null = true;
+            } else if reader.eat(&["drop", "not", "null"]) {
+                column.not_null = false;
+            } else if reader.eat(&["add"])
+                && let Some(sql) = self.read_generated(&mut reader)
+            {
+                column.generated_sql = Some(sql);
+            } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
+                self.warn(
+                    line,
+                    &format!("{}.{name}", draft.name),
+                    "ALTER COLUMN TYPE skipped; the original type is kept",
+                );
+            } else {
+                let is_setting = reader.at(&["set"]) || reader.at(&["reset"]);
+                let reason = if is_setting { IGNORED_REASON } else { "ALTER COLUMN skipped" };
+                self.warn(line, &format!("{}.{name}", draft.name), reason);
+            }
+        } else {
+            // The warning names the action by its first three words.
+            let keywords = action_start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
+            let keywords: Vec<String> = keywords.collect();
+            let is_drop_or_rename = action_start.at(&["drop"]) || action_start.at(&["rename"]);
+            let reason = if is_drop_or_rename {
+                "DROP or RENAME skipped; the original definition is kept"
+            } else {
+                IGNORED_REASON
+            };
+            self.warn(line, &format!("{}: {}", draft.name, keywords.join(" ")), reason);
+        }
+    }
+
+    /// Warns about the ALTER of an object that the importer does not track, such as an index.
+    fn skip_alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        let kind = reader.next().map_or_else(String::new, |token| token.text.to_uppercase());
+        let name = reader.clone().qualified_name().unwrap_or_default().name;
+        if kind == "DEFAULT" || reader.skip_to(&["owner"]) {
+            self.warn(line, &format!("ALTER {kind}"), IGNORED_REASON);
+        } else {
+            self.warn(line, &name, &format!("ALTER {kind} is not supported"));
+        }
+    }
+
+    /// Reads CREATE DATABASE or ALTER DATABASE, of which only CockroachDB's regions are imported.
+    pub(crate) fn read_database(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "not", "exists"]);
+        let database = reader.name().unwrap_or_default();
+        let mut has_regions = false;
+        while reader.peek().is_some() {
+            if reader.eat(&["primary", "region"]) {
+                for region in read_region_names(&mut reader) {
+                    self.regions.retain(|other| *other != region);
+                    self.regions.insert(0, region);
+                }
+            } else if reader.eat(&["drop", "region"]) {
+                let dropped = read_region_names(&mut reader);
+                self.regions.retain(|region| !dropped.contains(region));
+            } else if reader.eat_any(&["region", "regions"]).is_some() {
+                for region in read_region_names(&mut reader) {
+                    if !self.regions.contains(&region) {
+                        self.regions.push(region);
+                    }
+                }
+            } else {
+                // SURVIVE REGION FAILURE and similar clauses name no new region.
+                if reader.eat_any(&["survive", "super", "secondary"]).is_some() {
+                    reader.eat(&["region"]);
+                } else {
+                    reader.next();
+                }
+                continue;
+            }
+            has_regions = true;
+        }
+        if has_regions {
+            self.update_region_partitions();
+        } else {
+            self.warn(line, &database, IGNORED_REASON);
+        }
+    }
+
+    /// Sets the distribution from Citus or a Vitess VSchema, overriding PARTITION BY.
+    pub(crate) fn set_distribution(&mut self, draft_index: usize, distribution: TableDistribution) {
+        self.drafts[draft_index].distribution = distribution;
+        self.drafts[draft_index].partitions.clear();
+        self.regional_tables.retain(|table| *table != self.drafts[draft_index].source_name);
+    }
+}

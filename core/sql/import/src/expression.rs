@@ -1,0 +1,188 @@
+//! Token-level translation of expressions and queries from other SQL dialects: drops schema
+//! qualifiers and maps types and operators. A *draft* is a table definition being imported.
+
+use crate::SchemaImporter;
+use crate::lexer::{Token, TokenKind};
+use crate::reader::TokenReader;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::{quote_identifier, quote_literal, quote_regclass};
+
+const BUILTIN_SCHEMAS: [&str; 3] = ["public", "pg_catalog", "information_schema"];
+
+/// Keywords that, unlike function names, keep a space before a parenthesis.
+const SPACED_KEYWORDS: [&str; 26] = [
+    "and", "as", "between", "by", "check", "else", "exists", "from", "having", "ilike", "in", "is",
+    "join", "like", "not", "on", "or", "over", "select", "then", "union", "using", "values",
+    "when", "where", "all",
+];
+
+/// Bounds how many levels of parentheses are stripped.
+const MAX_UNWRAP_DEPTH: usize = 20;
+
+/// `pg_dump` quotes the names of functions such as `"substring"`, which the parser expects bare.
+fn translate_name(name: &str, rest: &TokenReader<'_>) -> String {
+    let is_function =
+        ["substring", "position", "overlay", "extract", "left", "right"].contains(&name);
+    if is_function && rest.at(&["("]) { name.into() } else { quote_identifier(name) }
+}
+
+pub(crate) fn identifier_list(items: &[String]) -> String {
+    let items: Vec<String> = items.iter().map(|it| quote_identifier(it)).collect();
+    items.join(", ")
+}
+
+pub(crate) fn strip_parens(tokens: &[Token]) -> &[Token] {
+    let mut stripped = tokens;
+    for _ in 0..MAX_UNWRAP_DEPTH {
+        let mut reader = TokenReader::new(stripped);
+        match reader.bracketed() {
+            Some(inner) if reader.peek().is_none() && !inner.is_empty() => stripped = inner,
+            _ => break,
+        }
+    }
+    stripped
+}
+
+/// The elements of an ARRAY constructor, which `pg_dump` wraps in parentheses and casts.
+fn array_elements(tokens: &[Token]) -> Option<&[Token]> {
+    let mut reader = TokenReader::new(tokens);
+    for _ in 0..MAX_UNWRAP_DEPTH {
+        if reader.eat(&["array"]) {
+            // Reject nested arrays, because translating each level would recurse once more.
+            return reader.bracketed().filter(|it| !it.iter().any(|it| it.text == "array"));
+        }
+        reader = TokenReader::new(reader.bracketed()?);
+    }
+    None
+}
+
+impl SchemaImporter {
+    pub(crate) fn translate(&self, tokens: &[Token]) -> String {
+        let mut sql = String::new();
+        let mut reader = TokenReader::new(tokens);
+        while let Some(token) = reader.peek() {
+            let fragment = self.translate_token(&mut reader, token);
+            let is_call = fragment.starts_with('(') && {
+                let word = sql.rsplit([' ', '(']).next().unwrap_or_default();
+                let is_name = |it: char| it == '_' || it == '"' || it.is_ascii_alphanumeric();
+                word.ends_with(is_name) && !SPACED_KEYWORDS.contains(&word)
+            };
+            let omit_space =
+                [",", ")", "]", ".", "::", "["].iter().any(|it| fragment.starts_with(it))
+                    || sql.ends_with(['(', '.', '['])
+                    || sql.ends_with("::");
+            if !sql.is_empty() && !fragment.is_empty() && !omit_space && !is_call {
+                sql.push(' ');
+            }
+            sql += &fragment;
+        }
+        sql
+    }
+
+    /// Consumes and translates `token`, the reader's next one, along with the rest of any construct
+    /// that it begins. Returns an empty string for input that is dropped.
+    fn translate_token(&self, reader: &mut TokenReader<'_>, token: &Token) -> String {
+        let translate_array = |reader: &mut TokenReader<'_>| {
+            // Skip `= any` or `<> all`.
+            reader.next();
+            reader.next();
+            reader.bracketed().and_then(array_elements).map(|it| self.translate(it))
+        };
+        let start = *reader;
+        // `pg_dump` writes `IN (…)` as `= ANY (ARRAY[…])` and `NOT IN (…)` as `<> ALL (ARRAY[…])`.
+        if reader.at(&["=", "any"]) || reader.at(&["<>", "all"]) {
+            let operator = if reader.at(&["="]) { "in" } else { "not in" };
+            if let Some(items) = translate_array(reader) {
+                return format!("{operator} ({items})");
+            }
+            *reader = start;
+        }
+        reader.next();
+        match token.kind {
+            // The name of a sequence, as in `nextval('public.s'::regclass)`.
+            TokenKind::StringLiteral if reader.eat(&["::", "regclass"]) => {
+                let path = TokenReader::new(&crate::lexer::tokenize(&token.text)).qualified_name();
+                quote_regclass(&path.unwrap_or_default().name)
+            }
+            TokenKind::StringLiteral => quote_literal(&token.text),
+            TokenKind::Number => token.text.clone(),
+            TokenKind::Symbol => match token.text.as_str() {
+                // PostgreSQL's operator spellings of LIKE and ILIKE.
+                "~~" => "like".into(),
+                "!~~" => "not like".into(),
+                "~~*" => "ilike".into(),
+                "!~~*" => "not ilike".into(),
+                "::" => {
+                    // CockroachDB's type annotation is `:::`.
+                    reader.eat(&[":"]);
+                    self.read_type(reader).map_or_else(String::new, |it| format!("::{}", it.name))
+                }
+                symbol => symbol.into(),
+            },
+            // Drop MySQL character set introducers such as `_utf8mb4`.
+            TokenKind::Word
+                if token.text.starts_with('_')
+                    && reader.peek().is_some_and(|it| it.kind == TokenKind::StringLiteral) =>
+            {
+                String::new()
+            }
+            TokenKind::Word | TokenKind::QuotedIdent => {
+                // `a.b` may also be a table and column, so drop `a` only if it is a known schema.
+                let mut lookahead = start;
+                let qualified = lookahead.qualified_name();
+                if let Some(qualified) = qualified.filter(|it| it.schema.is_some()) {
+                    let is_known_schema = |it: &str| {
+                        BUILTIN_SCHEMAS.contains(&it)
+                            || self
+                                .drafts
+                                .iter()
+                                .any(|table| table.source_name.schema.as_deref() == Some(it))
+                    };
+                    if qualified.schema.as_deref().is_some_and(is_known_schema) {
+                        *reader = lookahead;
+                        let imported_name =
+                            self.draft_index(&qualified).map(|i| &self.drafts[i].name);
+                        return translate_name(imported_name.unwrap_or(&qualified.name), reader);
+                    }
+                }
+                if token.kind == TokenKind::QuotedIdent {
+                    translate_name(&token.text, reader)
+                } else {
+                    token.text.clone()
+                }
+            }
+        }
+    }
+
+    pub(crate) fn translate_list(&self, tokens: &[Vec<Token>]) -> String {
+        let items: Vec<String> = tokens.iter().map(|it| self.translate(it)).collect();
+        items.join(", ")
+    }
+
+    /// Whether `tokens` are exactly a type without modifiers.
+    fn is_plain_type(&self, tokens: &[Token]) -> bool {
+        let mut reader = TokenReader::new(tokens);
+        reader.eat(&[":"]);
+        self.read_type(&mut reader).is_some_and(|it| !it.name.contains('('))
+            && reader.peek().is_none()
+    }
+
+    /// Translates a column default or partition bound. If it is a cast string literal, as
+    /// in `'a'::text`, only the literal is kept.
+    pub(crate) fn translate_default_or_bound(&self, tokens: &[Token]) -> String {
+        let tokens = strip_parens(tokens);
+        match tokens {
+            [text, cast, target @ ..]
+                if text.kind == TokenKind::StringLiteral
+                    && cast.text == "::"
+                    && self.is_plain_type(target) =>
+            {
+                self.translate(&tokens[..1])
+            }
+            [_] => self.translate(tokens),
+            _ => format!("({})", self.translate(tokens)),
+        }
+    }
+}

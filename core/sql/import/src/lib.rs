@@ -1,0 +1,406 @@
+//! Translates foreign schemas into CREATE TABLE with SHARD BY. Reads `pg_dump` and `mysqldump`
+//! output, partitions, Citus calls, CockroachDB localities and Vitess VSchemas.
+//!
+//! A dump describes a table across many statements, so all input is collected into `TableDraft`s
+//! before `emit` generates SQL and validates it on a scratch cluster. Import never fails:
+//! unsupported input is skipped with a warning. No statement is dropped without one.
+#![no_std]
+
+extern crate alloc;
+#[cfg(test)]
+extern crate std;
+
+mod alter;
+mod constraints;
+mod definitions;
+mod detect;
+pub mod draft;
+mod dump;
+mod emit;
+mod emit_table;
+mod expression;
+pub mod lexer;
+mod migration;
+mod partitioning;
+pub mod reader;
+mod script;
+mod table;
+#[cfg(test)]
+mod tests;
+mod types;
+mod vschema;
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+pub use definitions::Definitions;
+pub use detect::needs_import;
+use draft::TableDraft;
+use dump::Entry;
+use lexer::{Token, TokenKind};
+use reader::{QualifiedName, TokenReader};
+use script::Script;
+use shardlab_sql_syntax::{parse, quote_identifier};
+use shardlab_sql_value::Dialect;
+pub use types::MappedType;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImportedSchema {
+    pub sql: String,
+    /// Number of tables created.
+    pub table_count: usize,
+    /// The largest partition count of any table: the shards needed to give each partition its own.
+    pub max_partitions: usize,
+    pub warnings: Vec<ImportWarning>,
+}
+
+/// Reports input that was skipped or approximated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ImportWarning {
+    /// 1-based.
+    pub line: u32,
+    /// The affected table, column, index or statement.
+    pub object: String,
+    pub reason: String,
+    /// Number of further warnings with the same reason.
+    pub repeats: u32,
+}
+
+impl ImportWarning {
+    #[must_use]
+    pub fn render(&self) -> String {
+        let Self { line, object, reason, repeats } = self;
+        match repeats {
+            0 => format!("line {line}: {object}: {reason}"),
+            _ => format!("line {line}: {object}: {reason} ({repeats} more)"),
+        }
+    }
+}
+
+/// A statement to run after all tables have been created.
+#[derive(Clone, Debug)]
+struct DeferredStatement {
+    /// Set for CREATE VIEW.
+    view_name: Option<QualifiedName>,
+    line: u32,
+    tokens: Vec<Token>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct SchemaImporter {
+    is_mysql: bool,
+    /// Whether the drafts are the result, as in `Definitions`, so that nothing can be deferred.
+    is_drafting_only: bool,
+    /// The name and SQL of each sequence, if `is_drafting_only`.
+    sequences: Vec<(String, String)>,
+    drafts: Vec<TableDraft>,
+    /// From CREATE TYPE and CREATE DOMAIN.
+    user_types: Vec<(QualifiedName, MappedType)>,
+    /// The types and sequences, which precede all tables.
+    prerequisites: Script,
+    /// ALTER SEQUENCE ... OWNED BY statements, which follow the tables, with their line numbers.
+    sequence_owners: Vec<(String, u32)>,
+    deferred: Vec<DeferredStatement>,
+    /// CockroachDB's regions, the primary one first.
+    regions: Vec<String>,
+    /// The tables that are REGIONAL BY ROW, whose partitions follow `regions`.
+    regional_tables: Vec<QualifiedName>,
+    warnings: Vec<ImportWarning>,
+}
+
+const IGNORED_REASON: &str = "ownership, privileges, comments and settings are ignored";
+const SCHEMA_REASON: &str = "schemas are not imported; their objects are created in public";
+const MISSING_NAME_REASON: &str = "statement skipped: expected a name";
+
+/// First tokens of statements that do not affect the schema.
+const IGNORED_KEYWORDS: [&str; 11] = [
+    "set", "select", "comment", "grant", "revoke", "lock", "unlock", "use", "drop", "security",
+    "analyze",
+];
+
+/// Whether the statement runs as written, once the tables exist.
+fn is_passthrough(statement: &[Token]) -> bool {
+    let word = |i: usize| statement.get(i).map_or("", |it| it.text.as_str());
+    match word(0) {
+        // Queries that mention `pg_catalog` are `pg_dump`'s own setup calls.
+        "select" => word(3) == "setval" || !statement.iter().any(|it| it.text == "pg_catalog"),
+        // This engine's own settings, as opposed to those of a dump.
+        "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
+            .contains(&word(1)),
+        // DROP … IF EXISTS is a dump's cleanup before CREATE, and must not run after it.
+        "drop" => word(2) != "if",
+        // COPY with inline CSV is the user's, whereas the table data of a dump is skipped.
+        "copy" => statement.windows(2).any(|pair| TokenReader::new(pair).at(&["from", "csv"])),
+        "truncate" => true,
+        "prepare" => word(1) == "transaction",
+        word => shardlab_sql_syntax::STATEMENT_KEYWORDS.contains(&word),
+    }
+}
+
+/// Imports one file.
+#[must_use]
+pub fn import_schema(text: &str) -> ImportedSchema {
+    import_files(&[text])
+}
+
+/// Imports files that describe one schema together, such as a dump and its VSchema. Each may have
+/// its own syntax. Warnings number the lines as if the files were concatenated.
+#[must_use]
+pub fn import_files(files: &[&str]) -> ImportedSchema {
+    let (mut entries, mut first_line) = (Vec::new(), 1);
+    for text in files {
+        entries.extend(dump::split(text, first_line));
+        first_line += text.lines().count() as u32;
+    }
+    let mut importer =
+        SchemaImporter { is_mysql: detect::is_mysql(&entries), ..SchemaImporter::default() };
+    for entry in &entries {
+        importer.check_entry(entry);
+        match entry {
+            Entry::Statement(statement) => importer.read_statement(statement),
+            Entry::VSchema { json, line } => importer.read_vschema(json, *line),
+            Entry::Unreadable { .. } => {}
+        }
+    }
+    importer.emit()
+}
+
+/// Returns the table name and a reader positioned at the action.
+fn split_alter_table(statement: &[Token]) -> Option<(String, TokenReader<'_>)> {
+    let mut reader = TokenReader::new(statement);
+    reader.eat(&["alter", "table"]).then_some(())?;
+    reader.eat(&["only"]);
+    Some((reader.qualified_name()?.name, reader))
+}
+
+impl SchemaImporter {
+    /// Records a warning, merging those with the same reason.
+    fn warn(&mut self, line: u32, object: &str, reason: &str) {
+        if let Some(existing) = self.warnings.iter_mut().find(|it| it.reason == reason) {
+            existing.repeats += 1;
+            return;
+        }
+        self.warnings.push(ImportWarning {
+            line,
+            object: object.into(),
+            reason: reason.into(),
+            repeats: 0,
+        });
+    }
+
+    /// Returns false, with a warning, if the engine rejects the statement.
+    fn add_prerequisite(&mut self, sql: &str, object: &str, line: u32) -> bool {
+        let result = self.prerequisites.push(sql.trim_end());
+        result.map_err(|error| self.warn(line, object, &error.message)).is_ok()
+    }
+
+    fn read_sequence_owner(&mut self, sequence: &str, reader: &mut TokenReader<'_>, line: u32) {
+        if reader.eat(&["owned", "by"])
+            && let Some(QualifiedName { schema: Some(table), name: column }) =
+                reader.qualified_name()
+        {
+            let [sequence, table, column] =
+                [sequence, table.as_str(), column.as_str()].map(quote_identifier);
+            self.sequence_owners
+                .push((format!("alter sequence {sequence} owned by {table}.{column}"), line));
+        }
+    }
+
+    fn create_sequence(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "not", "exists"]);
+        let name = reader.qualified_name().unwrap_or_default().name;
+        let start = reader.tokens;
+        // The owning table does not exist yet.
+        reader.skip_to(&["owned"]);
+        let before = self.translate(&start[..start.len() - reader.tokens.len()]);
+        self.read_sequence_owner(&name, &mut reader, line);
+        let sql = format!(
+            "create sequence {} {before} {}",
+            quote_identifier(&name),
+            self.translate(reader.tokens)
+        );
+        if self.is_drafting_only {
+            self.sequences.push((name, sql.trim_end().into()));
+        } else {
+            self.add_prerequisite(&sql, &name, line);
+        }
+    }
+
+    fn read_statement(&mut self, statement: &[Token]) {
+        let mut reader = TokenReader::new(statement);
+        let line = statement.first().map_or(1, |it| it.line);
+        if self.must_keep_order(statement) {
+            self.deferred.push(DeferredStatement {
+                view_name: None,
+                line,
+                tokens: statement.into(),
+            });
+        } else if reader.eat(&["create"]) {
+            self.read_create(reader, line);
+        } else if reader.eat(&["alter"]) {
+            self.read_alter(reader, line);
+        } else if reader.at(&["select"]) && self.read_citus_call(reader, line) {
+            // `read_citus_call` has handled the statement.
+        } else if reader.at(&["drop"])
+            && is_passthrough(statement)
+            && !self.drop_target_exists(reader)
+        {
+            // Deferred, this DROP would remove an object that the input creates only later.
+            self.warn(line, "DROP", "skipped: object does not exist yet");
+        } else if is_passthrough(statement) {
+            self.deferred.push(DeferredStatement {
+                view_name: None,
+                line,
+                tokens: statement.into(),
+            });
+        } else if reader.at(&["copy"]) {
+            self.warn(line, "COPY", "table data is not imported");
+        } else {
+            let word = reader.peek().map_or("", |it| it.text.as_str());
+            let reason = if IGNORED_KEYWORDS.contains(&word) {
+                IGNORED_REASON
+            } else {
+                "unrecognized statement"
+            };
+            self.warn(line, &word.to_uppercase(), reason);
+        }
+    }
+
+    fn drop_target_exists(&self, mut reader: TokenReader<'_>) -> bool {
+        // Skip DROP and the object type.
+        reader.next();
+        reader.next();
+        let Some(target) = reader.qualified_name() else { return true };
+        let creates_target = |tokens: &[Token]| {
+            TokenReader::new(tokens).at(&["create"])
+                && tokens.iter().any(|it| it.text == target.name)
+        };
+        self.draft_index(&target).is_some()
+            || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == target.name)
+            || self.deferred.iter().any(|it| creates_target(&it.tokens))
+    }
+
+    /// Whether DDL must run in input order, as a deferred statement, instead of being folded into a
+    /// draft. This applies to:
+    ///
+    /// - CREATE TABLE AS, if this engine can parse it;
+    /// - CREATE INDEX or a native ALTER TABLE (ADD COLUMN, DROP COLUMN, SHARD BY) that this engine
+    ///   can parse, after any deferred statement other than a view, typically a query or DML;
+    /// - an ALTER TABLE that drops, renames or changes a type, if this engine can parse it;
+    /// - any ALTER TABLE of a table that already has a deferred one.
+    fn must_keep_order(&self, statement: &[Token]) -> bool {
+        let mut reader = TokenReader::new(statement);
+        let follows_deferred_statement = || self.deferred.iter().any(|it| it.view_name.is_none());
+        let is_order_dependent = if reader.eat(&["create", "table"]) {
+            reader.eat(&["if", "not", "exists"]);
+            reader.qualified_name().is_some() && reader.at(&["as"])
+        } else if let Some((table, action)) = split_alter_table(statement) {
+            if self
+                .deferred
+                .iter()
+                .any(|it| split_alter_table(&it.tokens).is_some_and(|(name, _)| name == table))
+            {
+                return true;
+            }
+            let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
+            let is_migration = action.at(&["drop"])
+                || action.at(&["rename"])
+                || action.at(&["alter"])
+                    && action.tokens.iter().skip(2).take(4).any(|it| it.text == "type")
+                    && !action.tokens.iter().any(|it| it.text == "default" || it.text == "null");
+            is_migration && self.drafts.iter().any(|it| it.name == table && !it.is_partition)
+                || native_actions.iter().any(|it| action.at(it))
+                    && follows_deferred_statement()
+                    && !detect::has_foreign_element(reader, &|_| false)
+        } else {
+            (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
+                && follows_deferred_statement()
+        };
+        // A deferred statement must parse once it is translated into this engine's SQL.
+        is_order_dependent && parse(&self.translate(statement), Dialect::Postgres).is_ok()
+    }
+
+    fn read_create(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        let mut prefix = String::from("CREATE");
+        // Modifiers such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED precede the object type.
+        let mut is_unique = false;
+        while let Some(token) = reader.next() {
+            let keyword = token.text.as_str();
+            match keyword {
+                "table" => {
+                    self.create_table(reader, line);
+                    return;
+                }
+                "index" => {
+                    self.create_index(reader, is_unique, line);
+                    return;
+                }
+                "view" => {
+                    if prefix.contains("MATERIALIZED") {
+                        let reason = "materialized view imported as a regular view";
+                        let name =
+                            reader.clone().qualified_name().map_or_else(String::new, |it| it.name);
+                        self.warn(line, &name, reason);
+                    }
+                    self.create_view(reader, line);
+                    return;
+                }
+                "type" => return self.create_type(reader, line),
+                "domain" => return self.create_domain(reader, line),
+                "sequence" => return self.create_sequence(reader, line),
+                "database" => return self.read_database(reader, line),
+                "schema" => {
+                    reader.eat(&["if", "not", "exists"]);
+                    return self.warn(line, &reader.name().unwrap_or_default(), SCHEMA_REASON);
+                }
+                "function" | "procedure" | "trigger" | "extension" | "rule" | "policy"
+                | "event" | "aggregate" | "statistics" | "publication" | "role" | "user"
+                | "cast" | "operator" | "collation" => {
+                    reader.eat(&["if", "not", "exists"]);
+                    let name = reader.qualified_name().map_or_else(String::new, |it| it.name);
+                    let reason = format!("CREATE {} is not supported", keyword.to_uppercase());
+                    self.warn(line, &name, &reason);
+                    return;
+                }
+                _ => {
+                    is_unique |= keyword == "unique";
+                    prefix = format!("{prefix} {}", keyword.to_uppercase());
+                }
+            }
+        }
+        self.warn(line, &prefix, "unrecognized statement");
+    }
+
+    fn create_view(&mut self, reader: TokenReader<'_>, line: u32) {
+        let word = |text: &str| Token { kind: TokenKind::Word, text: text.into(), line };
+        let mut tokens = alloc::vec![word("create"), word("view")];
+        let mut rest = reader;
+        let Some(view_name) = rest.qualified_name() else {
+            return self.warn(line, "CREATE VIEW", MISSING_NAME_REASON);
+        };
+        // Strip a trailing WITH NO DATA or WITH CHECK OPTION.
+        while rest.skip_to(&["with"]) && !rest.at(&["with", "no"]) && !rest.at(&["with", "check"]) {
+            rest.next();
+        }
+        tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
+        // `mysqldump` first defines each view as a placeholder view or table, which this definition
+        // replaces.
+        self.drafts.retain(|it| it.source_name != view_name);
+        self.deferred.retain(|it| it.view_name.as_ref() != Some(&view_name));
+        self.deferred.push(DeferredStatement { view_name: Some(view_name), line, tokens });
+    }
+
+    fn find_draft_mut(&mut self, table_name: &QualifiedName) -> Option<&mut TableDraft> {
+        let i = self.draft_index(table_name)?;
+        self.drafts.get_mut(i)
+    }
+
+    fn draft_index(&self, table_name: &QualifiedName) -> Option<usize> {
+        let has_name = |it: &TableDraft| it.source_name.name == table_name.name;
+        let exact = self.drafts.iter().position(|it| {
+            has_name(it)
+                && (table_name.schema.is_none() || it.source_name.schema == table_name.schema)
+        });
+        exact.or_else(|| self.drafts.iter().position(has_name))
+    }
+}

@@ -1,0 +1,36 @@
+//! The generated SQL, which grows only by statements that a scratch cluster has accepted.
+
+use alloc::string::String;
+use shardlab_sql::Cluster;
+use shardlab_sql_query::Settings;
+use shardlab_sql_value::SqlResult;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Script {
+    pub(crate) cluster: Cluster,
+    pub(crate) sql: String,
+}
+
+impl Default for Script {
+    fn default() -> Self {
+        Self { cluster: Cluster::new(Settings::default()), sql: String::new() }
+    }
+}
+
+impl Script {
+    pub(crate) fn push(&mut self, statement: &str) -> SqlResult<()> {
+        self.push_if_valid(statement, statement)
+    }
+
+    /// Appends `statement` if `probe` succeeds.
+    pub(crate) fn push_if_valid(&mut self, statement: &str, probe: &str) -> SqlResult<()> {
+        self.cluster.run(probe)?;
+        self.sql.extend([statement, ";\n"]);
+        Ok(())
+    }
+
+    /// Runs `sql` without keeping its effects.
+    pub(crate) fn dry_run(&self, sql: &str) -> SqlResult<()> {
+        self.cluster.clone().run(sql).map(drop)
+    }
+}

@@ -1,0 +1,307 @@
+//! CREATE TABLE and CREATE INDEX as PostgreSQL, MySQL and CockroachDB write them.
+//!
+//! Statements are collected into drafts: table definitions that later statements may still amend.
+//! Throughout, `object` is the name of the column, constraint or index that a warning refers to.
+//!
+//! On a `TokenReader`, `at` tests for a sequence of words, `eat` consumes it, and `bracketed`
+//! consumes a parenthesized group. A call whose result is discarded skips unneeded syntax.
+
+use crate::constraints::read_nulls;
+use crate::draft::{ColumnDraft, IndexDraft, TableDraft};
+use crate::expression::{identifier_list, strip_parens};
+use crate::lexer::{Token, TokenKind};
+use crate::reader::{QualifiedName, TokenReader, split_commas};
+use crate::{MISSING_NAME_REASON, SchemaImporter};
+use alloc::format;
+use alloc::string::String;
+
+/// Keywords that start a column option, and so end the previous one, such as a DEFAULT expression.
+const COLUMN_OPTION_KEYWORDS: [&str; 14] = [
+    "not",
+    "null",
+    "primary",
+    "unique",
+    "check",
+    "references",
+    "generated",
+    "constraint",
+    "comment",
+    "auto_increment",
+    "collate",
+    "on",
+    "key",
+    "family",
+];
+
+/// Consumes a DEFAULT expression. It ends at the next column option, but NOT and NULL belong to the
+/// expression inside CASE and after an operator, as in `'a' || null`.
+fn take_default<'t>(reader: &mut TokenReader<'t>) -> &'t [Token] {
+    let start = reader.tokens;
+    let (mut open_cases, mut expects_operand) = (0_u32, true);
+    while let Some(token) = reader.peek() {
+        if open_cases == 0 && !expects_operand && token.is_word(&COLUMN_OPTION_KEYWORDS) {
+            break;
+        }
+        if token.is_word(&["case"]) {
+            open_cases += 1;
+        } else if token.is_word(&["end"]) {
+            open_cases = open_cases.saturating_sub(1);
+        }
+        let is_group = reader.bracketed().is_some();
+        if !is_group {
+            reader.next();
+        }
+        expects_operand =
+            !is_group && (token.kind == TokenKind::Symbol || token.is_word(&["is", "not", "from"]));
+    }
+    &start[..start.len() - reader.tokens.len()]
+}
+
+/// Distinguishes an inline index or CockroachDB column family, such as `KEY name (a)`, from a
+/// column named `key`, `index` or `family`, such as `key varchar(10)`, whose parentheses hold a
+/// number.
+pub(crate) fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
+    let mut rest = reader;
+    // Skip the keyword, and then the index name or column type, if there is one.
+    rest.next();
+    if rest.peek().is_some_and(|it| it.kind != TokenKind::Symbol) {
+        rest.next();
+    }
+    let is_number = |it: &Token| it.kind == TokenKind::Number;
+    rest.bracketed().is_some_and(|inner| !inner.first().is_some_and(is_number))
+}
+
+impl SchemaImporter {
+    /// Resolves a name clash with a schema prefix. The table in `public` keeps its name.
+    fn unique_table_name(&mut self, path: &QualifiedName) -> String {
+        let prefixed = |path: &QualifiedName| match &path.schema {
+            Some(schema) if schema != "public" => Some(format!("{schema}_{}", path.name)),
+            _ => None,
+        };
+        let existing =
+            self.drafts.iter_mut().find(|it| it.name == path.name && it.source_name != *path);
+        match (existing, prefixed(path)) {
+            (Some(_), Some(name)) => return name,
+            (Some(existing), None) => {
+                if let Some(prefixed_name) = prefixed(&existing.source_name) {
+                    existing.name = prefixed_name;
+                }
+            }
+            (None, _) => {}
+        }
+        path.name.clone()
+    }
+
+    pub(crate) fn create_table(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "not", "exists"]);
+        let Some(source_name) = reader.qualified_name() else {
+            self.warn(line, "CREATE TABLE", "missing table name");
+            return;
+        };
+        let mut draft = TableDraft {
+            name: self.unique_table_name(&source_name),
+            source_name,
+            line,
+            ..TableDraft::default()
+        };
+        if reader.eat(&["partition", "of"]) {
+            draft.is_partition = true;
+            self.drafts.push(draft);
+            let Some(parent) = reader.qualified_name() else {
+                return self.warn(line, "PARTITION OF", MISSING_NAME_REASON);
+            };
+            reader.bracketed();
+            self.attach_partition(&parent, reader, line);
+            return;
+        }
+        let Some(elements) = reader.bracketed() else {
+            self.warn(line, &draft.name, "expected a parenthesized column list");
+            return;
+        };
+        for element in split_commas(elements) {
+            self.read_table_element(&mut draft, TokenReader::new(element));
+        }
+        if reader.clone().skip_to(&["select"]) {
+            self.warn(line, &draft.name, "the query that fills the table is skipped");
+        }
+        self.read_table_options(&mut draft, reader);
+        self.drafts.push(draft);
+    }
+
+    /// Reads a column, constraint or inline index.
+    pub(crate) fn read_table_element(
+        &mut self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+    ) {
+        let line = reader.peek().map_or(draft.line, |it| it.line);
+        if self.read_constraint(draft, &mut reader, /* column */ None) {
+            return;
+        }
+        let object = draft.name.clone();
+        if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
+            self.warn(line, &object, "EXCLUDE constraints are not supported");
+        } else if reader.eat(&["like"]) {
+            let template = reader.qualified_name().and_then(|it| self.find_draft_mut(&it).cloned());
+            draft.columns.extend(template.into_iter().flat_map(|it| it.columns));
+            self.warn(
+                line,
+                &object,
+                "LIKE copies the columns and their defaults, but no constraints",
+            );
+        } else if let Some(index_type) = ["fulltext", "spatial", "inverted", "vector"]
+            .into_iter()
+            .find(|it| ["key", "index", "("].iter().any(|next| reader.at(&[it, next])))
+        {
+            self.warn(
+                line,
+                &object,
+                &format!("{} indexes are not supported", index_type.to_uppercase()),
+            );
+        } else if reader.at(&["family"]) && at_index_or_family_definition(reader) {
+            // CockroachDB column families are ignored.
+        } else if at_index_or_family_definition(reader)
+            && reader.eat_any(&["key", "index"]).is_some()
+        {
+            let name = reader.name();
+            self.read_index(draft, reader, name.as_deref(), /* unique */ false, line);
+        } else {
+            self.read_column(draft, reader);
+        }
+    }
+
+    pub(crate) fn read_column(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>) {
+        let line = reader.peek().map_or(draft.line, |it| it.line);
+        let Some(name) = reader.name() else {
+            let lexeme = reader.peek().map_or("", |it| it.text.as_str());
+            self.warn(line, &draft.name, &format!("expected a column name, found `{lexeme}`"));
+            return;
+        };
+        let object = format!("{}.{name}", draft.name);
+        let mut column = ColumnDraft { name: name.clone(), line, ..ColumnDraft::default() };
+        column.data_type = self.read_type(&mut reader).unwrap_or_default();
+        if column.data_type.name.is_empty() {
+            column.data_type.name = "text".into();
+        }
+        while let Some(token) = reader.peek() {
+            if self.read_constraint(draft, &mut reader, Some(&name)) {
+                continue;
+            }
+            if reader.eat(&["not", "null"]) {
+                column.not_null = true;
+            } else if reader.eat(&["default"]) {
+                column.default = Some(take_default(&mut reader).into());
+            } else if reader.eat(&["auto_increment"]) {
+                column.auto_increments = true;
+                let reason = "AUTO_INCREMENT imported as a sequence: NULL and 0 do not generate a \
+                    value, and explicit values do not advance it";
+                self.warn(line, &object, reason);
+            } else if let Some(sql) = self.read_generated(&mut reader) {
+                column.generated_sql = Some(sql);
+            } else if reader.eat(&["on", "update"]) {
+                reader.take_until(&COLUMN_OPTION_KEYWORDS);
+                self.warn(line, &object, "ON UPDATE is not supported on columns");
+            } else if reader.eat(&["comment"]) {
+                reader.next();
+            } else if reader.eat(&["collate"]) {
+                let collation = reader.qualified_name().unwrap_or_default().name;
+                if !matches!(&*collation, "C" | "POSIX" | "default") && !collation.ends_with("_bin")
+                {
+                    self.warn(line, &object, "COLLATE is ignored; text is compared bytewise");
+                }
+            } else if reader.eat(&["null"]) || reader.eat(&["not", "visible"]) {
+                // Accepted and ignored.
+            } else {
+                self.warn(
+                    line,
+                    &object,
+                    &format!("unrecognized column option {}", token.text.to_uppercase()),
+                );
+                reader.next();
+                reader.take_until(&COLUMN_OPTION_KEYWORDS);
+            }
+        }
+        draft.columns.push(column);
+    }
+
+    /// Reads the clause of an identity or generated column, and returns it as SQL.
+    pub(crate) fn read_generated(&self, reader: &mut TokenReader<'_>) -> Option<String> {
+        let kind = if reader.eat(&["generated", "by", "default", "as"]) {
+            "by default"
+        } else {
+            (reader.eat(&["generated", "always", "as"]) || reader.eat(&["as"]))
+                .then_some("always")?
+        };
+        let is_identity = reader.eat(&["identity"]);
+        let body =
+            reader.bracketed().map_or_else(String::new, |it| format!(" ({})", self.translate(it)));
+        // A virtual column has the same values as a stored one.
+        reader.eat_any(&["stored", "virtual"]);
+        Some(if is_identity {
+            format!("generated {kind} as identity{body}")
+        } else {
+            format!("generated {kind} as{body} stored")
+        })
+    }
+
+    pub(crate) fn create_index(&mut self, mut reader: TokenReader<'_>, unique: bool, line: u32) {
+        reader.eat(&["concurrently"]);
+        reader.eat(&["if", "not", "exists"]);
+        let name =
+            if reader.at(&["on"]) { None } else { reader.qualified_name().map(|it| it.name) };
+        reader.eat(&["on"]);
+        reader.eat(&["only"]);
+        let table = reader.qualified_name();
+        let Some(position) = table.as_ref().and_then(|it| self.draft_index(it)) else {
+            self.warn(line, &name.unwrap_or_default(), "index skipped: table does not exist");
+            return;
+        };
+        let mut draft = core::mem::take(&mut self.drafts[position]);
+        if draft.is_partition {
+            self.warn(line, &name.unwrap_or_default(), "index on a single partition skipped");
+        } else {
+            self.read_index(&mut draft, reader, name.as_deref(), unique, line);
+        }
+        self.drafts[position] = draft;
+    }
+
+    /// Reads an index definition after its name.
+    fn read_index(
+        &mut self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+        name: Option<&str>,
+        unique: bool,
+        line: u32,
+    ) {
+        let method = reader
+            .eat(&["using"])
+            .then(|| reader.name())
+            .flatten()
+            .filter(|it| !matches!(it.as_str(), "btree" | "hash"));
+        let mut sql = method.map_or_else(String::new, |it| format!("using {it} "));
+        let keys = reader.clone().bracketed().unwrap_or_default();
+        let columns = reader.column_list();
+        sql += &format!(
+            "({})",
+            columns.as_deref().map_or_else(|| self.translate(keys), identifier_list)
+        );
+        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is Shardlab's own syntax. INCLUDE saves a global
+        // index from fetching the row from another shard. A local index never has to.
+        let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
+        let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
+        let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
+        reader.eat_suffix(&["local"]);
+        if let Some(included) = scope.and(included) {
+            sql += &format!(" include ({})", identifier_list(&included));
+        }
+        sql += read_nulls(&mut reader);
+        if reader.skip_to(&["where"]) && reader.eat(&["where"]) {
+            sql += &format!(" where {}", self.translate(strip_parens(reader.tokens)));
+        }
+        sql += scope.unwrap_or_default();
+        let key_name = columns.map_or("expr".into(), |it| it.join("_"));
+        let name = name.map_or_else(|| format!("{}_{key_name}_idx", draft.name), String::from);
+        draft.indexes.push(IndexDraft { name, unique, definition_sql: sql, line });
+    }
+}

@@ -1,0 +1,280 @@
+//! Binds array constructors and subscripts.
+
+use super::cast::cast_expr;
+use super::expression::CallCollector;
+use super::{Binder, CteScope, Scope};
+use crate::optimizer::fold_constants;
+use crate::plan::{
+    Aggregate, AggregateCall, Aggregation, CompositeOp, Expr, Function, LogicalOp, LogicalPlan,
+    PlanExpr,
+};
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_syntax::TypeName;
+use shardlab_sql_syntax::ast::{self, CompositeExpr, Subscript};
+use shardlab_sql_value::array::{MAX_DIMENSIONS, too_many_dimensions};
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::{
+    Array, CastContext, Dialect, SqlError, SqlResult, SqlState, Type, Value, cast,
+};
+
+pub(super) fn composite_call(op: CompositeOp, args: Vec<PlanExpr>) -> PlanExpr {
+    Expr::Call(Function::Composite(op), args)
+}
+
+/// The value of a literal, including one that constant folding left under a cast to keep its type.
+pub(super) fn literal_value(expr: &PlanExpr) -> Option<Value> {
+    match expr {
+        Expr::Cast(operand, target) => {
+            cast(&literal_value(operand)?, *target, Dialect::Postgres).ok()
+        }
+        _ => expr.literal().cloned(),
+    }
+}
+
+/// The items of `ARRAY[…]`.
+fn array_items(expr: &ast::Expr) -> Option<&[ast::Expr]> {
+    if let CompositeExpr::Array(items) = expr.as_composite()? { Some(items) } else { None }
+}
+
+fn is_slice(subscripts: &[Subscript]) -> bool {
+    subscripts.iter().any(|it| matches!(it, Subscript::Slice(..)))
+}
+
+impl Binder<'_> {
+    pub(super) fn bind_composite(
+        &mut self,
+        expr: &CompositeExpr,
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        match expr {
+            CompositeExpr::Array(items) => self.bind_array(items, None, span, scope, ctes, calls),
+            CompositeExpr::ArraySubquery(query) => {
+                let plan = self.bind_single_column_query(query, span, scope, ctes)?;
+                Ok(self.collect_into_array(*plan))
+            }
+            CompositeExpr::Subscript(array, subscripts) => {
+                let mut args = vec![self.bind_expr(array, scope, ctes, calls)?];
+                if self.infer_type(&args[0]) == Some(Type::Jsonb) {
+                    return self.bind_jsonb_subscripts(
+                        args.remove(0),
+                        subscripts,
+                        None,
+                        scope,
+                        ctes,
+                        calls,
+                    );
+                }
+                let element = self.subscripted_type(&args[0], span)?;
+                args.extend(self.bind_subscripts(subscripts, scope, ctes, calls)?);
+                let op =
+                    if is_slice(subscripts) { CompositeOp::Slice } else { CompositeOp::Element };
+                Ok(composite_call(op(element), args))
+            }
+            CompositeExpr::Assign { column, previous, subscripts, value } => {
+                let mut args = vec![match previous {
+                    Some(previous) => self.bind_expr(previous, scope, ctes, calls)?,
+                    None => Expr::Column(scope.resolve_target_column(column)?),
+                }];
+                if self.infer_type(&args[0]) == Some(Type::Jsonb) {
+                    return self.bind_jsonb_subscripts(
+                        args.remove(0),
+                        subscripts,
+                        Some(value),
+                        scope,
+                        ctes,
+                        calls,
+                    );
+                }
+                args.extend(self.bind_subscripts(subscripts, scope, ctes, calls)?);
+                let value = self.bind_expr(value, scope, ctes, calls)?;
+                self.assign_elements(args, value, is_slice(subscripts), span)
+            }
+            CompositeExpr::Quantified { left, operator, all, right } => {
+                let left = self.bind_expr(left, scope, ctes, calls)?;
+                let array = self.bind_quantified_set(right, scope, ctes, calls)?;
+                self.bind_quantified(left, *operator, *all, array, span)
+            }
+            CompositeExpr::Field(record, field) => {
+                let record = self.bind_expr(record, scope, ctes, calls)?;
+                self.select_field(record, field.as_ref(), span)
+            }
+            CompositeExpr::WholeRow(table) => self.bind_whole_row(table, scope),
+        }
+    }
+
+    pub(super) fn convert(
+        &self,
+        mut expr: PlanExpr,
+        target: Type,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        if self.infer_type(&expr) == Some(target) {
+            return Ok(expr);
+        }
+        self.coerce_literal(&mut expr, target, span)?;
+        let expr = self.padded_for(expr, target);
+        Ok(fold_constants(cast_expr(expr, self.catalog.declared_type(target)), self.dialect))
+    }
+
+    pub(super) fn bind_cast_operand(
+        &mut self,
+        operand: &ast::Expr,
+        target: &TypeName,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let Some(items) = array_items(operand) else {
+            return self.bind_expr(operand, scope, ctes, calls);
+        };
+        let element_type = self.catalog.resolve_type(target)?.data_type.element();
+        self.bind_array(items, element_type, operand.span, scope, ctes, calls)
+    }
+
+    /// `element_type` comes from an enclosing cast, which applies to each item separately.
+    fn bind_array(
+        &mut self,
+        items: &[ast::Expr],
+        element_type: Option<Type>,
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let mut bound = Vec::with_capacity(items.len());
+        for item in items {
+            bound.push(match array_items(item) {
+                Some(inner) => {
+                    self.bind_array(inner, element_type, item.span, scope, ctes, calls)?
+                }
+                None => self.bind_expr(item, scope, ctes, calls)?,
+            });
+        }
+        let is_nested = bound.iter().any(|it| self.infer_type(it).is_some_and(Type::is_array));
+        let item_type = match element_type {
+            Some(element) => element.array_of().filter(|_| is_nested).unwrap_or(element),
+            None => self.common_item_type(&bound, span)?,
+        };
+        let converted = bound.into_iter().map(|item| {
+            let item = self.convert(item, item_type, span)?;
+            Ok(literal_value(&item).map_or(item, Expr::Literal))
+        });
+        let array =
+            composite_call(CompositeOp::Array(item_type), converted.collect::<SqlResult<_>>()?);
+        Ok(fold_constants(array, self.dialect))
+    }
+
+    fn common_item_type(&self, items: &[PlanExpr], span: Span) -> SqlResult<Type> {
+        if items.is_empty() {
+            let message = "cannot determine type of empty array";
+            return Err(SqlError::at(SqlState::IndeterminateDatatype, span, message)
+                .hint("add a cast, as in ARRAY[]::integer[]"));
+        }
+        let common = self.common_type(items.iter()).unwrap_or(Type::Text);
+        let mut types = items.iter().filter_map(|it| self.infer_type(it));
+        if let Some(other) = types.find(|it| !it.is_comparable_with(common)) {
+            let message =
+                format!("ARRAY types {} and {} cannot be matched", common.name(), other.name());
+            return Err(SqlError::at(SqlState::DatatypeMismatch, span, message));
+        }
+        let is_uniform = items.iter().all(|it| self.infer_type(it) == Some(common));
+        Ok(if is_uniform { common } else { common.without_precision() })
+    }
+
+    /// Builds `coalesce((SELECT array_agg(column) FROM input), '{}')`.
+    pub(super) fn collect_into_array(&mut self, input: LogicalPlan) -> PlanExpr {
+        let item = Expr::Column(input.columns[0]);
+        let item_type = self.infer_type(&item).unwrap_or(Type::Text);
+        let empty =
+            Expr::Literal(Array::new(item_type.element().unwrap_or(item_type), Vec::new()).into());
+        let calls = vec![AggregateCall::new(Aggregate::ArrayAgg(item_type), item)];
+        let operation = LogicalOp::Aggregate(Aggregation { input, keys: Vec::new(), calls }.into());
+        let plan =
+            LogicalPlan { operation, columns: vec![self.add_computed_column("array", &empty)] };
+        Expr::Call(Function::Coalesce, vec![Expr::ScalarSubquery(plan.into()), empty])
+    }
+
+    fn subscripted_type(&self, array: &PlanExpr, span: Span) -> SqlResult<Type> {
+        let data_type = self.infer_type(array).unwrap_or(Type::Text);
+        data_type.element().ok_or_else(|| match data_type {
+            Type::Name => {
+                unsupported(format_args!("subscripting {}", data_type.name())).with_span(span)
+            }
+            _ => SqlError::at(
+                SqlState::DatatypeMismatch,
+                span,
+                format!("cannot subscript type {}", data_type.name()),
+            ),
+        })
+    }
+
+    fn bind_subscripts(
+        &mut self,
+        subscripts: &[Subscript],
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<Vec<PlanExpr>> {
+        if subscripts.len() > MAX_DIMENSIONS {
+            return Err(too_many_dimensions());
+        }
+        let mut bind = |expr: Option<&ast::Expr>| {
+            let Some(expr) = expr else { return Ok(Expr::Literal(Value::Boolean(true))) };
+            let bound = self.bind_expr(expr, scope, ctes, calls)?;
+            self.convert_for_assignment(bound, Type::Integer, "array subscript", expr.span)
+        };
+        let mut args = Vec::new();
+        for subscript in subscripts {
+            match subscript {
+                Subscript::Slice(lower, upper) => {
+                    args.extend([bind(lower.as_ref())?, bind(upper.as_ref())?]);
+                }
+                Subscript::Index(index) => {
+                    // Next to a slice, `[n]` means `[1:n]`.
+                    args.extend(is_slice(subscripts).then_some(Expr::Literal(Value::Integer(1))));
+                    args.push(bind(Some(index))?);
+                }
+            }
+        }
+        Ok(args)
+    }
+
+    pub(super) fn convert_for_assignment(
+        &self,
+        expr: PlanExpr,
+        target: Type,
+        subject: &str,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        if self.infer_type(&expr).is_some_and(|it| !it.can_cast_to(target, CastContext::Assignment))
+        {
+            let message = format!("{subject} must have type {}", target.name());
+            return Err(SqlError::at(SqlState::DatatypeMismatch, span, message));
+        }
+        // A cast to a length would truncate, whereas storing the array checks the length.
+        self.convert(expr, target.without_precision(), span)
+    }
+
+    /// `args` holds the array and its subscripts.
+    fn assign_elements(
+        &self,
+        mut args: Vec<PlanExpr>,
+        value: PlanExpr,
+        is_slice: bool,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let element = self.subscripted_type(&args[0], span)?.without_precision();
+        let op = if is_slice {
+            CompositeOp::SetSlice(element)
+        } else {
+            CompositeOp::SetElement(element)
+        };
+        let value_type = if is_slice { op.result_type() } else { element };
+        args.push(self.convert_for_assignment(value, value_type, "assigned value", span)?);
+        Ok(composite_call(op, args))
+    }
+}

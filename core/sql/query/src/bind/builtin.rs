@@ -1,0 +1,167 @@
+//! Binds calls of the functions and operators in the `functions` registry.
+
+use super::Binder;
+use super::cast::strip_text_cast;
+use crate::functions::{self, Builtin, Param};
+use crate::optimizer::fold_constants;
+use crate::plan::{Expr, Function, PlanExpr};
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_base::text::nearest;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
+
+impl Binder<'_> {
+    fn argument_types(&self, args: &[PlanExpr]) -> Vec<Option<Type>> {
+        args.iter().map(|it| self.infer_type(it)).collect()
+    }
+
+    pub(super) fn is_builtin(&self, name: &str) -> bool {
+        (!self.dialect.is_sqlite() || name == "generate_series")
+            && (functions::is_operator(name) || functions::overloads(name).next().is_some())
+    }
+
+    pub(super) fn has_overload(&self, name: &str, args: &[PlanExpr]) -> bool {
+        self.is_builtin(name) && functions::resolve(name, &self.argument_types(args)).is_some()
+    }
+
+    pub(super) fn unknown_function_error(&self, Ident { text: name, span }: &Ident) -> SqlError {
+        if !self.dialect.is_sqlite() && functions::is_postgres_function(name) {
+            return unsupported(format_args!("function {name}")).with_span(*span);
+        }
+        let names = Function::names().filter(|it| !functions::is_operator(it));
+        SqlError::at(SqlState::UndefinedFunction, *span, format!("function {name} does not exist"))
+            .hint("stored functions are not supported, and an import skips CREATE FUNCTION")
+            .with_suggestion(nearest(name, names))
+    }
+
+    /// Selects an overload and casts `args` to its parameter types.
+    pub(super) fn resolve_builtin(
+        &self,
+        name: &str,
+        args: &mut [PlanExpr],
+        span: Span,
+    ) -> SqlResult<&'static Builtin> {
+        let types = self.argument_types(args);
+        let builtin = functions::resolve(name, &types)
+            .ok_or_else(|| no_overload_error(name, &types).with_span(span))?;
+        let element = Some(builtin.element_type(&types));
+        for (pos, (arg, actual)) in args.iter_mut().zip(types).enumerate() {
+            let Some(expected) = builtin.param(pos).instantiate(element) else { continue };
+            if !actual.unwrap_or(Type::Text).has_same_representation(expected) {
+                self.coerce_literal(arg, expected, span)?;
+                let operand = core::mem::replace(arg, Expr::Literal(Value::Null));
+                let operand = self.padded_for(operand, expected);
+                *arg = fold_constants(Expr::Cast(operand.into(), expected), self.dialect);
+            } else if builtin.param(pos) == functions::TEXT {
+                strip_text_cast(arg);
+            }
+        }
+        Ok(builtin)
+    }
+
+    pub(super) fn bind_builtin(
+        &self,
+        name: &str,
+        mut args: Vec<PlanExpr>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let builtin = self.resolve_builtin(name, &mut args, span)?;
+        let call = Expr::Call(Function::Builtin(builtin), args);
+        // Given a NULL array, the body cannot know the element type of its result.
+        if builtin.result == Param::AnyArray
+            && !builtin.is_strict
+            && let Some(result) = self.infer_type(&call)
+        {
+            return Ok(Expr::Cast(fold_constants(call, self.dialect).into(), result));
+        }
+        Ok(call)
+    }
+
+    /// The concrete type of a result or output column that `builtin` declares.
+    pub(super) fn builtin_type(
+        &self,
+        builtin: &Builtin,
+        declared: Param,
+        args: &[PlanExpr],
+    ) -> Option<Type> {
+        let is_polymorphic = matches!(declared, Param::AnyElement | Param::AnyArray);
+        declared
+            .instantiate(is_polymorphic.then(|| builtin.element_type(&self.argument_types(args))))
+    }
+
+    /// Whether `operand` has a type, such as an array, whose operators are resolved one by one.
+    fn has_builtin_operators(&self, operand: &PlanExpr) -> bool {
+        let is_overloaded =
+            |found: Type| matches!(found, Type::Jsonb | Type::Bytes | Type::Array(_));
+        !self.dialect.is_sqlite() && self.infer_type(operand).is_some_and(is_overloaded)
+    }
+
+    /// Binds a chain such as `a || b || c`, in which any step may be an overload from the registry.
+    pub(super) fn bind_overloaded_chain(
+        &self,
+        mut left: PlanExpr,
+        steps: Vec<(BinaryOp, PlanExpr)>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let mut pending = Vec::new();
+        for (op, mut right) in steps {
+            let is_overloaded = pending.is_empty() && self.has_builtin_operators(&left)
+                || self.has_builtin_operators(&right);
+            if !is_overloaded {
+                pending.push((op, right));
+                continue;
+            }
+            left = self.bind_native_chain(left, core::mem::take(&mut pending), span)?;
+            let types = [self.infer_type(&left), self.infer_type(&right)];
+            // An untyped literal beside a BYTEA is another BYTEA, not an array of them.
+            let is_scalar = types.iter().flatten().all(|found| *found == Type::Bytes);
+            left = match functions::resolve(op.symbol(), &types).filter(|_| !is_scalar) {
+                Some(_) => self.bind_builtin(op.symbol(), vec![left, right], span)?,
+                None => {
+                    if op == BinaryOp::Concat {
+                        self.coerce_concatenation([&mut left, &mut right], span)?;
+                    }
+                    self.bind_native_chain(left, vec![(op, right)], span)?
+                }
+            };
+            // The parser counted the whole chain as one level.
+            if height(&left) > limits::MAX_EXPR_DEPTH {
+                let message = format!(
+                    "expression is nested more than {} levels deep",
+                    limits::MAX_EXPR_DEPTH
+                );
+                return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
+            }
+        }
+        self.bind_native_chain(left, pending, span)
+    }
+}
+
+fn height(expr: &PlanExpr) -> u16 {
+    let mut tallest_child = 0;
+    expr.for_each_child(&mut |child| tallest_child = tallest_child.max(height(child)));
+    tallest_child + 1
+}
+
+fn no_overload_error(name: &str, types: &[Option<Type>]) -> SqlError {
+    if functions::overloads(name).next().is_none() {
+        return unsupported(format_args!("operator {name}"));
+    }
+    let types: Vec<_> = types.iter().map(|it| it.map_or("unknown", Type::name)).collect();
+    let message = match (functions::is_operator(name), &types[..]) {
+        (true, [left, right]) => format!("operator does not exist: {left} {name} {right}"),
+        (true, [operand]) => format!("operator does not exist: {name} {operand}"),
+        _ => format!("function {name}({}) does not exist", types.join(", ")),
+    };
+    let hint = match (name, &types[..]) {
+        ("round" | "trunc", [_, "integer"]) => {
+            format!("cast the argument, as in {name}(x::numeric, 2)")
+        }
+        _ => "you might need to add explicit type casts".into(),
+    };
+    SqlError::new(SqlState::UndefinedFunction, message).hint(hint)
+}

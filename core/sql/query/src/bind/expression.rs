@@ -1,0 +1,599 @@
+//! Binds scalar expressions and aggregate calls.
+//!
+//! SMALLINT and INTEGER are computed in 64 bits, so `range_checked` adds their overflow check.
+
+use super::domain::is_domain;
+use super::json::reject_json_comparison;
+use super::set_function::SetCall;
+use super::{Binder, CteScope, Scope, row_comparison};
+use crate::optimizer::{fold_constants, is_foldable, push_down_filters};
+use crate::plan::{
+    Aggregate, AggregateCall, ColumnId, Expr, Function, LogicalPlan, PlanExpr, WindowCall,
+    WindowFunction,
+};
+use crate::types::padding::observes_padding;
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::{self, ExprKind, FunctionCall, Ident, Query, WindowSpec};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
+
+/// A context in which aggregates and window functions are not allowed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ScalarContext {
+    Where,
+    JoinCondition,
+    FromFunction,
+    GroupBy,
+    Values,
+    Returning,
+    DoUpdate,
+    AggregateArgument,
+    Other,
+}
+
+impl ScalarContext {
+    /// The error for an aggregate call in this context.
+    fn aggregate_error(self, span: Span) -> SqlError {
+        let error = |message: &str| SqlError::at(SqlState::GroupingError, span, message);
+        let clause = match self {
+            Self::Where => "WHERE",
+            Self::JoinCondition => "JOIN conditions",
+            Self::FromFunction => "functions in FROM",
+            Self::GroupBy => "GROUP BY",
+            Self::Values => "VALUES",
+            Self::Returning => "RETURNING",
+            Self::DoUpdate => "DO UPDATE",
+            Self::Other => "this context",
+            Self::AggregateArgument => return error("aggregate function calls cannot be nested"),
+        };
+        let error = error(&format!("aggregate functions are not allowed in {clause}"));
+        if self == Self::Where { error.hint("use HAVING to filter on an aggregate") } else { error }
+    }
+}
+
+/// Collects the aggregate and window calls found while binding a clause.
+#[derive(Debug)]
+pub(super) struct CallCollector {
+    /// `None` where aggregates are allowed.
+    pub(super) forbidden_in: Option<ScalarContext>,
+    pub(super) groupings: Vec<super::grouping_sets::GroupingCall>,
+    /// Each call with its output column.
+    pub(super) aggregates: Vec<(AggregateCall, ColumnId)>,
+    /// `None` where window functions are forbidden.
+    pub(super) windows: Option<Vec<(WindowCall, ColumnId)>>,
+    /// `None` where set-returning functions are forbidden.
+    pub(super) set_calls: Option<Vec<SetCall>>,
+    pub(super) named_windows: Vec<(Ident, WindowSpec)>,
+}
+
+impl CallCollector {
+    pub(super) fn allowed(named_windows: &[(Ident, WindowSpec)]) -> Self {
+        let named_windows = named_windows.to_vec();
+        Self {
+            forbidden_in: None,
+            aggregates: Vec::new(),
+            groupings: Vec::new(),
+            windows: Some(Vec::new()),
+            set_calls: Some(Vec::new()),
+            named_windows,
+        }
+    }
+
+    pub(super) fn forbidden(context: ScalarContext) -> Self {
+        Self {
+            forbidden_in: Some(context),
+            aggregates: Vec::new(),
+            groupings: Vec::new(),
+            windows: None,
+            set_calls: None,
+            named_windows: Vec::new(),
+        }
+    }
+}
+
+impl Binder<'_> {
+    /// Binds `expr` and folds constants.
+    pub(super) fn bind_expr(
+        &mut self,
+        expr: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let placeholder_count = self.placeholders.len();
+        let bound = self.bind_unfolded(expr, scope, ctes, calls)?;
+        let bound = self.extract_set_call(bound, expr.span, calls)?;
+        if self.placeholders.len() > placeholder_count {
+            return Ok(bound);
+        }
+        Ok(self.fold_keeping_type(bound))
+    }
+
+    /// A literal alone would take its type from the context, or from its magnitude.
+    fn fold_keeping_type(&self, expr: PlanExpr) -> PlanExpr {
+        if !is_foldable(&expr) || matches!(&expr, Expr::Convert(_, target) if is_domain(target)) {
+            return expr;
+        }
+        let data_type = self.infer_type(&expr).unwrap_or(Type::Text);
+        match fold_constants(expr, self.dialect) {
+            untyped @ Expr::Literal(Value::Text(_) | Value::Null) if !self.dialect.is_sqlite() => {
+                Expr::Cast(untyped.into(), data_type)
+            }
+            Expr::Literal(value @ Value::Integer(number))
+                if data_type.is_integer()
+                    && data_type != Type::of_integer_literal(number)
+                    && !self.dialect.is_sqlite() =>
+            {
+                Expr::Cast(Expr::Literal(value).into(), data_type)
+            }
+            folded => folded,
+        }
+    }
+
+    fn bind_boxed(
+        &mut self,
+        expr: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<Box<PlanExpr>> {
+        self.bind_expr(expr, scope, ctes, calls).map(Box::new)
+    }
+
+    pub(super) fn bind_unfolded(
+        &mut self,
+        expr: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        if let Some(expanded) = row_comparison::expand_predicate(expr)? {
+            return self.bind_row_comparison(&expanded, scope, ctes, calls);
+        }
+        let span = expr.span;
+        match &expr.kind {
+            ExprKind::Literal(value) => Ok(Expr::Literal(value.clone())),
+            ExprKind::Parameter(parameter) => self.bind_parameter(parameter, span),
+            ExprKind::Clock(function) => Ok(self.bind_clock(*function)),
+            ExprKind::Column { table, name } => {
+                self.bind_column_or_row(table.as_ref(), name, scope)
+            }
+            ExprKind::Chain(first, rest)
+                if matches!(
+                    (&first.kind, &rest[..]),
+                    (
+                        ExprKind::Row(_),
+                        [(BinaryOp::Compare(_), ast::Expr { kind: ExprKind::Subquery(_), .. })]
+                    )
+                ) =>
+            {
+                let rest = [(rest[0].0, super::subquery::as_row(&rest[0].1, first))];
+                self.bind_chain(first, &rest, span, scope, ctes, calls)
+            }
+            ExprKind::Chain(first, rest) => self.bind_chain(first, rest, span, scope, ctes, calls),
+            ExprKind::And(parts) => self.bind_predicates(parts, scope, ctes, calls).map(Expr::And),
+            ExprKind::Or(parts) => self.bind_predicates(parts, scope, ctes, calls).map(Expr::Or),
+            ExprKind::Not(operand) => {
+                let condition = self.bind_boxed(operand, scope, ctes, calls)?;
+                self.require_boolean(&condition, operand.span)?;
+                Ok(Expr::Not(condition))
+            }
+            ExprKind::Negate(operand) => {
+                let bound = self.bind_boxed(operand, scope, ctes, calls)?;
+                let has_sign =
+                    |data_type: Type| data_type.is_number() || data_type == Type::Interval;
+                self.check_operand("operator -", &bound, has_sign, span)?;
+                let negated = Expr::Negate(bound);
+                // A negated literal is folded to a constant whose type follows from its value, so
+                // it cannot be out of range and gets no check.
+                let is_literal = matches!(operand.kind, ExprKind::Literal(_));
+                Ok(if is_literal {
+                    fold_constants(negated, self.dialect)
+                } else {
+                    self.range_checked(negated)
+                })
+            }
+            ExprKind::BitNot(operand) => {
+                let bound = self.bind_boxed(operand, scope, ctes, calls)?;
+                self.check_operand("operator ~", &bound, Type::is_integer, span)?;
+                Ok(Expr::BitNot(bound))
+            }
+            ExprKind::IsNull { operand, negated } => {
+                let operand = self.bind_expr(operand, scope, ctes, calls)?;
+                Ok(self.bind_null_test(operand, *negated))
+            }
+            ExprKind::IsTruth { operand, truth, negated } => {
+                let mut operand = self.bind_boxed(operand, scope, ctes, calls)?;
+                if !self.dialect.is_sqlite() {
+                    self.coerce_literal(&mut operand, Type::Boolean, span)?;
+                    self.require_boolean(&operand, span)?;
+                }
+                Ok(Expr::IsTruth { operand, truth: *truth, negated: *negated })
+            }
+            ExprKind::IsDistinct { operands, negated } => {
+                let mut lhs = self.bind_expr(&operands.0, scope, ctes, calls)?;
+                let mut rhs = self.bind_expr(&operands.1, scope, ctes, calls)?;
+                self.coerce_comparison(&mut lhs, &mut rhs, span)?;
+                Ok(Expr::IsDistinct { operands: (lhs, rhs).into(), negated: *negated })
+            }
+            ExprKind::Between { operands, negated } => {
+                let value = self.bind_expr(&operands.0, scope, ctes, calls)?;
+                let low = self.bind_expr(&operands.1, scope, ctes, calls)?;
+                let high = self.bind_expr(&operands.2, scope, ctes, calls)?;
+                self.bind_between([value, low, high], *negated, span)
+            }
+            ExprKind::Composite(expr) => self.bind_composite(expr, span, scope, ctes, calls),
+            ExprKind::Row(items) if !self.dialect.is_sqlite() => {
+                self.bind_row(items, scope, ctes, calls)
+            }
+            ExprKind::Row(_) => Err(SqlError::at(
+                SqlState::FeatureNotSupported,
+                span,
+                "row constructors are only supported in comparisons",
+            )
+            .hint("for example, (a, b) = (1, 2)")),
+            ExprKind::Default => Err(SqlError::at(
+                SqlState::SyntaxError,
+                span,
+                "DEFAULT is not allowed in this context",
+            )),
+            ExprKind::InList { operand, list, negated }
+                if matches!(operand.kind, ExprKind::Row(_)) =>
+            {
+                let expanded = row_comparison::expand_in_list(operand, list, *negated, span)?;
+                self.bind_row_comparison(&expanded, scope, ctes, calls)
+            }
+            ExprKind::InList { operand, list, negated } => {
+                let mut value = self.bind_boxed(operand, scope, ctes, calls)?;
+                let members = list.iter().map(|member| self.bind_expr(member, scope, ctes, calls));
+                let mut members = members.collect::<SqlResult<Vec<_>>>()?;
+                self.coerce_in_list(&mut value, &mut members, span)?;
+                Ok(Expr::In { operand: value, list: members, negated: *negated })
+            }
+            ExprKind::InSubquery { operand, query, negated } => {
+                self.bind_in_subquery(operand, query, *negated, scope, ctes, calls)
+            }
+            ExprKind::InKeys(operands, keys) => {
+                let operands = operands.iter().map(|it| self.bind_expr(it, scope, ctes, calls));
+                let operands = operands.collect::<SqlResult<_>>()?;
+                self.bind_key_list(operands, keys, span)
+            }
+            ExprKind::Like(operands, options) => {
+                let text = self.bind_expr(&operands.0, scope, ctes, calls)?;
+                let pattern = self.bind_expr(&operands.1, scope, ctes, calls)?;
+                let escape = operands.2.as_ref();
+                let escape = escape.map(|it| self.bind_expr(it, scope, ctes, calls)).transpose()?;
+                let data_type = [&text, &pattern]
+                    .into_iter()
+                    .filter_map(|it| self.infer_type(it))
+                    .find(|it| !it.is_string());
+                if let (Some(data_type), false) = (data_type, self.dialect.is_sqlite()) {
+                    if data_type == Type::Bytes {
+                        return Err(
+                            shardlab_sql_value::error::unsupported("LIKE on bytea").with_span(span)
+                        );
+                    }
+                    let message =
+                        format!("operator does not exist: {} LIKE text", data_type.name());
+                    return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+                }
+                Ok(Expr::Like((self.padded(text), pattern, escape).into(), *options))
+            }
+            ExprKind::Case { operand, arms, else_result } => {
+                self.bind_case(operand.as_deref(), arms, else_result.as_deref(), scope, ctes, calls)
+            }
+            ExprKind::Cast(operand, data_type) => {
+                let operand = self.bind_cast_operand(operand, data_type, scope, ctes, calls)?;
+                self.bind_cast(operand, data_type, span)
+            }
+            ExprKind::Call(call) if self.is_sequence_function(&call.name.text) => {
+                self.bind_sequence_call(call, scope, ctes, calls)
+            }
+            ExprKind::Call(call) if self.is_type_function(call) => {
+                self.bind_type_function(call, span, scope, ctes, calls)
+            }
+            ExprKind::Call(call) if call.name.text == "grouping" => {
+                self.bind_grouping_call(call, scope, ctes, calls)
+            }
+            ExprKind::Call(call) => self.bind_call(call, span, scope, ctes, calls),
+            ExprKind::Subquery(query) => {
+                self.bind_single_column_query(query, span, scope, ctes).map(Expr::ScalarSubquery)
+            }
+            ExprKind::SubqueryColumn { query, position, width } => {
+                self.count_table_ref()?;
+                let plan = self.bind_row_subquery(query, *width, span, scope, ctes)?;
+                let columns = alloc::vec![plan.columns[*position]];
+                Ok(Expr::ScalarSubquery(super::subquery::select_columns(plan, columns).into()))
+            }
+            ExprKind::Exists(query) => {
+                let plan = self.bind_query(query, scope, ctes)?.plan;
+                Ok(Expr::Exists(push_down_filters(plan, /* extra conditions */ Vec::new()).into()))
+            }
+        }
+    }
+
+    pub(super) fn bind_single_column_query(
+        &mut self,
+        query: &Query,
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<Box<LogicalPlan>> {
+        self.bind_row_subquery(query, 1, span, scope, ctes).map(Box::new)
+    }
+
+    /// Binds a row comparison, such as `(a, b) < (1, 2)`, after its expansion into scalar ones.
+    /// Expansion duplicates operands, so nesting could grow exponentially without the limit.
+    fn bind_row_comparison(
+        &mut self,
+        expanded: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        self.row_comparison_count += 1;
+        if self.row_comparison_count > limits::MAX_ROW_COMPARISONS {
+            let message =
+                format!("statement has more than {} row comparisons", limits::MAX_ROW_COMPARISONS);
+            return Err(SqlError::at(SqlState::StatementTooComplex, expanded.span, message));
+        }
+        self.bind_expr(expanded, scope, ctes, calls)
+    }
+
+    fn bind_predicates(
+        &mut self,
+        parts: &[ast::Expr],
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<Vec<PlanExpr>> {
+        let mut conditions = Vec::with_capacity(parts.len());
+        for part in parts {
+            let condition = self.bind_expr(part, scope, ctes, calls)?;
+            self.require_boolean(&condition, part.span)?;
+            conditions.push(condition);
+        }
+        Ok(conditions)
+    }
+
+    /// Binds left-associative operators of equal precedence, such as `a + b - c`.
+    fn bind_chain(
+        &mut self,
+        first: &ast::Expr,
+        rest: &[(BinaryOp, ast::Expr)],
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        if let [(BinaryOp::Compare(comparison), right)] = rest
+            && [first, right].iter().all(|it| matches!(it.kind, ExprKind::Row(_)))
+        {
+            let expanded = row_comparison::expand_comparison(*comparison, first, right, span)?;
+            return self.bind_row_comparison(&expanded, scope, ctes, calls);
+        }
+        let mut left = self.bind_expr(first, scope, ctes, calls)?;
+        if let [(BinaryOp::Compare(comparison), right)] = rest {
+            let mut right = self.bind_expr(right, scope, ctes, calls)?;
+            self.coerce_comparison(&mut left, &mut right, span)?;
+            return Ok(Expr::Compare(*comparison, (left, right).into()));
+        }
+        let mut chain = Vec::with_capacity(rest.len());
+        for (op, operand) in rest {
+            chain.push((*op, self.bind_expr(operand, scope, ctes, calls)?));
+        }
+        self.bind_overloaded_chain(left, chain, span)
+    }
+
+    /// Type-checks a chain of the operators that `binary_op` evaluates.
+    pub(super) fn bind_native_chain(
+        &self,
+        mut left: PlanExpr,
+        mut chain: Vec<(BinaryOp, PlanExpr)>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        if chain.is_empty() {
+            return Ok(left);
+        }
+        if !self.dialect.is_sqlite() && self.is_temporal_chain(&left, &chain) {
+            return self.bind_temporal_chain(left, chain, span);
+        }
+        if let (Some((BinaryOp::Concat, operand)), false) =
+            (chain.first(), self.dialect.is_sqlite())
+            && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(operand))
+            && ![lhs, rhs].iter().any(|it| it.is_string() || *it == Type::Bytes)
+        {
+            let message = format!("operator does not exist: {} || {}", lhs.name(), rhs.name());
+            return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
+                .hint("cast one operand to text, as in x::text"));
+        }
+        // An untyped literal takes the type of its operator's other operand. Later operands have no
+        // say, so `'7' / 2 * 1.0` still divides integers.
+        let number_type = |expr: &PlanExpr| self.infer_type(expr).filter(|found| found.is_number());
+        let (first_op, second) = &chain[0];
+        let mut left_type = number_type(&left).or(number_type(second)).unwrap_or(Type::Integer);
+        self.require_numeric(*first_op, &mut left, left_type, span)?;
+        for (op, operand) in &mut chain {
+            self.require_numeric(*op, operand, left_type, span)?;
+            left_type = match number_type(operand) {
+                Some(right) if right != left_type && (right.is_float() || left_type.is_float()) => {
+                    Type::Real
+                }
+                Some(right) => left_type.common_type(right),
+                None => left_type,
+            };
+        }
+        Ok(self.range_checked_chain(left, chain))
+    }
+
+    /// Converts a string literal operand to `data_type`, and rejects other non-numeric arithmetic
+    /// operands. Does nothing in SQLite.
+    fn require_numeric(
+        &self,
+        op: BinaryOp,
+        expr: &mut PlanExpr,
+        data_type: Type,
+        span: Span,
+    ) -> SqlResult<()> {
+        if self.dialect.is_sqlite() || matches!(op, BinaryOp::Concat | BinaryOp::Compare(_)) {
+            return Ok(());
+        }
+        if self.infer_type(expr).is_none() {
+            self.coerce(expr, data_type, span)?;
+        }
+        match self.infer_type(expr) {
+            Some(data_type)
+                if !data_type.is_number() || data_type.is_float() && op == BinaryOp::Modulo =>
+            {
+                let message = format!(
+                    "operator {} does not exist for type {}",
+                    op.symbol(),
+                    data_type.name()
+                );
+                let hint = if data_type.is_float() {
+                    "cast the operand, as in x::numeric"
+                } else {
+                    "use || to concatenate strings"
+                };
+                Err(SqlError::at(SqlState::UndefinedFunction, span, message).hint(hint))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn bind_case(
+        &mut self,
+        operand: Option<&ast::Expr>,
+        arms: &[(ast::Expr, ast::Expr)],
+        else_result: Option<&ast::Expr>,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let mut operand = operand.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
+        let mut pairs = Vec::with_capacity(arms.len());
+        for (when, then) in arms {
+            let mut condition = self.bind_expr(when, scope, ctes, calls)?;
+            match &mut operand {
+                Some(operand) => self.coerce_comparison(operand, &mut condition, when.span)?,
+                None => self.require_boolean(&condition, when.span)?,
+            }
+            pairs.push((condition, self.bind_expr(then, scope, ctes, calls)?));
+        }
+        let mut else_result =
+            else_result.map(|it| self.bind_boxed(it, scope, ctes, calls)).transpose()?;
+        if let Some(span) = arms.first().map(|(_, result)| result.span) {
+            let results = pairs.iter_mut().map(|(_, result)| result);
+            // As in PostgreSQL, ELSE comes first, which decides between the string types.
+            let mut results: Vec<_> =
+                else_result.as_deref_mut().into_iter().chain(results).collect();
+            self.unify_types(&mut results, span)?;
+        }
+        Ok(Expr::Case { operand, arms: pairs, otherwise: else_result })
+    }
+
+    fn bind_call(
+        &mut self,
+        call: &FunctionCall,
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let name = &call.name;
+        if let Some(value) = self.bind_session_function(call)? {
+            return Ok(value);
+        }
+        if let Some(over) = &call.over {
+            return self.bind_window_call(call, over, span, scope, ctes, calls);
+        }
+        let arg_count = call.arguments.len();
+        let native = Function::from_name(&name.text, arg_count, self.dialect);
+        if native.is_some() || self.is_builtin(&name.text) {
+            if call.distinct || call.filter.is_some() || !call.order_by.is_empty() {
+                let message = format!(
+                    "DISTINCT, ORDER BY or FILTER specified, but {} is not an aggregate function",
+                    name.text
+                );
+                return Err(SqlError::at(SqlState::WrongObjectType, span, message));
+            }
+            let mut args = Vec::with_capacity(arg_count);
+            for argument in &call.arguments {
+                let argument = self.bind_expr(argument, scope, ctes, calls)?;
+                args.push(if observes_padding(&name.text) {
+                    self.padded(argument)
+                } else {
+                    argument
+                });
+            }
+            let native = native.filter(|_| !self.has_overload(&name.text, &args));
+            let Some((function, min_args, max_args)) = native else {
+                return self.bind_builtin(&name.text, args, span);
+            };
+            if arg_count < min_args || arg_count > max_args || call.star {
+                return Err(argument_count_error(&name.text, min_args, max_args, arg_count, span));
+            }
+            match (function, &mut args[..]) {
+                (Function::NullIf, [lhs, rhs]) if !self.dialect.is_sqlite() => {
+                    self.coerce_nullif(lhs, rhs, span)?;
+                }
+                (Function::Abs, [operand]) => {
+                    self.check_operand("function abs", operand, Type::is_number, span)?;
+                    if self.infer_type(operand).is_none() && !self.dialect.is_sqlite() {
+                        *operand = self.convert(operand.clone(), Type::Real, span)?;
+                    }
+                }
+                (Function::Coalesce | Function::Least | Function::Greatest, args) => {
+                    self.unify_types(&mut args.iter_mut().collect::<Vec<_>>(), span)?;
+                    if function != Function::Coalesce {
+                        reject_json_comparison(self.common_type(args.iter()))?;
+                    }
+                }
+                _ => {}
+            }
+            // `abs` overflows on the most negative value of an integer type.
+            let is_abs = function == Function::Abs;
+            let call = Expr::Call(function, args);
+            return Ok(if is_abs { self.range_checked(call) } else { call });
+        }
+        let Some(function) = Aggregate::from_name(&name.text, self.dialect) else {
+            if WindowFunction::from_name(&name.text).is_some() {
+                if call.within_group {
+                    return Err(shardlab_sql_value::error::unsupported(
+                        "a hypothetical-set aggregate",
+                    )
+                    .with_span(span));
+                }
+                let message = format!("window function {} requires an OVER clause", name.text);
+                return Err(SqlError::at(SqlState::WrongObjectType, span, message));
+            }
+            return Err(self.unknown_function_error(name));
+        };
+        // Binding comes first, to refuse an aggregate that validly belongs to an outer query.
+        let bound = self.bind_aggregate(function, call, span, scope, ctes, calls)?;
+        calls.forbidden_in.map_or(Ok(bound), |context| Err(context.aggregate_error(span)))
+    }
+}
+
+pub(super) fn argument_count_error(
+    function: &str,
+    min_args: usize,
+    max_args: usize,
+    found: usize,
+    span: Span,
+) -> SqlError {
+    let (qualifier, expected) = if min_args == max_args {
+        ("", min_args)
+    } else if found > max_args {
+        ("at most ", max_args)
+    } else {
+        ("at least ", min_args)
+    };
+    let noun = if expected == 1 { "argument" } else { "arguments" };
+    let message =
+        format!("function {function} expects {qualifier}{expected} {noun}, found {found}");
+    SqlError::at(SqlState::UndefinedFunction, span, message)
+}

@@ -1,0 +1,465 @@
+//! Binds the FROM clause: tables, views, CTEs, subqueries and joins.
+
+use super::expression::{CallCollector, ScalarContext};
+use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
+use super::{Binder, BoundQuery, CteScope, Scope};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+use crate::plan::{
+    ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp, LogicalPlan, OuterJoin, PlanExpr,
+};
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_syntax::ast::{
+    Ident, Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins,
+};
+use shardlab_sql_value::operator::Comparison;
+
+/// A plan and the relations that it brings into scope.
+pub(super) type BoundFrom = (LogicalPlan, Vec<ScopeRelation>);
+
+impl Binder<'_> {
+    /// Cross-joins the FROM items. An empty list yields one row without columns.
+    pub(super) fn bind_from(
+        &mut self,
+        sources: &[TableWithJoins],
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let (mut plans, mut visible) = (Vec::new(), Vec::new());
+        for source in sources {
+            let scope =
+                Scope { relations: core::mem::take(&mut visible), parent: Some(outer_scope) };
+            let (plan, mut relations) =
+                self.bind_table_with_joins(source, &mut plans, &scope, outer_scope, ctes)?;
+            plans.push(plan);
+            visible = scope.relations;
+            visible.append(&mut relations);
+        }
+        check_unique_aliases(&visible, sources)?;
+        if plans.is_empty() {
+            return Ok((
+                LogicalPlan { operation: LogicalOp::Values(vec![Vec::new()]), columns: Vec::new() },
+                visible,
+            ));
+        }
+        Ok((inner_join(plans, Vec::new()), visible))
+    }
+
+    /// `preceding_plans` and `lateral_scope` describe the preceding FROM items. A lateral reference
+    /// to them moves `preceding_plans` into the result.
+    fn bind_table_with_joins(
+        &mut self,
+        from: &TableWithJoins,
+        preceding_plans: &mut Vec<LogicalPlan>,
+        lateral_scope: &Scope<'_>,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        // `left` and `right` are (plan, relations in scope) pairs.
+        let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
+        // Whether `left` has absorbed `preceding_plans`, the earlier items of the FROM list.
+        let mut includes_preceding_items = false;
+        if may_be_lateral(&from.first) && references_any(&left.0, preceding_plans) {
+            left.0 = lateral_join(
+                inner_join(core::mem::take(preceding_plans), Vec::new()),
+                left.0,
+                Vec::new(),
+                /* preserve_unmatched */ false,
+            );
+            includes_preceding_items = true;
+        }
+        for join in &from.joins {
+            let allows_lateral = matches!(join.kind, JoinKind::Inner | JoinKind::Left);
+            if !may_be_lateral(&join.source) {
+                let right = self.bind_table_ref(&join.source, lateral_scope, outer_scope, ctes)?;
+                if includes_preceding_items && !allows_lateral {
+                    return Err(lateral_join_error(join));
+                }
+                left = self.bind_join(
+                    left,
+                    right,
+                    join,
+                    /* is_lateral */ false,
+                    outer_scope,
+                    ctes,
+                )?;
+                continue;
+            }
+            let mut sources = lateral_scope.relations.clone();
+            sources.extend(left.1.iter().cloned());
+            let scope = Scope { relations: sources, parent: Some(outer_scope) };
+            let right = self.bind_table_ref(&join.source, &scope, outer_scope, ctes)?;
+            if references_any(&right.0, preceding_plans) {
+                preceding_plans.push(left.0);
+                left.0 = inner_join(core::mem::take(preceding_plans), Vec::new());
+                includes_preceding_items = true;
+            }
+            let is_lateral = references_any(&right.0, core::slice::from_ref(&left.0));
+            if (is_lateral || includes_preceding_items) && !allows_lateral {
+                return Err(lateral_join_error(join));
+            }
+            left = self.bind_join(left, right, join, is_lateral, outer_scope, ctes)?;
+        }
+        Ok(left)
+    }
+
+    fn bind_join(
+        &mut self,
+        (left, mut relations): BoundFrom,
+        (right, mut right_relations): BoundFrom,
+        join: &Join,
+        is_lateral: bool,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let using_columns = match &join.on {
+            JoinConstraint::Using(names) => names.clone(),
+            JoinConstraint::Natural => {
+                natural_join_columns(&relations, &right_relations, join.source.span)
+            }
+            _ => Vec::new(),
+        };
+        let mut on = Vec::new();
+        let mut merged = Vec::new();
+        for name in &using_columns {
+            let find = |sources: &[ScopeRelation]| {
+                Scope { relations: sources.to_vec(), parent: None }
+                    .resolve(/* table */ None, name)
+            };
+            let (left_column, right_column) = (find(&relations)?, find(&right_relations)?);
+            let (mut left, mut right) = (Expr::Column(left_column), Expr::Column(right_column));
+            self.coerce_comparison(&mut left, &mut right, name.span)?;
+            on.push(Expr::Compare(Comparison::Equal, (left, right).into()));
+            merged.push((name.text.clone(), left_column, right_column));
+        }
+        relations.append(&mut right_relations);
+        if let JoinConstraint::On(condition) = &join.on {
+            let scope = Scope { relations, parent: Some(outer_scope) };
+            let bound = self.bind_expr(
+                condition,
+                &scope,
+                ctes,
+                &mut CallCollector::forbidden(ScalarContext::JoinCondition),
+            )?;
+            self.require_boolean(&bound, condition.span)?;
+            relations = scope.relations;
+            split_conjuncts(bound, &mut on);
+        }
+        for (side, padded_by) in [(&left, JoinKind::Right), (&right, JoinKind::Left)] {
+            if join.kind == padded_by || join.kind == JoinKind::Full {
+                side.columns.iter().for_each(|id| self.null_extended_columns.insert(*id));
+            }
+        }
+        let mut plan = match join.kind {
+            kind if is_lateral => lateral_join(left, right, on, kind == JoinKind::Left),
+            JoinKind::Inner => inner_join(vec![left, right], on),
+            JoinKind::Left => outer_join(left, right, /* full */ false, on),
+            JoinKind::Right => outer_join(right, left, /* full */ false, on),
+            JoinKind::Full => outer_join(left, right, /* full */ true, on),
+        };
+        if merged.is_empty() {
+            return Ok((plan, relations));
+        }
+        // USING and NATURAL merge each column pair, taking the side that is not NULL-extended.
+        let mut columns = Vec::new();
+        for (name, left_column, right_column) in merged {
+            for source in &mut relations {
+                let joined_columns = source
+                    .columns
+                    .iter_mut()
+                    .filter(|it| it.id == left_column || it.id == right_column);
+                joined_columns
+                    .filter(|it| it.name == name)
+                    .for_each(|it| it.visibility = ColumnVisibility::QualifiedOnly);
+            }
+            let (mut left_column, mut right_column) =
+                (Expr::Column(left_column), Expr::Column(right_column));
+            self.unify_types(&mut [&mut left_column, &mut right_column], join.source.span)?;
+            let merged_expr = match join.kind {
+                JoinKind::Inner | JoinKind::Left => left_column,
+                JoinKind::Right => right_column,
+                JoinKind::Full => Expr::Call(Function::Coalesce, vec![left_column, right_column]),
+            };
+            let id = if let Expr::Column(id) = merged_expr {
+                id
+            } else {
+                self.add_computed_column(&name, &merged_expr)
+            };
+            if merged_expr != Expr::Column(id) {
+                plan = with_column(plan, merged_expr, id);
+            }
+            columns.push(ScopeColumn { name, id, visibility: ColumnVisibility::Normal });
+        }
+        relations.insert(0, ScopeRelation { name: None, columns });
+        Ok((plan, relations))
+    }
+
+    fn bind_table_ref(
+        &mut self,
+        source: &TableRef,
+        lateral_scope: &Scope<'_>,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let first_column = self.next_column_id();
+        let bound = self.bind_relation(source, lateral_scope, outer_scope, ctes)?;
+        if !matches!(source.kind, TableRefKind::NestedJoin(_)) {
+            self.from_items.push((source.span, first_column..self.next_column_id()));
+        }
+        Ok(bound)
+    }
+
+    fn bind_relation(
+        &mut self,
+        source: &TableRef,
+        lateral_scope: &Scope<'_>,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let alias = source.alias.as_ref().map(|it| it.text.clone());
+        let (bound, name) = match &source.kind {
+            TableRefKind::NestedJoin(from) => {
+                let (plan, relations) = self.bind_table_with_joins(
+                    from,
+                    &mut Vec::new(),
+                    lateral_scope,
+                    outer_scope,
+                    ctes,
+                )?;
+                return Ok((plan, apply_join_alias(relations, source)?));
+            }
+            TableRefKind::Subquery(query) => {
+                // Without LATERAL, only enclosing queries are in scope.
+                (
+                    self.bind_query(
+                        query,
+                        if source.lateral { lateral_scope } else { outer_scope },
+                        ctes,
+                    )?,
+                    None,
+                )
+            }
+            TableRefKind::JsonRecords(call) => {
+                return self.bind_json_records(call, lateral_scope, ctes);
+            }
+            TableRefKind::Functions { calls, with_ordinality } => {
+                return self.bind_table_functions(
+                    source,
+                    calls,
+                    *with_ordinality,
+                    lateral_scope,
+                    ctes,
+                );
+            }
+            TableRefKind::Named(name) => match self.bind_cte_or_view(name, ctes)? {
+                Some(bound) => (bound, Some(name.text.clone())),
+                None => {
+                    let Some(table) = self.catalog.table(&name.text) else {
+                        return Err(self.unknown_table_error(name));
+                    };
+                    self.catalog.check_visible(name)?;
+                    let is_same_table = |it: &ColumnInfo| {
+                        it.source.as_ref().is_some_and(|(other, ..)| other.name == table.name)
+                    };
+                    let is_repeated = self.columns.iter().any(is_same_table);
+                    let plan = self.bind_scan(&table)?;
+                    // Display names are `table.column`. Replacing the table with its alias lets
+                    // EXPLAIN distinguish scans of the same table.
+                    for (id, alias) in
+                        plan.columns.iter().zip(alias.iter().cycle()).filter(|_| is_repeated)
+                    {
+                        let display_name = &mut self.columns[*id as usize].name;
+                        *display_name = format!("{alias}{}", &display_name[table.name.len()..]);
+                    }
+                    let names =
+                        aliased_names(table.columns.iter().map(|it| it.name.as_str()), source)?;
+                    let names = names.iter().map(String::as_str);
+                    let name = alias.unwrap_or_else(|| name.text.clone());
+                    let visible = ScopeRelation::new(Some(name), names, &plan.columns);
+                    return Ok((plan, vec![visible]));
+                }
+            },
+        };
+        self.resolve_unknown_types(&bound.plan);
+        let names = aliased_names(bound.output_names.iter().map(String::as_str), source)?;
+        let named_ids = names.into_iter().zip(&bound.plan.columns);
+        let columns = named_ids
+            .map(|(name, id)| ScopeColumn { name, id: *id, visibility: ColumnVisibility::Normal })
+            .collect();
+        Ok((bound.plan, vec![ScopeRelation { name: alias.or(name), columns }]))
+    }
+}
+
+pub(super) fn apply_column_aliases(bound: &mut BoundQuery, names: &[Ident]) -> SqlResult<()> {
+    if let Some(extra) = names.get(bound.output_names.len()) {
+        let message = format!(
+            "too many column names specified: the query has {} column(s)",
+            bound.output_names.len()
+        );
+        return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
+    }
+    for (name, alias) in bound.output_names.iter_mut().zip(names) {
+        name.clone_from(&alias.text);
+    }
+    Ok(())
+}
+
+/// An alias on a parenthesized join hides the relations inside.
+fn apply_join_alias(
+    relations: Vec<ScopeRelation>,
+    source: &TableRef,
+) -> SqlResult<Vec<ScopeRelation>> {
+    let Some(alias) = &source.alias else { return Ok(relations) };
+    let columns = relations
+        .iter()
+        .flat_map(|it| &it.columns)
+        .filter(|it| it.visibility == ColumnVisibility::Normal);
+    let names = aliased_names(columns.clone().map(|it| it.name.as_str()), source)?;
+    let ids: Vec<_> = columns.map(|it| it.id).collect();
+    Ok(vec![ScopeRelation::new(Some(alias.text.clone()), names.iter().map(String::as_str), &ids)])
+}
+
+pub(super) fn aliased_names<'n>(
+    names: impl Iterator<Item = &'n str>,
+    source: &TableRef,
+) -> SqlResult<Vec<String>> {
+    let mut names: Vec<String> = names.map(String::from).collect();
+    if let Some(extra) = source.column_aliases.get(names.len()) {
+        let message =
+            format!("too many column aliases specified: the table has {} column(s)", names.len());
+        return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
+    }
+    for (name, alias) in names.iter_mut().zip(&source.column_aliases) {
+        name.clone_from(&alias.text);
+    }
+    Ok(names)
+}
+
+fn natural_join_columns(left: &[ScopeRelation], right: &[ScopeRelation], span: Span) -> Vec<Ident> {
+    let visible_names = |sources: &[ScopeRelation]| -> Vec<String> {
+        let columns = sources.iter().flat_map(|it| &it.columns);
+        columns
+            .filter(|it| it.visibility == ColumnVisibility::Normal)
+            .map(|it| it.name.clone())
+            .collect()
+    };
+    let right = visible_names(right);
+    let mut names = visible_names(left);
+    names.retain(|name| right.contains(name));
+    names.into_iter().map(|text| Ident { text, span }).collect()
+}
+
+pub(super) fn check_unique_aliases(
+    visible: &[ScopeRelation],
+    sources: &[TableWithJoins],
+) -> SqlResult<()> {
+    for (i, source) in visible.iter().enumerate() {
+        let is_duplicate =
+            visible[..i].iter().any(|it| it.name.is_some() && it.name == source.name);
+        if let (true, Some(name)) = (is_duplicate, &source.name) {
+            let table_refs = sources.iter().flat_map(|it| {
+                core::iter::once(&it.first).chain(it.joins.iter().map(|join| &join.source))
+            });
+            let span = table_refs.last().map_or_else(Span::default, |it| it.span);
+            return Err(SqlError::at(
+                SqlState::DuplicateAlias,
+                span,
+                format!("table name \"{name}\" specified more than once"),
+            )
+            .hint("use AS to give one of them an alias"));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn split_conjuncts(condition: PlanExpr, conjuncts: &mut Vec<PlanExpr>) {
+    match condition {
+        Expr::And(parts) => parts.into_iter().for_each(|it| split_conjuncts(it, conjuncts)),
+        condition => conjuncts.push(condition),
+    }
+}
+
+/// Builds an n-ary inner join, flattening nested inner joins.
+pub(super) fn inner_join(plans: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> LogicalPlan {
+    let columns = plans.iter().flat_map(|it| it.columns.iter().copied()).collect();
+    let mut flat = Vec::with_capacity(plans.len());
+    for plan in plans {
+        match plan.operation {
+            LogicalOp::InnerJoin(mut inputs, mut conditions) => {
+                flat.append(&mut inputs);
+                on.append(&mut conditions);
+            }
+            _ => flat.push(plan),
+        }
+    }
+    if flat.len() == 1 && on.is_empty() {
+        return flat.remove(0);
+    }
+    LogicalPlan { operation: LogicalOp::InnerJoin(flat, on), columns }
+}
+
+fn outer_join(left: LogicalPlan, right: LogicalPlan, full: bool, on: Vec<PlanExpr>) -> LogicalPlan {
+    let columns = left.columns.iter().chain(&right.columns).copied().collect();
+    LogicalPlan {
+        operation: LogicalOp::OuterJoin(OuterJoin { left, right, full, on }.into()),
+        columns,
+    }
+}
+
+/// Functions in FROM are implicitly lateral.
+fn may_be_lateral(source: &TableRef) -> bool {
+    match &source.kind {
+        TableRefKind::Functions { .. } | TableRefKind::JsonRecords(_) => true,
+        TableRefKind::NestedJoin(from) => {
+            may_be_lateral(&from.first) || from.joins.iter().any(|it| may_be_lateral(&it.source))
+        }
+        _ => source.lateral,
+    }
+}
+
+fn references_any(plan: &LogicalPlan, others: &[LogicalPlan]) -> bool {
+    let referenced = ColumnSet::from_plan(plan);
+    others.iter().any(|it| referenced.contains_any(&it.columns))
+}
+
+fn lateral_join_error(join: &Join) -> SqlError {
+    SqlError::at(
+        SqlState::InvalidColumnReference,
+        join.source.span,
+        "the combining JOIN type must be INNER or LEFT for a LATERAL reference",
+    )
+    .hint("rewrite the join as a LEFT JOIN")
+}
+
+/// Builds a join that evaluates `right`, filtered by `on`, for each row of `left`.
+pub(super) fn lateral_join(
+    left: LogicalPlan,
+    right: LogicalPlan,
+    on: Vec<PlanExpr>,
+    preserve_unmatched: bool,
+) -> LogicalPlan {
+    let columns = left.columns.iter().chain(&right.columns).copied().collect();
+    let right = if on.is_empty() {
+        right
+    } else {
+        LogicalPlan {
+            columns: right.columns.clone(),
+            operation: LogicalOp::Filter(right.into(), on),
+        }
+    };
+    LogicalPlan {
+        operation: LogicalOp::Lateral(LateralJoin { left, right, preserve_unmatched }.into()),
+        columns,
+    }
+}
+
+fn with_column(plan: LogicalPlan, expr: PlanExpr, id: u32) -> LogicalPlan {
+    let mut exprs: Vec<PlanExpr> = plan.columns.iter().map(|it| Expr::Column(*it)).collect();
+    let mut columns = plan.columns.clone();
+    exprs.push(expr);
+    columns.push(id);
+    LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns }
+}

@@ -1,0 +1,145 @@
+//! Binds GROUP BY and validates references to ungrouped columns.
+
+use super::Binder;
+use crate::plan::{
+    Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp,
+    LogicalPlan, PlanExpr,
+};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// Replaces each grouping expression with its output column.
+struct GroupKeyRewriter<'k>(&'k [(PlanExpr, ColumnId)]);
+
+impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for GroupKeyRewriter<'_> {
+    fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
+        Ok(Expr::Column(*column))
+    }
+
+    fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
+        Ok(query.clone())
+    }
+
+    fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
+        let whole = self.0.iter().find(|(key, _)| key == expr);
+        whole.map(|(_, output)| Expr::Column(*output)).or_else(|| self.replace_prefix(expr))
+    }
+}
+
+impl GroupKeyRewriter<'_> {
+    /// A chain is stored flat, so the key `a + b` is not a subtree of `a + b + c`, but a prefix.
+    fn replace_prefix(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
+        let Expr::Chain { first, rest } = expr else { return None };
+        let matches = self.0.iter().filter_map(|(key, output)| {
+            let unchecked = if let Expr::Coerce(chain, _) = key { chain } else { key };
+            let Expr::Chain { first: key_first, rest: key_rest } = unchecked else { return None };
+            let is_prefix =
+                key_first == first && key_rest.len() < rest.len() && rest.starts_with(key_rest);
+            is_prefix.then_some((key_rest.len(), *output))
+        });
+        let (length, output) = matches.max()?;
+        let steps =
+            rest[length..].iter().map(|(op, operand)| Some((*op, operand.rewrite(self).ok()?)));
+        Some(Expr::Chain {
+            first: Expr::Column(output).into(),
+            rest: steps.collect::<Option<_>>()?,
+        })
+    }
+}
+
+/// Whether `expr` is a literal, possibly within a cast that gives it a type.
+pub(super) fn is_constant(expr: &PlanExpr) -> bool {
+    match expr {
+        Expr::Cast(operand, _) | Expr::Convert(operand, _) => is_constant(operand),
+        _ => expr.literal().is_some(),
+    }
+}
+
+impl Binder<'_> {
+    /// Plans the aggregation and rewrites `outputs` in terms of its columns. The first
+    /// `target_count` outputs are the select list and its ORDER BY expressions.
+    pub(super) fn bind_group_by(
+        &mut self,
+        input: LogicalPlan,
+        listed_keys: &[PlanExpr],
+        aggregates: Vec<(AggregateCall, ColumnId)>,
+        outputs: &mut [(PlanExpr, Span)],
+        target_count: usize,
+    ) -> SqlResult<LogicalPlan> {
+        let mut keys = Vec::new();
+        for key in listed_keys {
+            if !keys.contains(key) {
+                keys.push(key.clone());
+            }
+        }
+        let mut columns = Vec::with_capacity(keys.len() + aggregates.len());
+        let mut computed_keys = Vec::new();
+        for key in &keys {
+            if let Expr::Column(id) = key {
+                columns.push(*id);
+            } else {
+                let id = self.add_computed_column("key", key);
+                columns.push(id);
+                // A constant key stands only for the item that it names. A grouping set that omits
+                // the key must not turn an equal literal inside another expression into NULL.
+                if !is_constant(key) {
+                    computed_keys.push((key.clone(), id));
+                } else if let Some((target, _)) =
+                    outputs[..target_count].iter_mut().find(|(target, _)| target == key)
+                {
+                    *target = Expr::Column(id);
+                }
+            }
+        }
+        if !computed_keys.is_empty() {
+            for (output, _) in &mut *outputs {
+                *output = output.rewrite(&mut GroupKeyRewriter(&computed_keys))?;
+            }
+        }
+        let mut available = ColumnSet::from_columns(&columns);
+        let mut calls = Vec::with_capacity(aggregates.len());
+        for (call, id) in aggregates {
+            columns.push(id);
+            calls.push(call);
+        }
+        let input_columns = ColumnSet::from_columns(&input.columns);
+        for (output, span) in outputs.iter() {
+            for id in ColumnSet::from_expr(output).iter().filter(|it| input_columns.contains(*it)) {
+                if available.contains(id) {
+                    continue;
+                }
+                if !self.dialect.is_sqlite() && !self.is_functionally_dependent(id, &keys) {
+                    let name = &self.columns[id as usize].name;
+                    let message = format!(
+                        "column \"{name}\" must appear in the GROUP BY clause \
+                     or be used in an aggregate function"
+                    );
+                    return Err(SqlError::at(SqlState::GroupingError, *span, message).hint(
+                        "add the column to GROUP BY, or wrap it in an aggregate such as max()",
+                    ));
+                }
+                // Take an ungrouped column from the group's first row.
+                available.insert(id);
+                columns.push(id);
+                calls.push(AggregateCall::new(Aggregate::First, Expr::Column(id)));
+            }
+        }
+        Ok(LogicalPlan {
+            operation: LogicalOp::Aggregate(Aggregation { input, keys, calls }.into()),
+            columns,
+        })
+    }
+
+    /// Whether `keys` include the primary key of the column's table.
+    pub(super) fn is_functionally_dependent(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
+        let Some((table, _, first_column_id)) = &self.columns[id as usize].source else {
+            return false;
+        };
+        // A table scan's columns have consecutive IDs, starting at `first_column_id`.
+        let is_grouped = |i: &usize| keys.contains(&Expr::Column(first_column_id + *i as ColumnId));
+        table.indexes.iter().any(|index| index.primary && index.columns.iter().all(is_grouped))
+    }
+}

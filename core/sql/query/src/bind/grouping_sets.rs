@@ -1,0 +1,171 @@
+//! Plans grouping sets as a UNION ALL of one aggregation per set.
+
+use super::expression::{CallCollector, ScalarContext};
+use super::group::is_constant;
+use super::select::resolve_output_ref;
+use super::{Binder, CteScope, Scope};
+use crate::plan::{
+    Aggregate, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
+};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::{FunctionCall, Select, SetKind, SetOperator};
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+/// A call of `GROUPING`, and the column of its result.
+#[derive(Debug)]
+pub(super) struct GroupingCall {
+    args: Vec<PlanExpr>,
+    pub(super) column: ColumnId,
+}
+
+impl GroupingCall {
+    /// One bit per argument, set if the argument is not in `set`.
+    fn value(&self, set: &[PlanExpr]) -> PlanExpr {
+        Expr::Literal(Value::Integer(
+            self.args.iter().fold(0, |bits, arg| 2 * bits + i64::from(!set.contains(arg))),
+        ))
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn bind_grouping_call(
+        &mut self,
+        call: &FunctionCall,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let error = |state, message: &str| Err(SqlError::at(state, call.name.span, message));
+        if !(1..32).contains(&call.arguments.len()) {
+            return error(SqlState::SyntaxError, "GROUPING must have between 1 and 31 arguments");
+        }
+        let inner = &mut CallCollector::forbidden(ScalarContext::AggregateArgument);
+        let args = call.arguments.iter().map(|it| self.bind_expr(it, scope, ctes, inner));
+        let args = args.collect::<SqlResult<Vec<_>>>()?;
+        if args.iter().all(|it| scope.has_only_outer_references(&ColumnSet::from_expr(it))) {
+            return error(
+                SqlState::FeatureNotSupported,
+                "GROUPING of an outer query is not supported",
+            );
+        }
+        if calls.forbidden_in.is_some() {
+            return error(SqlState::GroupingError, "grouping operations are not allowed here");
+        }
+        if let Some(same) = calls.groupings.iter().find(|it| it.args == args) {
+            return Ok(Expr::Column(same.column));
+        }
+        let column = self.add_computed_column("grouping", &Expr::Literal(Value::Integer(0)));
+        calls.groupings.push(GroupingCall { args, column });
+        Ok(Expr::Column(column))
+    }
+
+    /// `plan` groups by all `keys`, which `sets` refer to by position. The result has the same
+    /// columns, followed by those of `groupings`.
+    pub(super) fn expand_grouping_sets(
+        &mut self,
+        plan: LogicalPlan,
+        keys: &[PlanExpr],
+        sets: &[Vec<usize>],
+        groupings: &[GroupingCall],
+    ) -> SqlResult<LogicalPlan> {
+        let LogicalOp::Aggregate(aggregation) = &plan.operation else { return Ok(plan) };
+        if !groupings.iter().flat_map(|it| &it.args).all(|it| keys.contains(it)) {
+            let message = "arguments to GROUPING must be grouping expressions";
+            return Err(SqlError::new(SqlState::GroupingError, message));
+        }
+        let plain = sets.is_empty().then(|| keys.to_vec());
+        let sets = sets.iter().map(|set| set.iter().map(|it| keys[*it].clone()).collect());
+        let mut branches = Vec::new();
+        for set in sets.chain(plain) {
+            self.check_ungrouped_columns(aggregation, &set)?;
+            let input = group_by_set(aggregation, &plan.columns, &set);
+            let output = |id: &ColumnId| {
+                if input.columns.contains(id) {
+                    Expr::Column(*id)
+                } else {
+                    Expr::Literal(Value::Null)
+                }
+            };
+            let exprs: Vec<_> = plan
+                .columns
+                .iter()
+                .map(output)
+                .chain(groupings.iter().map(|it| it.value(&set)))
+                .collect();
+            let columns = exprs.iter().map(|it| self.add_computed_column("key", it)).collect();
+            branches
+                .push(LogicalPlan { operation: LogicalOp::Project(input.into(), exprs), columns });
+        }
+        let operation = LogicalOp::Set(SetOperator { kind: SetKind::Union, all: true }, branches);
+        let columns =
+            plan.columns.into_iter().chain(groupings.iter().map(|it| it.column)).collect();
+        Ok(LogicalPlan { operation, columns })
+    }
+
+    /// An ungrouped column needs its table's primary key in every set.
+    fn check_ungrouped_columns(
+        &self,
+        aggregation: &Aggregation,
+        set: &[PlanExpr],
+    ) -> SqlResult<()> {
+        for call in aggregation.calls.iter().filter(|it| it.function == Aggregate::First) {
+            if let Some(Expr::Column(id)) = call.argument
+                && !self.is_functionally_dependent(id, set)
+            {
+                let message = format!(
+                    "column \"{}\" must appear in the GROUP BY clause",
+                    self.columns[id as usize].name
+                );
+                return Err(SqlError::new(SqlState::GroupingError, message));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn group_by_set(aggregation: &Aggregation, outputs: &[ColumnId], set: &[PlanExpr]) -> LogicalPlan {
+    let keys = aggregation.keys.iter().cloned().zip(outputs.iter().copied());
+    let (keys, mut columns): (Vec<_>, Vec<_>) = keys.filter(|(key, _)| set.contains(key)).unzip();
+    columns.extend(&outputs[aggregation.keys.len()..]);
+    LogicalPlan {
+        operation: LogicalOp::Aggregate(Aggregation { keys, ..aggregation.clone() }.into()),
+        columns,
+    }
+}
+
+/// PostgreSQL groups separately by equal outputs with different names; we would merge them.
+pub(super) fn reject_repeated_keys(
+    select: &Select,
+    keys: &[PlanExpr],
+    outputs: &[(PlanExpr, Span)],
+) -> SqlResult<()> {
+    let is_repeated = |key| {
+        outputs.iter().filter(|(it, _)| it == key).count() > 1
+            && (is_constant(key) || keys.iter().filter(|it| *it == key).count() > 1)
+    };
+    if select.grouping_sets.is_empty() || !keys.iter().any(is_repeated) {
+        return Ok(());
+    }
+    Err(shardlab_sql_value::error::unsupported("selecting a repeated grouping set key twice"))
+}
+
+/// PostgreSQL groups two outputs separately even if their expressions are equal; we cannot.
+pub(super) fn reject_equal_aliases(
+    select: &Select,
+    keys: &[PlanExpr],
+    names: &[String],
+) -> SqlResult<()> {
+    let mut seen = Vec::new();
+    for (expr, key) in select.group_by.iter().zip(keys).filter(|_| select.grouping_sets.len() > 1) {
+        let Some(output) = resolve_output_ref(expr, names, names.len())? else { continue };
+        if seen.iter().any(|&(other_output, other)| other_output != output && other == key) {
+            return Err(unsupported("a grouping set over two aliases of one expression")
+                .with_span(expr.span));
+        }
+        seen.push((output, key));
+    }
+    Ok(())
+}

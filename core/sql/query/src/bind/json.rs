@@ -1,0 +1,132 @@
+//! Binds `jsonb` subscripts and `json_to_record`, and rejects comparisons of `json`.
+
+use super::cast::cast_expr;
+use super::expression::{CallCollector, ScalarContext};
+use super::from_clause::BoundFrom;
+use super::scope::ScopeRelation;
+use super::{Binder, CteScope, Scope};
+use crate::functions::json::{jsonb, record};
+use crate::plan::{ColumnId, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::TypeName;
+use shardlab_sql_syntax::ast::{self, Ident, JsonRecords, SetKind, Subscript};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{Array, SqlError, SqlResult, SqlState, Type, Value};
+
+impl Binder<'_> {
+    /// Binds `document[…]`, or the document after the assignment of `value` to that path.
+    pub(super) fn bind_jsonb_subscripts(
+        &mut self,
+        document: PlanExpr,
+        subscripts: &[Subscript],
+        value: Option<&ast::Expr>,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let mismatch = || {
+            SqlError::new(SqlState::DatatypeMismatch, "jsonb subscript must be an integer or text")
+        };
+        let mut args = vec![document];
+        if let Some(value) = value {
+            let bound = self.bind_expr(value, scope, ctes, calls)?;
+            args.push(self.convert_for_assignment(
+                bound,
+                Type::Jsonb,
+                "assigned value",
+                value.span,
+            )?);
+        }
+        for subscript in subscripts {
+            let Subscript::Index(index) = subscript else { return Err(mismatch()) };
+            let step = self.bind_expr(index, scope, ctes, calls)?;
+            args.push(match self.infer_type(&step).unwrap_or(Type::Text) {
+                // An integer subscript makes an assignment to NULL start an array.
+                Type::SmallInt | Type::Integer if value.is_some() => step,
+                it if it.is_string() || matches!(it, Type::SmallInt | Type::Integer) => {
+                    self.convert(step, Type::Text, index.span)?
+                }
+                _ => return Err(mismatch().with_span(index.span)),
+            });
+        }
+        match value {
+            Some(_) => Ok(Expr::Call(Function::Builtin(&jsonb::ASSIGN), args)),
+            None => self.bind_builtin("jsonb_extract_path", args, Span::default()),
+        }
+    }
+
+    pub(super) fn bind_json_records(
+        &mut self,
+        call: &JsonRecords,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let calls = &mut CallCollector::forbidden(ScalarContext::FromFunction);
+        let document = self.bind_expr(&call.document, scope, ctes, calls)?;
+        let document = self.convert_for_assignment(
+            document,
+            call.document_type,
+            "argument",
+            call.document.span,
+        )?;
+        let object = self.add_computed_column("value", &document);
+        let args = vec![document, Expr::Literal(Value::Boolean(call.is_set))];
+        let calls = vec![Expr::Call(Function::Builtin(&record::OBJECTS), args)];
+        let operation = LogicalOp::FunctionScan { calls, with_ordinality: false };
+        let objects = LogicalPlan { operation, columns: vec![object] };
+
+        let fields = call.columns.iter().map(|it| self.record_field(object, it));
+        let fields = fields.collect::<SqlResult<Vec<_>>>()?;
+        let names = call.columns.iter().map(|it| it.0.text.as_str());
+        let columns: Vec<_> = names
+            .clone()
+            .zip(&fields)
+            .map(|(name, it)| self.add_computed_column(name, it))
+            .collect();
+        let relation = ScopeRelation::new(Some(call.alias.text.clone()), names, &columns);
+        Ok((
+            LogicalPlan { operation: LogicalOp::Project(objects.into(), fields), columns },
+            vec![relation],
+        ))
+    }
+
+    fn record_field(&self, object: ColumnId, column: &(Ident, TypeName)) -> SqlResult<PlanExpr> {
+        let target = self.catalog.resolve_type(&column.1)?;
+        let element = target.data_type.element();
+        let args = vec![
+            Expr::Column(object),
+            Expr::Literal(Value::text(&column.0.text)),
+            Expr::Literal(Array::new(element.unwrap_or(target.data_type), Vec::new()).into()),
+            Expr::Literal(Value::Boolean(element.is_some())),
+        ];
+        Ok(cast_expr(Expr::Call(Function::Builtin(&record::FIELD), args), target))
+    }
+
+    /// Fails if `plan` sorts, groups or deduplicates by a `json` column.
+    pub(super) fn reject_json_keys(&self, plan: &LogicalPlan) -> SqlResult<()> {
+        let check = |id: &ColumnId| reject_json_comparison(self.infer_type(&Expr::Column(*id)));
+        let mut result = match &plan.operation {
+            LogicalOp::Sort(_, keys) => keys.iter().try_for_each(|it| check(&it.column)),
+            LogicalOp::DistinctOn(_, keys) => keys.iter().try_for_each(check),
+            LogicalOp::Aggregate(it) => plan.columns.iter().take(it.keys.len()).try_for_each(check),
+            LogicalOp::Set(operator, _) if operator.all && operator.kind == SetKind::Union => {
+                Ok(())
+            }
+            LogicalOp::Distinct(_) | LogicalOp::Set(..) => plan.columns.iter().try_for_each(check),
+            _ => Ok(()),
+        };
+        plan.for_each_input(&mut |it| {
+            result = result.clone().and_then(|()| self.reject_json_keys(it));
+        });
+        result
+    }
+}
+
+pub(super) fn reject_json_comparison(operand: Option<Type>) -> SqlResult<()> {
+    if operand != Some(Type::Json) {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::UndefinedFunction, "type json has no comparison operators")
+        .hint("cast to jsonb"))
+}

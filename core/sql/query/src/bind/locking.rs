@@ -1,0 +1,230 @@
+//! Binds FOR UPDATE and FOR SHARE. The shard keys and row IDs of the locked tables are appended to
+//! the output, and OFFSET and LIMIT are deferred until after locking.
+
+use super::subquery::select_columns;
+use super::{Binder, BoundQuery, CteScope, Scope};
+use crate::catalog::Table;
+use crate::plan::{ColumnId, Expr, LogicalOp, LogicalPlan};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::{
+    Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, TableRef, TableRefKind,
+    TableWithJoins,
+};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// A table whose rows are locked.
+#[derive(Clone, Debug)]
+pub struct RowLockTarget {
+    pub table: Rc<Table>,
+    /// Indexes of the shard key columns within each row that the statement read.
+    pub key_positions: Vec<usize>,
+    /// Index of this table's row ID within each row that the statement read.
+    pub row_id_position: usize,
+    pub strength: LockMode,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct LockingSelect {
+    pub targets: Vec<RowLockTarget>,
+    /// The first column of each target's scan.
+    pub locked_scans: Vec<ColumnId>,
+    /// Indexes of the row IDs of unlocked, inner-joined tables. A recheck keeps these join partners.
+    pub partner_positions: Vec<usize>,
+    pub wait_policy: LockWaitPolicy,
+    /// Output column names, without the appended columns.
+    pub column_names: Vec<String>,
+    /// OFFSET and LIMIT count only rows that were locked.
+    pub offset: u64,
+    pub limit: Option<u64>,
+    /// True if the query has no ORDER BY, so that locking order does not depend on row placement.
+    pub sort_by_row_id: bool,
+}
+
+/// The operators between a scan and the query's output.
+#[derive(Clone, Copy, Default)]
+struct ScanPath {
+    is_sorted: bool,
+    is_nullable: bool,
+    /// A clause across which output rows cannot be traced to table rows.
+    barrier: Option<&'static str>,
+}
+
+struct Scan {
+    table: Rc<Table>,
+    columns: Vec<ColumnId>,
+    path: ScanPath,
+}
+
+fn unsupported(span: Span, clause: &str) -> SqlError {
+    let message = format!("FOR UPDATE and FOR SHARE are not allowed with {clause}");
+    SqlError::at(SqlState::FeatureNotSupported, span, message)
+}
+
+impl Binder<'_> {
+    pub fn bind_locking(&mut self, query: &Query) -> SqlResult<(BoundQuery, LockingSelect)> {
+        let ctes = CteScope { ctes: &query.with, ..CteScope::default() };
+        self.bind_locking_select(query, &Scope::default(), Some(&ctes))
+    }
+
+    /// `ctes` must include those of `query`.
+    pub(super) fn bind_locking_select(
+        &mut self,
+        query: &Query,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<(BoundQuery, LockingSelect)> {
+        let span = query.locks.first().map_or_else(Span::default, |it| it.span);
+        let (QueryTerm::Select(select), []) = (&query.first, &query.set_operations[..]) else {
+            return Err(unsupported(span, "VALUES, parentheses or set operations"));
+        };
+        let items = flatten_from(&select.from);
+        let wait_policy = check_clauses(&query.locks, &items)?;
+        let BoundQuery { mut plan, output_names } =
+            self.bind_select(select, &query.order_by, outer_scope, ctes)?;
+        let (limit, offset) = self.eval_limit_and_offset(query, outer_scope, ctes)?;
+        let mut locking = LockingSelect {
+            wait_policy,
+            column_names: output_names.clone(),
+            offset,
+            limit,
+            sort_by_row_id: query.order_by.is_empty(),
+            ..LockingSelect::default()
+        };
+        let (mut columns, mut scans) = (plan.columns[..output_names.len()].to_vec(), Vec::new());
+        collect_scans(&plan, ScanPath::default(), &mut scans);
+        for scan in scans {
+            match (self.lock_strength(scan.columns[0], &query.locks, &items), scan.path.barrier) {
+                (Some(_), Some(clause)) => return Err(unsupported(span, clause)),
+                (Some(strength), None) => locking.add_target(scan, strength, &mut columns),
+                (None, None) if !scan.path.is_nullable => {
+                    locking.partner_positions.push(columns.len());
+                    columns.extend(scan.columns.last());
+                }
+                (None, _) => {}
+            }
+        }
+        for column in &columns[output_names.len()..] {
+            expose_column(&mut plan, *column);
+        }
+        Ok((BoundQuery { plan: select_columns(plan, columns), output_names }, locking))
+    }
+
+    /// The strongest lock that any clause requests on the scan that defines `column`.
+    fn lock_strength(
+        &self,
+        column: ColumnId,
+        locks: &[LockingClause],
+        items: &[&TableRef],
+    ) -> Option<LockMode> {
+        if self.cte_columns.iter().any(|it| it.contains(&column)) {
+            return None;
+        }
+        let (span, _) = self.from_items.iter().rfind(|(_, columns)| columns.contains(&column))?;
+        let item = items.iter().find(|it| it.span == *span)?;
+        let applies = |lock: &&LockingClause| {
+            lock.tables.is_empty() || lock.tables.iter().any(|name| is_named(item, name))
+        };
+        locks.iter().filter(applies).map(|lock| lock.strength).max()
+    }
+}
+
+impl LockingSelect {
+    fn add_target(&mut self, scan: Scan, strength: LockMode, output: &mut Vec<ColumnId>) {
+        let (Scan { table, columns, path }, start) = (scan, output.len());
+        if !table.is_reference() {
+            output.extend(table.sharding.key_column_ids(&columns));
+        }
+        let (key_positions, row_id_position) = ((start..output.len()).collect(), output.len());
+        output.extend(columns.last());
+        self.targets.push(RowLockTarget { table, key_positions, row_id_position, strength });
+        self.locked_scans.push(columns[0]);
+        self.sort_by_row_id &= !path.is_sorted;
+    }
+}
+
+fn is_named(item: &TableRef, name: &Ident) -> bool {
+    matches!((&item.alias, &item.kind), (Some(own), _) | (None, TableRefKind::Named(own)) if own.text == name.text)
+}
+
+/// Checks the OF lists, and returns the clauses' common wait policy.
+fn check_clauses(locks: &[LockingClause], items: &[&TableRef]) -> SqlResult<LockWaitPolicy> {
+    let mut names = locks.iter().flat_map(|it| &it.tables);
+    if let Some(name) = names.find(|name| !items.iter().any(|item| is_named(item, name))) {
+        let message =
+            format!("relation \"{}\" in locking clause not found in FROM clause", name.text);
+        return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
+    }
+    let policy = locks.first().map(|it| it.wait_policy).unwrap_or_default();
+    match locks.iter().find(|it| it.wait_policy != policy) {
+        Some(lock) => Err(unsupported(lock.span, "different wait policies")),
+        None => Ok(policy),
+    }
+}
+
+/// Collects the scans of the FROM clause, but not those in expressions.
+fn collect_scans(plan: &LogicalPlan, mut path: ScanPath, scans: &mut Vec<Scan>) {
+    let nullable_if =
+        move |condition: bool| ScanPath { is_nullable: path.is_nullable || condition, ..path };
+    match &plan.operation {
+        LogicalOp::Scan(table) => {
+            scans.push(Scan { table: Rc::clone(table), columns: plan.columns.clone(), path });
+        }
+        LogicalOp::OuterJoin(join) => {
+            collect_scans(&join.left, nullable_if(join.full), scans);
+            return collect_scans(&join.right, nullable_if(true), scans);
+        }
+        LogicalOp::Lateral(join) => {
+            collect_scans(&join.left, path, scans);
+            return collect_scans(&join.right, nullable_if(join.preserve_unmatched), scans);
+        }
+        LogicalOp::Filter(..) | LogicalOp::Project(..) | LogicalOp::InnerJoin(..) => {}
+        LogicalOp::Sort(..) => path.is_sorted = true,
+        LogicalOp::Limit { .. } => path.barrier = Some("LIMIT in a locked subquery"),
+        _ => path.barrier = Some("aggregation, window functions, DISTINCT or set operations"),
+    }
+    plan.for_each_input(&mut |input| collect_scans(input, path, scans));
+}
+
+/// Passes a scan's column up to the output of `plan`. Returns false if the scan is elsewhere.
+fn expose_column(plan: &mut LogicalPlan, column: ColumnId) -> bool {
+    if plan.columns.contains(&column) {
+        return true;
+    }
+    let expose = |input: &mut LogicalPlan| expose_column(input, column);
+    let is_found = match &mut plan.operation {
+        LogicalOp::Filter(input, _) | LogicalOp::Project(input, _) | LogicalOp::Sort(input, _) => {
+            expose(input)
+        }
+        LogicalOp::InnerJoin(inputs, _) => inputs.iter_mut().any(expose),
+        LogicalOp::OuterJoin(join) => expose(&mut join.left) || expose(&mut join.right),
+        LogicalOp::Lateral(join) => expose(&mut join.left) || expose(&mut join.right),
+        _ => false,
+    };
+    if is_found {
+        plan.columns.push(column);
+        if let LogicalOp::Project(_, exprs) = &mut plan.operation {
+            exprs.push(Expr::Column(column));
+        }
+    }
+    is_found
+}
+
+/// Flattens a FROM clause, including nested joins.
+fn flatten_from(from: &[TableWithJoins]) -> Vec<&TableRef> {
+    let mut table_refs = Vec::new();
+    for from in from {
+        for source in core::iter::once(&from.first).chain(from.joins.iter().map(|it| &it.source)) {
+            match &source.kind {
+                TableRefKind::NestedJoin(inner) => {
+                    table_refs.extend(flatten_from(core::slice::from_ref(inner)));
+                }
+                _ => table_refs.push(source),
+            }
+        }
+    }
+    table_refs
+}

@@ -1,0 +1,282 @@
+//! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
+
+mod aggregate;
+mod array;
+mod builtin;
+mod cast;
+mod clock;
+mod column_name;
+mod cte;
+mod definition;
+mod dml;
+mod domain;
+mod expression;
+mod from_clause;
+mod group;
+mod grouping_sets;
+mod json;
+mod key_list;
+mod limit;
+mod locking;
+mod numeric;
+mod operator;
+mod parameter;
+mod quantified;
+mod query;
+mod record;
+mod recursive;
+mod row_comparison;
+mod scope;
+mod select;
+mod sequence;
+mod session_info;
+mod set_function;
+mod subquery;
+mod substatement;
+mod temporal;
+mod type_check;
+mod window;
+
+pub use dml::RowProjection;
+pub use locking::{LockingSelect, RowLockTarget};
+pub use scope::Scope;
+pub use sequence::DeferredOutputs;
+pub use substatement::{Substatement, SubstatementMode, Substatements, writing_cte};
+
+use crate::Settings;
+use crate::catalog::{Catalog, Table, TableColumn};
+use crate::clock::readings;
+use crate::executor::evaluate_constant;
+use crate::optimizer::compile_scalar;
+use crate::plan::{ColumnId, ColumnInfo, ColumnSet, LogicalOp, LogicalPlan, PlanExpr};
+use crate::system_names::catalog_refusal;
+use crate::types::DeclaredType;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Range;
+use expression::{CallCollector, ScalarContext};
+use recursive::RecursiveReference;
+use shardlab_base::text::nearest;
+use shardlab_sql_syntax::ast::{Cte, Expr, Ident, Query};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, limits};
+
+/// Binds one statement.
+#[derive(Debug)]
+pub struct Binder<'c> {
+    catalog: &'c Catalog,
+    dialect: Dialect,
+    /// The start times of the transaction and the statement.
+    clock: [PlanExpr; 2],
+    /// Whether an expression bound so far depends on the time.
+    pub reads_clock: bool,
+    calls_sequences: bool,
+    /// Column metadata, indexed by `ColumnId`.
+    pub columns: Vec<ColumnInfo>,
+    /// The table columns that expressions refer to by name, as opposed to through `*`.
+    pub named_columns: Vec<TableColumn>,
+    /// The computed columns whose type is a domain.
+    column_domains: BTreeMap<ColumnId, DeclaredType>,
+    /// The name of the first column of each subquery in an expression.
+    subquery_names: Vec<(Span, String)>,
+    placeholders: Vec<parameter::Placeholder>,
+    /// The columns that an outer join may pad with NULLs.
+    null_extended_columns: ColumnSet,
+    table_ref_count: usize,
+    /// The columns that each FROM item has defined. Nested items precede their parents.
+    from_items: Vec<(Span, Range<ColumnId>)>,
+    /// The columns of inlined CTEs, to which locking clauses do not apply.
+    cte_columns: Vec<Range<ColumnId>>,
+    /// The output columns of the substatements bound so far.
+    substatement_outputs: Vec<(Span, Vec<ColumnInfo>)>,
+
+    /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
+    row_comparison_count: usize,
+    /// The values that `eval_constant` has returned, which callers keep.
+    constant_memory: MemoryBudget,
+    /// Nesting depth of view and CTE expansion.
+    depth: u16,
+    next_recursive_cte_id: u32,
+    /// Length of the prefix of `catalog.statement_ctes` (the WITH clause of the enclosing INSERT,
+    /// UPDATE or DELETE) that is in scope. A CTE sees only those before it, and a view sees none.
+    visible_statement_ctes: usize,
+    /// Leaves string literals in VALUES untyped, for the target columns to coerce.
+    pub is_insert_source: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct BoundQuery {
+    pub plan: LogicalPlan,
+    /// Output column names.
+    pub output_names: Vec<String>,
+}
+
+/// The visible CTEs of one WITH clause, linked to the enclosing clauses.
+#[derive(Clone, Copy, Debug, Default)]
+struct CteScope<'w> {
+    ctes: &'w [Cte],
+    /// The enclosing queries' columns, which the CTEs may refer to.
+    outer_scope: Option<&'w Scope<'w>>,
+    /// The recursive CTE being bound.
+    recursive: Option<&'w RecursiveReference>,
+    parent: Option<&'w Self>,
+}
+
+impl<'c> Binder<'c> {
+    #[must_use]
+    pub fn new(catalog: &'c Catalog, settings: &Settings) -> Self {
+        let visible_statement_ctes = catalog.statement_ctes.len();
+        Self {
+            catalog,
+            dialect: settings.dialect,
+            clock: readings(settings).map(PlanExpr::Literal),
+            reads_clock: false,
+            calls_sequences: false,
+            columns: Vec::new(),
+            named_columns: Vec::new(),
+            column_domains: BTreeMap::new(),
+            subquery_names: Vec::new(),
+            placeholders: Vec::new(),
+            null_extended_columns: ColumnSet::default(),
+            table_ref_count: 0,
+            from_items: Vec::new(),
+            cte_columns: Vec::new(),
+            substatement_outputs: Vec::new(),
+
+            row_comparison_count: 0,
+            constant_memory: MemoryBudget::new(settings.memory_limit),
+            depth: 0,
+            next_recursive_cte_id: 0,
+            visible_statement_ctes,
+            is_insert_source: false,
+        }
+    }
+
+    pub fn bind(&mut self, query: &Query) -> SqlResult<BoundQuery> {
+        let outer_ctes = None;
+        self.bind_query(query, &Scope::default(), outer_ctes)
+    }
+
+    /// Counts a reference to a table, view or CTE against `MAX_TABLE_REFS`.
+    fn count_table_ref(&mut self) -> SqlResult<()> {
+        self.table_ref_count += 1;
+        if self.table_ref_count > limits::MAX_TABLE_REFS {
+            let message = format!(
+                "statement has more than {} table references, including those in views",
+                limits::MAX_TABLE_REFS
+            );
+            return Err(SqlError::new(SqlState::StatementTooComplex, message));
+        }
+        Ok(())
+    }
+
+    /// Resolves untyped subquery outputs to TEXT, as PostgreSQL does.
+    fn resolve_unknown_types(&mut self, plan: &LogicalPlan) {
+        for id in plan.columns.iter().filter(|_| !self.dialect.is_sqlite()) {
+            self.columns[*id as usize].data_type.get_or_insert(Type::Text);
+        }
+    }
+
+    /// Plans a table scan, with the row ID as the last column.
+    pub fn bind_scan(&mut self, table: &Rc<Table>) -> SqlResult<LogicalPlan> {
+        self.count_table_ref()?;
+        let first_column_id = self.columns.len() as ColumnId;
+        let mut columns = Vec::with_capacity(table.columns.len() + 1);
+        let types = table.columns.iter().map(|it| (it.name.as_str(), it.data_type));
+        for (i, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
+            // `first_column_id` tells apart several scans of the same table.
+            let source = Some((Rc::clone(table), i, first_column_id));
+            let name = format!("{}.{name}", table.name);
+            columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
+        }
+        definition::filter_partition(
+            table,
+            LogicalPlan { operation: LogicalOp::Scan(Rc::clone(table)), columns },
+        )
+    }
+
+    /// Binds an expression in which aggregates and window functions are not allowed.
+    pub fn bind_scalar(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
+        let ctes = None;
+        self.bind_expr(expr, scope, ctes, &mut CallCollector::forbidden(ScalarContext::Other))
+    }
+
+    pub fn bind_predicate(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
+        let condition = self.bind_scalar(expr, scope)?;
+        self.require_boolean(&condition, expr.span)?;
+        Ok(condition)
+    }
+
+    /// Binds and evaluates an expression without column references.
+    pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
+        let placeholder_count = self.placeholders.len();
+        let bound = self.bind_scalar(expr, &Scope::default())?;
+        if self.placeholders.len() > placeholder_count {
+            return Ok(Value::Null);
+        }
+        let input_columns = &[];
+        let value = compile_scalar(&bound, input_columns)
+            .and_then(|compiled| evaluate_constant(&compiled, self.dialect));
+        let value = value.map_err(|error| match error.state {
+            SqlState::OutOfMemory => error,
+            _ => {
+                let message = "expected a constant expression";
+                SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
+            }
+        })?;
+        self.constant_memory.charge(value_bytes(&value)).map(|()| value)
+    }
+
+    fn bind_named_column(&mut self, id: ColumnId) -> PlanExpr {
+        if let Some(ColumnInfo { source: Some((table, position, _)), .. }) =
+            self.columns.get(id as usize)
+        {
+            self.named_columns.push((Rc::clone(table), *position));
+        }
+        PlanExpr::Column(id)
+    }
+
+    fn next_column_id(&self) -> ColumnId {
+        self.columns.len() as ColumnId
+    }
+
+    fn add_column(&mut self, info: ColumnInfo) -> ColumnId {
+        self.columns.push(info);
+        self.columns.len() as ColumnId - 1
+    }
+
+    fn add_computed_column(&mut self, name: &str, expr: &PlanExpr) -> ColumnId {
+        let data_type = self.infer_type(expr);
+        let id = self.add_column(ColumnInfo { name: name.into(), data_type, source: None });
+        self.set_domain(id, self.domain_of(expr));
+        id
+    }
+
+    fn unknown_table_error(&self, name: &Ident) -> SqlError {
+        if let Some(refusal) = catalog_refusal(name) {
+            return refusal;
+        }
+        if name.text.starts_with("pg_") {
+            return shardlab_sql_value::error::unsupported(format_args!(
+                "system catalog \"{}\"",
+                name.text
+            ))
+            .with_span(name.span);
+        }
+        if self.catalog.sequences.contains_key(&name.text) {
+            return shardlab_sql_value::error::unsupported("reading a sequence as a table")
+                .with_span(name.span);
+        }
+
+        let error = SqlError::at(
+            SqlState::UndefinedTable,
+            name.span,
+            format!("relation \"{}\" does not exist", name.text),
+        );
+        error.with_suggestion(nearest(&name.text, self.catalog.relation_names()))
+    }
+}

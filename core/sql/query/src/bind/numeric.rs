@@ -1,0 +1,218 @@
+//! Numeric type promotion and implicit casts.
+//!
+//! A *chain* is a left-associative sequence of binary operations, such as `a + b - c`.
+//!
+//! A type of `None` is unknown, as for NULL or a string literal. Two types have the same
+//! *representation* if they are equal, both integers or both decimals; no cast is then needed.
+
+use super::Binder;
+use super::cast::{cast_expr, strip_text_cast};
+use crate::optimizer::bare_literal;
+use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value};
+
+/// The wider of two types, ignoring unknown ones.
+pub(super) fn wider_type(left: Option<Type>, right: Option<Type>) -> Option<Type> {
+    match (left, right) {
+        (Some(left), Some(right)) => Some(left.common_type(right)),
+        (left, right) => left.or(right),
+    }
+}
+
+/// The type of alternatives that include an untyped literal. Such a literal is not padded to the
+/// length of a CHAR(n) beside it, so the length no longer describes all the values.
+pub(super) fn type_beside_untyped(data_type: Type) -> Type {
+    if matches!(data_type, Type::Char(_)) { Type::Char(None) } else { data_type }
+}
+
+impl Binder<'_> {
+    pub(super) fn common_type<'e>(
+        &self,
+        exprs: impl Iterator<Item = &'e PlanExpr>,
+    ) -> Option<Type> {
+        exprs.fold(None, |data_type, it| wider_type(data_type, self.infer_type(it)))
+    }
+
+    pub(super) fn numeric_chain_type(
+        &self,
+        first: &PlanExpr,
+        rest: &[(BinaryOp, PlanExpr)],
+    ) -> Option<Type> {
+        if self.dialect.is_sqlite() {
+            let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
+            let is_real = operands.filter_map(|it| self.infer_type(it)).any(|it| it == Type::Real);
+            return Some(if is_real { Type::Real } else { Type::BigInt });
+        }
+        let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
+        let result = operands.filter_map(|it| self.infer_type(it)).reduce(|left, right| {
+            match left.common_type(right) {
+                // REAL has no operators with the exact types, so both operands widen.
+                Type::Float4 if left != right => Type::Real,
+                common => common,
+            }
+        });
+        Some(result.map_or(Type::Integer, Type::without_precision))
+    }
+
+    /// Adds an overflow check to SMALLINT and INTEGER expressions, which are computed in 64 bits.
+    pub(super) fn range_checked(&self, expr: PlanExpr) -> PlanExpr {
+        match self.infer_type(&expr) {
+            Some(data_type @ (Type::SmallInt | Type::Integer)) if !self.dialect.is_sqlite() => {
+                // In the PostgreSQL dialect, `Coerce` converts nothing; it only checks the range.
+                Expr::Coerce(expr.into(), data_type)
+            }
+            _ => expr,
+        }
+    }
+
+    /// Builds an arithmetic chain. The type widens from left to right, and the result is
+    /// range-checked before each widening.
+    pub(super) fn range_checked_chain(
+        &self,
+        mut first: PlanExpr,
+        mut rest: Vec<(BinaryOp, PlanExpr)>,
+    ) -> PlanExpr {
+        rest.iter_mut().map(|it| &mut it.1).chain([&mut first]).for_each(strip_text_cast);
+        let is_non_arithmetic =
+            |(op, _): &(BinaryOp, PlanExpr)| matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
+        if self.dialect.is_sqlite() || rest.iter().any(is_non_arithmetic) {
+            return Expr::Chain { first: first.into(), rest };
+        }
+        let mut data_type = self.infer_type(&first);
+        let (mut left, mut steps) = (first, Vec::with_capacity(rest.len()));
+        for (op, operand) in rest {
+            let widened = wider_type(data_type, self.infer_type(&operand));
+            if widened != data_type && !steps.is_empty() {
+                let narrower_steps = core::mem::take(&mut steps);
+                left = self.range_checked(Expr::Chain { first: left.into(), rest: narrower_steps });
+            }
+            data_type = widened;
+            steps.push((op, operand));
+        }
+        self.range_checked(Expr::Chain { first: left.into(), rest: steps })
+    }
+
+    /// Casts `expr` if it is a string literal, or has a compatible type with a different
+    /// representation.
+    pub(super) fn coerce(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
+        self.coerce_placeholder(expr, data_type);
+        if self.infer_type(expr) == Some(data_type) {
+            return Ok(());
+        }
+        let data_type = data_type.without_precision();
+        let is_noop = match self.infer_type(expr) {
+            Some(actual) => {
+                actual.has_same_representation(data_type) || !actual.is_comparable_with(data_type)
+            }
+            None => !matches!(expr, Expr::Literal(Value::Text(_))),
+        };
+        if is_noop {
+            return Ok(());
+        }
+        if let Expr::Literal(value) = expr {
+            *value = self.cast_value(value, data_type).map_err(|it| it.with_span(span))?;
+            // Only a cast can make an integer literal narrower than INTEGER.
+            if data_type != Type::SmallInt {
+                return Ok(());
+            }
+        }
+        let inner = core::mem::replace(expr, Expr::Literal(Value::Null));
+        *expr = Expr::Cast(self.padded_for(inner, data_type).into(), data_type);
+        Ok(())
+    }
+
+    /// Fails unless `expr` converts to the type that it shares with its alternatives.
+    pub(super) fn check_alternative(
+        &self,
+        expr: &PlanExpr,
+        common: Option<Type>,
+        span: Span,
+    ) -> SqlResult<()> {
+        match common.zip(self.infer_type(expr)) {
+            Some((common, actual))
+                if !actual.is_comparable_with(common) && !self.dialect.is_sqlite() =>
+            {
+                let message =
+                    format!("types {} and {} cannot be matched", common.name(), actual.name());
+                Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Coerces alternatives, such as CASE results, to their common type.
+    pub(super) fn unify_types(&self, exprs: &mut [&mut PlanExpr], span: Span) -> SqlResult<()> {
+        if self.dialect.is_sqlite() {
+            return Ok(());
+        }
+        let common = self.common_type(exprs.iter().map(|it| &**it));
+        exprs.iter().try_for_each(|it| self.check_alternative(it, common, span))?;
+        let Some(mut common) = common else { return Ok(()) };
+        if exprs.iter().any(|expr| matches!(**expr, Expr::Literal(Value::Text(_)))) {
+            common = type_beside_untyped(common);
+        }
+        for expr in exprs.iter_mut() {
+            if common != Type::Text || self.infer_type(expr).is_some() {
+                self.coerce(expr, common, span)?;
+            }
+        }
+        let variables =
+            exprs.iter().map(|expr| &**expr).filter(|expr| bare_literal(expr).is_none());
+        if common == Type::Text && self.common_type(variables) == Some(Type::Text) {
+            exprs.iter_mut().for_each(|expr| strip_text_cast(expr));
+        }
+        Ok(())
+    }
+
+    /// Adds a projection that casts the output of `plan` to `types`, if needed.
+    pub(super) fn coerce_columns(
+        &mut self,
+        plan: LogicalPlan,
+        types: &[Option<Type>],
+        span: Span,
+    ) -> SqlResult<LogicalPlan> {
+        self.infer_output_placeholders(&plan, types);
+        let needs_no_cast = |(id, data_type): (&ColumnId, &Option<Type>)| match (
+            self.columns[*id as usize].data_type,
+            data_type,
+        ) {
+            (Some(actual), Some(data_type)) => {
+                actual.has_same_representation(*data_type) || !actual.is_comparable_with(*data_type)
+            }
+            // An untyped literal is represented as text.
+            (None, Some(data_type)) => *data_type == Type::Text,
+            _ => true,
+        };
+        if self.dialect.is_sqlite() || plan.columns.iter().zip(types).all(needs_no_cast) {
+            return Ok(plan);
+        }
+        let (mut exprs, mut columns) = (Vec::new(), Vec::new());
+        for (id, data_type) in plan.columns.iter().zip(types) {
+            let mut expr = Expr::Column(*id);
+            match (self.infer_type(&expr), data_type) {
+                (None, Some(data_type)) if *data_type != Type::Text => {
+                    expr =
+                        cast_expr(expr, self.catalog.declared_type(data_type.without_precision()));
+                }
+                (_, Some(data_type)) => self.coerce(&mut expr, *data_type, span)?,
+                _ => {}
+            }
+            if matches!(expr, Expr::Column(_)) {
+                columns.push(*id);
+            } else {
+                let name = self.columns[*id as usize].name.clone();
+                columns.push(self.add_column(ColumnInfo {
+                    name,
+                    data_type: *data_type,
+                    source: None,
+                }));
+            }
+            exprs.push(expr);
+        }
+        Ok(LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns })
+    }
+}

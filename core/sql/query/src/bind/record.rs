@@ -1,0 +1,179 @@
+//! Binds row constructors, whole-row references and field selection.
+//!
+//! `Type::Record` does not describe its fields, so a field can be selected only from an expression
+//! that constructs the record.
+
+use super::array::composite_call;
+use super::expression::CallCollector;
+use super::scope::{ColumnVisibility, ScopeColumn};
+use super::select::empty_wildcard_error;
+use super::{Binder, CteScope, Scope};
+use crate::plan::{CompositeOp, Expr, Function, PlanExpr};
+use crate::system_names::column_refusal;
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_syntax::ast::{self, CompositeExpr, ExprKind, Ident};
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::{Record, SqlError, SqlResult, SqlState, Type, Value};
+
+/// The name of a hidden column that stands for the whole row. No identifier matches it.
+pub(super) const SCALAR_ROW: &str = "";
+
+type Fields = Vec<(String, PlanExpr)>;
+
+fn known_fields(record: PlanExpr) -> Option<Fields> {
+    let names = |record: &Record| record.columns.iter().map(|it| it.0.clone()).collect::<Vec<_>>();
+    match record {
+        Expr::Literal(Value::Record(record)) => {
+            let fields = record.fields.iter().zip(&*record.columns);
+            let typed = fields
+                .map(|(value, column)| Expr::Cast(Expr::Literal(value.clone()).into(), column.1));
+            Some(names(&record).into_iter().zip(typed).collect())
+        }
+        Expr::Call(Function::Composite(CompositeOp::Record), args) => {
+            let mut args = args.into_iter();
+            let Expr::Literal(Value::Record(template)) = args.next()? else { return None };
+            Some(names(&template).into_iter().zip(args).collect())
+        }
+        _ => None,
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn make_record(&self, fields: Fields) -> PlanExpr {
+        let column = |(name, expr): &(String, PlanExpr)| {
+            (name.clone(), self.infer_type(expr).unwrap_or(Type::Text))
+        };
+        // Holding the names as values keeps constructors that differ only in names unequal.
+        let names = fields.iter().map(|(name, _)| Value::text(name)).collect();
+        let template = Record { columns: fields.iter().map(column).collect(), fields: names };
+        let mut args = vec![Expr::Literal(Value::Record(template.into()))];
+        args.extend(fields.into_iter().map(|(_, expr)| expr));
+        composite_call(CompositeOp::Record, args)
+    }
+
+    pub(super) fn bind_row(
+        &mut self,
+        items: &[ast::Expr],
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let mut fields = Vec::with_capacity(items.len());
+        for item in items {
+            match self.expand_record_star(item, scope, ctes, calls)? {
+                Some(expanded) => fields.extend(expanded.into_iter().map(|(_, expr)| expr)),
+                None => fields.push(self.bind_expr(item, scope, ctes, calls)?),
+            }
+        }
+        Ok(self.make_record((1..).map(|i| format!("f{i}")).zip(fields).collect()))
+    }
+
+    /// The fields of `table.*` or `(record).*`; `None` for any other expression.
+    pub(super) fn expand_record_star(
+        &mut self,
+        expr: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<Option<Fields>> {
+        let ExprKind::Composite(composite) = &expr.kind else { return Ok(None) };
+        let record = match &**composite {
+            CompositeExpr::Field(record, None) => self.bind_expr(record, scope, ctes, calls)?,
+            CompositeExpr::WholeRow(table) => match self.bind_whole_row(table, scope)? {
+                scalar @ Expr::Column(_) => return Ok(Some(vec![(table.text.clone(), scalar)])),
+                record => record,
+            },
+            _ => return Ok(None),
+        };
+        self.record_fields(record, expr.span).map(Some)
+    }
+
+    /// A name that is not a column may refer to a whole row.
+    pub(super) fn bind_column_or_row(
+        &mut self,
+        table: Option<&Ident>,
+        name: &Ident,
+        scope: &Scope<'_>,
+    ) -> SqlResult<PlanExpr> {
+        let is_relation =
+            || table.is_none() && !self.dialect.is_sqlite() && scope.relation(name).is_some();
+        match scope.resolve(table, name) {
+            Err(error) if error.state == SqlState::UndefinedColumn && is_relation() => {
+                self.bind_whole_row(name, scope)
+            }
+            Err(error) if error.state == SqlState::UndefinedColumn => {
+                Err(column_refusal(name).unwrap_or(error))
+            }
+            resolved => resolved.map(|id| self.bind_named_column(id)),
+        }
+    }
+
+    pub(super) fn bind_whole_row(&self, table: &Ident, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
+        let relation = scope.relation(table);
+        let columns =
+            &relation.ok_or_else(|| empty_wildcard_error(Some(table), table.span, scope))?.columns;
+        if let [_, ScopeColumn { name, id, .. }] = &columns[..]
+            && name == SCALAR_ROW
+        {
+            return Ok(Expr::Column(*id));
+        }
+        let visible = columns.iter().filter(|it| it.visibility != ColumnVisibility::Hidden);
+        let record =
+            self.make_record(visible.map(|it| (it.name.clone(), Expr::Column(it.id))).collect());
+        if !columns.iter().all(|it| self.null_extended_columns.contains(it.id)) {
+            return Ok(record);
+        }
+        // The row that an outer join pads is NULL, unlike a row whose fields are all NULL.
+        let Some(marker) = columns.iter().find(|it| self.is_declared_not_null(it)) else {
+            let feature =
+                "a whole-row reference to an outer-joined subquery without a NOT NULL column";
+            return Err(unsupported(feature).with_span(table.span));
+        };
+        let is_present = Expr::IsNull { operand: Expr::Column(marker.id).into(), negated: true };
+        Ok(Expr::Case { operand: None, arms: vec![(is_present, record)], otherwise: None })
+    }
+
+    fn is_declared_not_null(&self, column: &ScopeColumn) -> bool {
+        let source = self.columns[column.id as usize].source.as_ref();
+        // The position after the table's columns is that of the row ID.
+        source.is_some_and(|(table, position, _)| {
+            table.columns.get(*position).is_none_or(|it| it.not_null)
+        })
+    }
+
+    fn record_fields(&self, record: PlanExpr, span: Span) -> SqlResult<Fields> {
+        let data_type = self.infer_type(&record).unwrap_or(Type::Text);
+        if data_type != Type::Record {
+            let message = format!("type {} is not composite", data_type.name());
+            return Err(SqlError::at(SqlState::WrongObjectType, span, message));
+        }
+        known_fields(record)
+            .ok_or_else(|| unsupported("selecting a field of a computed record").with_span(span))
+    }
+
+    pub(super) fn select_field(
+        &self,
+        record: PlanExpr,
+        field: Option<&Ident>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let Some(field) = field else {
+            return Err(unsupported("row expansion via \"*\" in this context").with_span(span));
+        };
+        let found =
+            self.record_fields(record, span)?.into_iter().find(|(name, _)| *name == field.text);
+        found.map(|(_, expr)| expr).ok_or_else(|| {
+            let message = format!("could not identify column \"{}\" in record", field.text);
+            SqlError::at(SqlState::UndefinedColumn, field.span, message)
+        })
+    }
+
+    pub(super) fn bind_null_test(&self, operand: PlanExpr, negated: bool) -> PlanExpr {
+        if self.infer_type(&operand) == Some(Type::Record) {
+            return composite_call(CompositeOp::FieldsAreNull { negated }, vec![operand]);
+        }
+        Expr::IsNull { operand: operand.into(), negated }
+    }
+}

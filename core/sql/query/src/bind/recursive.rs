@@ -1,0 +1,278 @@
+//! Binds WITH RECURSIVE. The term after the last UNION may reference the CTE once; that reference
+//! scans the working table, which holds the previous iteration's rows.
+
+use super::from_clause::apply_column_aliases;
+use super::query::span_of;
+use super::subquery::is_correlated;
+use super::{Binder, BoundQuery, CteScope};
+use crate::plan::{ColumnInfo, LogicalOp, LogicalPlan, PlanExpr, RecursiveCte};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use shardlab_sql_syntax::ast::{Cte, Query, SetKind};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
+
+/// A column's name, and its type if known.
+type Column = (String, Option<Type>);
+
+/// A recursive CTE while its body is being bound.
+#[derive(Debug)]
+pub(super) struct RecursiveReference {
+    pub(super) name: String,
+    /// The CTE's ID and columns; `None` outside the recursive term, where references are errors.
+    working_table: Option<(u32, Vec<Column>)>,
+    /// The self-reference. An inner CTE that contains it may be inlined several times.
+    reference: Cell<Option<Span>>,
+}
+
+impl Binder<'_> {
+    pub(super) fn bind_self_reference(
+        &mut self,
+        cte: &RecursiveReference,
+        span: Span,
+    ) -> SqlResult<BoundQuery> {
+        let Some((cte_id, columns)) = &cte.working_table else {
+            let message = format!(
+                "recursive reference to query \"{}\" must not appear within \
+             its non-recursive term",
+                cte.name
+            );
+            return Err(SqlError::at(SqlState::InvalidRecursion, span, message)
+                .hint("use the form: non-recursive-term UNION [ALL] recursive-term"));
+        };
+        if cte.reference.replace(Some(span)).is_some_and(|earlier| earlier != span) {
+            return Err(SqlError::at(
+                SqlState::InvalidRecursion,
+                span,
+                format!(
+                    "recursive reference to query \"{}\" must not appear more than once",
+                    cte.name
+                ),
+            ));
+        }
+        let info = |(name, data_type): &Column| ColumnInfo {
+            name: name.clone(),
+            data_type: *data_type,
+            source: None,
+        };
+        let output_names = columns.iter().map(|(name, _)| name.clone()).collect();
+        let columns = columns.iter().map(|it| self.add_column(info(it))).collect();
+        Ok(BoundQuery {
+            plan: LogicalPlan { operation: LogicalOp::WorkTable(*cte_id), columns },
+            output_names,
+        })
+    }
+
+    /// Falls back to an ordinary query if there is no self-reference. `preceding` holds the other
+    /// visible CTEs.
+    pub(super) fn bind_recursive_cte(
+        &mut self,
+        cte: &Cte,
+        query: &Query,
+        preceding: &CteScope<'_>,
+    ) -> SqlResult<BoundQuery> {
+        let outer_scope = preceding.outer_scope.cloned().unwrap_or_default();
+        let first_column = self.next_column_id();
+        let make_reference = |working_table| RecursiveReference {
+            name: cte.name.text.clone(),
+            working_table,
+            reference: Cell::new(None),
+        };
+        let forbidden_reference = make_reference(None);
+        let base_scope = CteScope {
+            ctes: &[],
+            recursive: Some(&forbidden_reference),
+            parent: Some(preceding),
+            ..*preceding
+        };
+        // `query.set_operations` holds each set operator with the term that follows it.
+        let Some(((operator, last_term), earlier_operations)) = query.set_operations.split_last()
+        else {
+            return self.bind_query(query, &outer_scope, Some(&base_scope));
+        };
+        if operator.kind != SetKind::Union {
+            return self.bind_query(query, &outer_scope, Some(&base_scope));
+        }
+        let body_scope = CteScope {
+            ctes: &query.with,
+            recursive: None,
+            parent: Some(&base_scope),
+            ..*preceding
+        };
+        let mut base = self.bind_set_operations(
+            &query.first,
+            earlier_operations,
+            &outer_scope,
+            Some(&body_scope),
+        )?;
+        apply_column_aliases(&mut base, &cte.column_aliases)?;
+        let types = base.plan.columns.iter().map(|id| self.columns[*id as usize].data_type);
+        let columns: Vec<_> = base.output_names.iter().cloned().zip(types).collect();
+        let cte_id = self.next_recursive_cte_id;
+        self.next_recursive_cte_id += 1;
+        let allowed_reference = make_reference(Some((cte_id, columns.clone())));
+        // The query's own WITH clause may hide the name, but may not refer to it.
+        let is_visible = query.with.iter().all(|it| it.name.text != cte.name.text);
+        let body_scope = CteScope {
+            recursive: is_visible.then_some(&allowed_reference),
+            parent: Some(&body_scope),
+            ..base_scope
+        };
+        let recursive_term = self.bind_query_term(last_term, &outer_scope, Some(&body_scope))?;
+        if allowed_reference.reference.get().is_none() {
+            return self.bind_query(query, &outer_scope, Some(&base_scope));
+        }
+        let span = span_of(last_term);
+        if let Some(reason) = invalid_self_reference(&recursive_term.plan, cte_id) {
+            return Err(SqlError::at(
+                SqlState::InvalidRecursion,
+                span,
+                format!(
+                    "recursive reference to query \"{}\" must not appear {reason}",
+                    cte.name.text
+                ),
+            ));
+        }
+        if [&base.plan, &recursive_term.plan].iter().any(|it| is_correlated(it, first_column))
+            || !query.locks.is_empty()
+        {
+            let message = "outer references and FOR UPDATE in a recursive query are not supported";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
+        }
+        let is_sqlite = self.dialect.is_sqlite();
+        // SQLite allows LIMIT and OFFSET here; they are applied below.
+        let unsupported_limit =
+            query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !is_sqlite);
+        if let Some(expr) = query.order_by.first().map(|it| &it.expr).or(unsupported_limit) {
+            let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
+                .hint("move the clause to the outer query"));
+        }
+        if recursive_term.output_names.len() != columns.len() {
+            let (found, expected) = (recursive_term.output_names.len(), columns.len());
+            let message = format!(
+                "each UNION query must have the same number of columns: \
+             expected {expected}, found {found}"
+            );
+            return Err(SqlError::at(SqlState::SyntaxError, span, message));
+        }
+        let types: Vec<_> = columns.iter().map(|(_, data_type)| *data_type).collect();
+        // The loop below checks the original types. After coercion they would match the base
+        // term's, which would hide a narrowing cast.
+        let uncoerced_columns = recursive_term.plan.columns.clone();
+        let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
+        let mut ids = Vec::with_capacity(columns.len());
+        for ((name, data_type), id) in columns.into_iter().zip(&uncoerced_columns) {
+            let recursive_column_type = self.columns[*id as usize].data_type;
+            if !is_sqlite
+                && let (Some(base_type), Some(recursive_type)) = (data_type, recursive_column_type)
+                && (!base_type.is_comparable_with(recursive_type)
+                    || matches!(base_type, Type::Decimal(Some(_))) && base_type != recursive_type
+                    || base_type.is_integer() && !recursive_type.is_integer())
+            {
+                let (base_type, recursive_type) = (base_type.name(), recursive_type.name());
+                let message = format!(
+                    "column \"{name}\" has type {base_type} in the \
+                 non-recursive term but type {recursive_type} in the recursive term"
+                );
+                return Err(SqlError::at(SqlState::DatatypeMismatch, span, message)
+                    .hint("cast the output of the non-recursive term to the correct type"));
+            }
+            ids.push(self.add_column(ColumnInfo {
+                name,
+                data_type: data_type.or(recursive_column_type),
+                source: None,
+            }));
+        }
+        let recursive = RecursiveCte {
+            id: cte_id,
+            base_term: base.plan,
+            recursive_term: recursive_plan,
+            union_all: operator.all,
+            // Set only when the optimizer pushes a limit down.
+            limit: None,
+        };
+        let mut plan =
+            LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: ids };
+        let (limit, offset) = self.eval_limit_and_offset(query, &outer_scope, Some(preceding))?;
+        if limit.is_some() || offset > 0 {
+            let columns = plan.columns.clone();
+            plan = LogicalPlan {
+                operation: LogicalOp::Limit { input: plan.into(), offset, count: limit },
+                columns,
+            };
+        }
+        Ok(BoundQuery { plan, output_names: base.output_names })
+    }
+}
+
+/// Describes the position of a self-reference that is forbidden because the operator there needs
+/// the CTE's complete result, whereas the working table holds only one iteration's rows.
+fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static str> {
+    let is_recursive = |plan: &LogicalPlan| scans_working_table(plan, cte_id);
+    let violation = match &plan.operation {
+        LogicalOp::Aggregate(group) if scans_working_table_directly(&group.input, cte_id) => {
+            Some("within an aggregate query")
+        }
+        LogicalOp::OuterJoin(outer)
+            if is_recursive(&outer.right) || outer.full && is_recursive(&outer.left) =>
+        {
+            Some("within an outer join")
+        }
+        LogicalOp::Set(operator, inputs) => {
+            let (first, others) = (inputs.first(), inputs.get(1..).unwrap_or_default());
+            let in_right = others.iter().any(is_recursive);
+            let in_any = in_right || first.is_some_and(is_recursive);
+            match operator.kind {
+                SetKind::Except if in_right || operator.all && in_any => Some("within EXCEPT"),
+                SetKind::Intersect if operator.all && in_any => Some("within INTERSECT ALL"),
+                _ => None,
+            }
+        }
+        _ => None,
+    };
+    let mut violation = violation;
+    plan.for_each_expr(&mut |it| {
+        if subquery_scans_working_table(it, cte_id) {
+            violation = violation.or(Some("within a subquery"));
+        }
+    });
+    plan.for_each_input(&mut |input| {
+        violation = violation.or_else(|| invalid_self_reference(input, cte_id));
+    });
+    violation
+}
+
+pub(super) fn scans_working_table(plan: &LogicalPlan, cte_id: u32) -> bool {
+    let mut found = plan.operation == LogicalOp::WorkTable(cte_id);
+    plan.for_each_input(&mut |input| found = found || scans_working_table(input, cte_id));
+    found
+}
+
+/// Whether only joins and filters lie between `plan` and the working table.
+fn scans_working_table_directly(plan: &LogicalPlan, cte_id: u32) -> bool {
+    match &plan.operation {
+        LogicalOp::WorkTable(scanned_id) => *scanned_id == cte_id,
+        LogicalOp::Filter(input, _) => scans_working_table_directly(input, cte_id),
+        LogicalOp::InnerJoin(inputs, _) => {
+            inputs.iter().any(|it| scans_working_table_directly(it, cte_id))
+        }
+        LogicalOp::OuterJoin(outer) => {
+            scans_working_table_directly(&outer.left, cte_id)
+                || scans_working_table_directly(&outer.right, cte_id)
+        }
+        _ => false,
+    }
+}
+
+fn subquery_scans_working_table(expr: &PlanExpr, cte_id: u32) -> bool {
+    let mut found = false;
+    if let Some(query) = expr.subquery() {
+        found = scans_working_table(query, cte_id);
+        query.for_each_expr(&mut |it| found = found || subquery_scans_working_table(it, cte_id));
+    }
+    expr.for_each_child(&mut |child| found = found || subquery_scans_working_table(child, cte_id));
+    found
+}

@@ -1,0 +1,121 @@
+//! Expands row-value comparisons into scalar comparisons.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_syntax::ast::{Expr, ExprKind};
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
+
+fn make_expr(kind: ExprKind, span: Span) -> Expr {
+    // `height`, the depth of the expression tree, serves only the parser's nesting limit. Parsing
+    // is over and has already allowed for this expansion, so zero is safe.
+    Expr { kind, span, height: 0 }
+}
+
+fn compare(op: Comparison, lhs: &Expr, rhs: &Expr, span: Span) -> Expr {
+    // A nested row is compared as a record, in which NULL equals NULL.
+    if matches!(lhs.kind, ExprKind::Row(_)) {
+        let record = make_expr(ExprKind::Cast(lhs.clone().into(), Type::Record.into()), span);
+        return compare(op, &record, rhs, span);
+    }
+    // A `Chain` is a first operand followed by (operator, operand) pairs.
+    let rest = vec![(BinaryOp::Compare(op), rhs.clone())];
+    make_expr(ExprKind::Chain(lhs.clone().into(), rest), span)
+}
+
+/// Ordering is lexicographic: `(a, b) <= (x, y)` becomes `a < x OR (a = x AND b <= y)`.
+pub(super) fn expand_comparison(
+    op: Comparison,
+    left: &Expr,
+    right: &Expr,
+    span: Span,
+) -> SqlResult<Expr> {
+    let (ExprKind::Row(left), ExprKind::Row(right)) = (&left.kind, &right.kind) else {
+        // The operands are compared as records.
+        return Ok(compare(op, left, right, span));
+    };
+    check_members(left, right, span)?;
+    let pairs = || left.iter().zip(right);
+    let prefix_equalities = |count: usize| -> Vec<Expr> {
+        pairs().take(count).map(|(a, b)| compare(Comparison::Equal, a, b, span)).collect()
+    };
+    let strict_op = match op {
+        Comparison::Equal => {
+            return Ok(make_expr(ExprKind::And(prefix_equalities(left.len())), span));
+        }
+        Comparison::NotEqual => {
+            let parts = pairs().map(|(a, b)| compare(op, a, b, span)).collect();
+            return Ok(make_expr(ExprKind::Or(parts), span));
+        }
+        Comparison::Less | Comparison::LessEqual => Comparison::Less,
+        Comparison::Greater | Comparison::GreaterEqual => Comparison::Greater,
+    };
+    let last = left.len() - 1;
+    let disjunct = |(i, (lhs, rhs)): (usize, (&Expr, &Expr))| {
+        let mut parts = prefix_equalities(i);
+        parts.push(compare(if i == last { op } else { strict_op }, lhs, rhs, span));
+        make_expr(ExprKind::And(parts), span)
+    };
+    Ok(make_expr(ExprKind::Or(pairs().enumerate().map(disjunct).collect()), span))
+}
+
+/// Expands BETWEEN or IS DISTINCT FROM on row constructors; `None` for any other expression.
+pub(super) fn expand_predicate(expr: &Expr) -> SqlResult<Option<Expr>> {
+    let span = expr.span;
+    let (kind, negated) = match &expr.kind {
+        ExprKind::Between { operands, negated } if matches!(operands.0.kind, ExprKind::Row(_)) => {
+            let (row, low, high) = &**operands;
+            let low = expand_comparison(Comparison::GreaterEqual, row, low, span)?;
+            let high = expand_comparison(Comparison::LessEqual, row, high, span)?;
+            (ExprKind::And(vec![low, high]), negated)
+        }
+        ExprKind::IsDistinct { operands, negated } => {
+            let (ExprKind::Row(left), ExprKind::Row(right)) = (&operands.0.kind, &operands.1.kind)
+            else {
+                return Ok(None);
+            };
+            check_members(left, right, span)?;
+            let differs = |pair| {
+                make_expr(ExprKind::IsDistinct { operands: Box::new(pair), negated: false }, span)
+            };
+            (
+                ExprKind::Or(
+                    left.iter().cloned().zip(right.iter().cloned()).map(differs).collect(),
+                ),
+                negated,
+            )
+        }
+        _ => return Ok(None),
+    };
+    let expanded = make_expr(kind, span);
+    Ok(Some(if *negated { make_expr(ExprKind::Not(expanded.into()), span) } else { expanded }))
+}
+
+pub(super) fn expand_in_list(
+    row: &Expr,
+    list: &[Expr],
+    negated: bool,
+    span: Span,
+) -> SqlResult<Expr> {
+    let equals = |rhs: &Expr| expand_comparison(Comparison::Equal, row, rhs, span);
+    let disjunction =
+        make_expr(ExprKind::Or(list.iter().map(equals).collect::<SqlResult<_>>()?), span);
+    Ok(if negated { make_expr(ExprKind::Not(disjunction.into()), span) } else { disjunction })
+}
+
+fn check_members(left: &[Expr], right: &[Expr], span: Span) -> SqlResult<()> {
+    if left.iter().chain(right).any(Expr::is_star) {
+        return Err(unsupported("\"*\" in a row comparison").with_span(span));
+    }
+    if left.len() != right.len() {
+        let message = format!(
+            "unequal number of entries in row expressions: {} and {}",
+            left.len(),
+            right.len()
+        );
+        return Err(SqlError::at(SqlState::SyntaxError, span, message));
+    }
+    Ok(())
+}

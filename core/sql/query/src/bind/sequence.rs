@@ -1,0 +1,233 @@
+//! Binds sequence functions, and moves their calls out of the plan for the gateway to perform.
+
+use super::expression::CallCollector;
+use super::{Binder, CteScope, Scope};
+use crate::executor::PhysicalExpr;
+use crate::optimizer::{bare_literal, compile_scalar};
+use crate::plan::{
+    ColumnId, ColumnSet, Expr, ExprRewriter, Function, LogicalOp, LogicalPlan, PlanExpr,
+};
+use crate::sequence::has_call;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_syntax::ast::FunctionCall;
+use shardlab_sql_syntax::{SequenceFunction, quote_identifier, relation_name};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value};
+
+/// The outputs of a plan that call sequence functions. The plan returns NULL in their place, and
+/// their operands in additional columns.
+#[derive(Debug)]
+pub struct DeferredOutputs {
+    /// The number of columns without the operands.
+    pub width: usize,
+    /// Positions and expressions: one list for all rows, or one for each row of VALUES.
+    pub lists: Vec<Vec<(usize, PhysicalExpr)>>,
+}
+
+type OutputLists = Vec<Vec<(ColumnId, PlanExpr)>>;
+
+/// Replaces the subexpressions that the plan can evaluate with consecutive columns.
+struct Operands {
+    first_id: ColumnId,
+    exprs: Vec<PlanExpr>,
+}
+
+impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Operands {
+    fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
+        Ok(Expr::Column(*column))
+    }
+
+    fn query(&mut self, _: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
+        Err(unsupported("comparing a sequence function with a subquery"))
+    }
+
+    fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
+        let is_operand =
+            matches!(expr, Expr::Column(_)) || expr.subquery().is_some() && !has_call(expr);
+        is_operand.then(|| {
+            self.exprs.push(expr.clone());
+            Expr::Column(self.first_id + self.exprs.len() as ColumnId - 1)
+        })
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn is_sequence_function(&self, name: &str) -> bool {
+        !self.dialect.is_sqlite()
+            && (name == "pg_get_serial_sequence" || SequenceFunction::from_name(name).is_some())
+    }
+
+    pub(super) fn bind_sequence_call(
+        &mut self,
+        call: &FunctionCall,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let (name, span) = (&call.name.text, call.name.span);
+        let mut args = call
+            .arguments
+            .iter()
+            .map(|it| self.bind_expr(it, scope, ctes, calls))
+            .collect::<SqlResult<Vec<_>>>()?;
+        let Some(function) = SequenceFunction::from_name(name) else {
+            return self.bind_serial_sequence(&args);
+        };
+        let arity = match function {
+            SequenceFunction::Last => 0..=0,
+            SequenceFunction::Set => 2..=3,
+            _ => 1..=1,
+        };
+        if !arity.contains(&args.len()) {
+            let message = format!("function {name} with {} argument(s) does not exist", args.len());
+            return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+        }
+        for (arg, data_type) in args.iter_mut().zip([Type::Text, Type::BigInt, Type::Boolean]) {
+            self.coerce_literal(arg, data_type, span)?;
+        }
+        if let Some(Expr::Cast(name, Type::Text)) = args.first()
+            && name.literal().is_some()
+        {
+            args[0] = (**name).clone();
+        }
+        if let Some(Expr::Literal(Value::Text(name))) = args.first() {
+            self.catalog.sequence(&relation_name(name)?).map_err(|it| it.with_span(span))?;
+        }
+        self.calls_sequences = true;
+
+        Ok(Expr::Cast(Expr::Call(Function::Sequence(function), args).into(), Type::BigInt))
+    }
+
+    fn bind_serial_sequence(&self, args: &[PlanExpr]) -> SqlResult<PlanExpr> {
+        let args: Vec<_> = args.iter().map(bare_literal).collect();
+        let [Some(Value::Text(table)), Some(Value::Text(column))] = args[..] else {
+            return Err(unsupported("pg_get_serial_sequence() without two string literals"));
+        };
+        let name = relation_name(table)?;
+        let table = self.catalog.table(&name).ok_or_else(|| self.catalog.not_a("table", &name))?;
+        if table.column_position(column).is_none() {
+            return Err(SqlError::new(
+                SqlState::UndefinedColumn,
+                format!("column \"{column}\" does not exist"),
+            ));
+        }
+        let name = self.catalog.owned_sequence(&table, column);
+        Ok(Expr::Literal(
+            name.map_or(Value::Null, |it| {
+                Value::text(&format!("public.{}", quote_identifier(&it)))
+            }),
+        ))
+    }
+
+    /// Calls that are not among the outermost outputs are refused, since the planner may prune them.
+    pub fn defer_sequence_calls(
+        &mut self,
+        plan: &mut LogicalPlan,
+    ) -> SqlResult<Option<Rc<DeferredOutputs>>> {
+        if !self.calls_sequences {
+            return Ok(None);
+        }
+        let width = plan.columns.len();
+        let lists = self.extract_calls(plan)?;
+        if has_nested_call(plan) {
+            return Err(nested_call_error());
+        }
+        let compile = |(id, expr): &(ColumnId, PlanExpr)| {
+            let mut positions = (0..width).filter(|it| plan.columns[*it] == *id);
+            let (Some(position), None) = (positions.next(), positions.next()) else {
+                return Err(nested_call_error());
+            };
+            Ok((position, compile_scalar(expr, &plan.columns)?))
+        };
+        let lists = lists
+            .iter()
+            .map(|list| list.iter().map(compile).collect())
+            .collect::<SqlResult<_>>()?;
+        Ok(Some(Rc::new(DeferredOutputs { width, lists })))
+    }
+
+    fn extract_calls(&mut self, plan: &mut LogicalPlan) -> SqlResult<OutputLists> {
+        let first_id = self.columns.len() as ColumnId;
+        let lists = match &mut plan.operation {
+            LogicalOp::Values(rows) => self.extract_from_rows(rows, &plan.columns)?,
+            LogicalOp::Project(_, exprs) if exprs.iter().any(has_call) => {
+                self.extract_from_rows(core::slice::from_mut(exprs), &plan.columns)?
+            }
+            LogicalOp::Project(input, exprs) => {
+                let computed = exprs
+                    .iter()
+                    .zip(&plan.columns)
+                    .filter(|(expr, id)| **expr != Expr::Column(**id));
+                let mut used = ColumnSet::default();
+                computed.for_each(|(expr, _)| used.add_expr(expr));
+                let lists = self.extract_below(input, &used)?;
+                exprs.extend((first_id..self.columns.len() as ColumnId).map(Expr::Column));
+                lists
+            }
+            LogicalOp::Sort(input, keys) => {
+                let keys: Vec<_> = keys.iter().map(|it| it.column).collect();
+                self.extract_below(input, &ColumnSet::from_columns(&keys))?
+            }
+            LogicalOp::Limit { input, offset: 0, .. } => self.extract_calls(input)?,
+            _ => vec![Vec::new()],
+        };
+        plan.columns.extend(first_id..self.columns.len() as ColumnId);
+        Ok(lists)
+    }
+
+    /// Extracts the calls below an operator that reads the columns `used` and may reorder rows.
+    fn extract_below(
+        &mut self,
+        input: &mut LogicalPlan,
+        used: &ColumnSet,
+    ) -> SqlResult<OutputLists> {
+        let lists = self.extract_calls(input)?;
+        let is_blocked =
+            lists.iter().flatten().any(|(id, _)| used.contains(*id) || lists.len() > 1);
+        if is_blocked { Err(nested_call_error()) } else { Ok(lists) }
+    }
+
+    fn extract_from_rows(
+        &mut self,
+        rows: &mut [Vec<PlanExpr>],
+        columns: &[ColumnId],
+    ) -> SqlResult<OutputLists> {
+        let (null, mut lists) = (Expr::Literal(Value::Null), Vec::new());
+        for row in rows.iter_mut() {
+            let mut operands =
+                Operands { first_id: self.columns.len() as ColumnId, exprs: Vec::new() };
+            let calls = row.iter_mut().zip(columns).filter(|(expr, _)| has_call(expr));
+            let calls = calls.map(|(expr, id)| {
+                Ok((*id, core::mem::replace(expr, null.clone()).rewrite(&mut operands)?))
+            });
+            lists.push(calls.collect::<SqlResult<_>>()?);
+            row.append(&mut operands.exprs);
+        }
+        let width = rows.iter().map(Vec::len).max().unwrap_or(0);
+        if width > shardlab_sql_value::limits::MAX_COLUMNS {
+            return Err(SqlError::new(
+                SqlState::TooManyColumns,
+                "sequence calls have too many operands",
+            ));
+        }
+        rows.iter_mut().for_each(|row| row.resize(width, null.clone()));
+        for _ in columns.len()..width {
+            self.add_computed_column("operand", &null);
+        }
+        Ok(lists)
+    }
+}
+
+fn nested_call_error() -> SqlError {
+    unsupported("a sequence function in a subquery, condition or sort key")
+}
+
+fn has_nested_call(plan: &LogicalPlan) -> bool {
+    let mut found = false;
+    plan.for_each_expr(&mut |expr| found |= has_call(expr));
+    plan.for_each_input(&mut |input| found |= has_nested_call(input));
+    found
+}

@@ -1,0 +1,223 @@
+//! Binds set-returning functions in FROM and in the select list.
+//!
+//! A call in the select list is replaced by a column, which a lateral join then supplies. Calls at
+//! the same nesting level share a function scan, and so run in lockstep.
+
+use super::array::literal_value;
+use super::expression::{CallCollector, ScalarContext};
+use super::from_clause::{BoundFrom, aliased_names, lateral_join};
+use super::record::SCALAR_ROW;
+use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
+use super::{Binder, CteScope, Scope};
+use crate::executor::{Executor, PhysicalPlan, ResourceMeter};
+use crate::functions::Body;
+use crate::optimizer::compile_scalar;
+use crate::plan::{
+    ColumnId, ColumnInfo, ColumnSet, Expr, Function, LogicalOp, LogicalPlan, PlanExpr,
+};
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::{self, TableRef};
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::{Dialect, Row, SqlResult, Type};
+
+/// A constant call with more rows than this remains a function scan.
+const MAX_INLINED_ROWS: u64 = 10_000;
+
+/// A call and its output columns. In a list of calls, arguments refer only to earlier calls.
+#[derive(Debug)]
+pub(super) struct SetCall {
+    pub(super) expr: PlanExpr,
+    columns: Vec<ColumnId>,
+}
+
+fn references_any(expr: &PlanExpr, calls: &[SetCall]) -> bool {
+    !calls.is_empty() && {
+        let referenced = ColumnSet::from_expr(expr);
+        calls.iter().any(|it| referenced.contains_any(&it.columns))
+    }
+}
+
+pub(super) fn reject_set_calls(
+    expr: &PlanExpr,
+    calls: &[SetCall],
+    context: &str,
+    span: Span,
+) -> SqlResult<()> {
+    if references_any(expr, calls) {
+        return Err(
+            unsupported(format_args!("a set-returning function in {context}")).with_span(span)
+        );
+    }
+    Ok(())
+}
+
+/// PostgreSQL runs the calls after DISTINCT ON if ORDER BY uses none of them.
+pub(super) fn reject_postponed_calls<'e>(
+    mut sort_keys: impl Iterator<Item = &'e PlanExpr>,
+    calls: &[SetCall],
+    span: Span,
+) -> SqlResult<()> {
+    if calls.is_empty() || sort_keys.any(|it| references_any(it, calls)) {
+        return Ok(());
+    }
+    Err(unsupported("DISTINCT ON with a set-returning function outside ORDER BY").with_span(span))
+}
+
+/// Removes the calls that `keys` depend on, which must run before aggregation.
+pub(super) fn take_grouped_calls(calls: &mut Vec<SetCall>, keys: &[PlanExpr]) -> Vec<SetCall> {
+    let mut referenced = ColumnSet::default();
+    keys.iter().for_each(|it| referenced.add_expr(it));
+    for call in calls.iter().rev() {
+        if referenced.contains_any(&call.columns) {
+            referenced.add_expr(&call.expr);
+        }
+    }
+    calls.extract_if(.., |it| referenced.contains_any(&it.columns)).collect()
+}
+
+/// Joins each row of `plan` with the results of `calls`.
+pub(super) fn expand_set_calls(mut plan: LogicalPlan, calls: Vec<SetCall>) -> LogicalPlan {
+    let mut levels: Vec<Vec<SetCall>> = Vec::new();
+    for call in calls {
+        let level =
+            levels.iter().rposition(|it| references_any(&call.expr, it)).map_or(0, |it| it + 1);
+        levels.resize_with(levels.len().max(level + 1), Vec::new);
+        levels[level].push(call);
+    }
+    for level in levels {
+        let scan = function_scan(level, None);
+        let has_no_from = plan.operation == LogicalOp::Values(vec![Vec::new()]);
+        plan = if has_no_from { scan } else { lateral_join(plan, scan, Vec::new(), false) };
+    }
+    plan
+}
+
+fn function_scan(calls: Vec<SetCall>, ordinality: Option<ColumnId>) -> LogicalPlan {
+    let columns = calls.iter().flat_map(|it| &it.columns).copied().chain(ordinality).collect();
+    let calls: Vec<_> = calls.into_iter().map(|it| it.expr).collect();
+    let with_ordinality = ordinality.is_some();
+    let literals = |row: &Row| row.iter().cloned().map(Expr::Literal).collect();
+    // The planner can route by the contents of VALUES.
+    let operation = match constant_rows(&calls, with_ordinality) {
+        Some(rows) => LogicalOp::Values(rows.iter().map(literals).collect()),
+        None => LogicalOp::FunctionScan { calls, with_ordinality },
+    };
+    LogicalPlan { operation, columns }
+}
+
+/// Streams are left alone, because their arguments are far smaller than their results.
+fn constant_rows(calls: &[PlanExpr], with_ordinality: bool) -> Option<Vec<Row>> {
+    let compile = |call: &PlanExpr| {
+        let (builtin, args) = call.as_set_call()?;
+        let is_constant = args.iter().all(|it| literal_value(it).is_some());
+        (is_constant && matches!(builtin.body, Body::Set { .. }))
+            .then(|| compile_scalar(call, &[]).ok())?
+    };
+    let calls = calls.iter().map(compile).collect::<Option<_>>()?;
+    let meter = ResourceMeter::new(MAX_INLINED_ROWS);
+    let scan = PhysicalPlan::FunctionScan { calls, with_ordinality };
+    Executor::scalar(Dialect::Postgres, &meter).collect_rows(&scan).ok()
+}
+
+impl Binder<'_> {
+    /// If `expr` calls a set-returning function, moves it to `calls` and returns its output.
+    pub(super) fn extract_set_call(
+        &mut self,
+        expr: PlanExpr,
+        span: Span,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        if let (Expr::Case { .. } | Expr::Call(Function::Coalesce, _), Some(set_calls)) =
+            (&expr, &calls.set_calls)
+        {
+            reject_set_calls(&expr, set_calls, "CASE or COALESCE", span)?;
+        }
+        let Some((builtin, args)) = expr.as_set_call() else { return Ok(expr) };
+        let Some(set_calls) = &mut calls.set_calls else {
+            return Err(unsupported("a set-returning function in this context").with_span(span));
+        };
+        if let Some(existing) = set_calls.iter().find(|call| call.expr == expr) {
+            return Ok(self.set_call_output(&existing.columns));
+        }
+        let mut columns = Vec::new();
+        for (name, declared) in builtin.output_columns() {
+            let data_type = self.builtin_type(builtin, declared, args);
+            columns.push(self.add_column(ColumnInfo {
+                name: name.into(),
+                data_type,
+                source: None,
+            }));
+        }
+        let output = self.set_call_output(&columns);
+        set_calls.push(SetCall { expr, columns });
+        Ok(output)
+    }
+
+    fn set_call_output(&self, columns: &[ColumnId]) -> PlanExpr {
+        let field = |id: &ColumnId| (self.columns[*id as usize].name.clone(), Expr::Column(*id));
+        match columns {
+            [id] => Expr::Column(*id),
+            _ => self.make_record(columns.iter().map(field).collect()),
+        }
+    }
+
+    pub(super) fn bind_table_functions(
+        &mut self,
+        source: &TableRef,
+        calls: &[ast::Expr],
+        with_ordinality: bool,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let bound = calls.iter().map(|it| self.bind_table_function(it, scope, ctes));
+        let bound = bound.collect::<SqlResult<Vec<_>>>()?;
+        let is_scalar = matches!(&bound[..], [call] if call.columns.len() == 1);
+        let ordinality =
+            ColumnInfo { name: "ordinality".into(), data_type: Some(Type::BigInt), source: None };
+        let plan = function_scan(bound, with_ordinality.then(|| self.add_column(ordinality)));
+        self.resolve_unknown_types(&plan);
+        let function = calls.first().map(|call| self.default_column_name(call)).unwrap_or_default();
+        let name = source.alias.as_ref().map_or(&function, |it| &it.text);
+        // The alias also names a function's only column, unless the function declares a name.
+        let declared = plan.columns.iter().map(|id| &self.columns[*id as usize].name);
+        let names = declared.map(|it| if is_scalar && *it == function { name } else { it });
+        let names = aliased_names(names.map(String::as_str), source)?;
+        let mut relation =
+            ScopeRelation::new(Some(name.clone()), names.iter().map(String::as_str), &plan.columns);
+        // The whole row of a one-column function is that column rather than a record.
+        if let [id] = plan.columns[..] {
+            relation.columns.push(ScopeColumn {
+                name: SCALAR_ROW.into(),
+                id,
+                visibility: ColumnVisibility::Hidden,
+            });
+        }
+        Ok((plan, vec![relation]))
+    }
+
+    fn bind_table_function(
+        &mut self,
+        call: &ast::Expr,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<SetCall> {
+        let mut calls = CallCollector::forbidden(ScalarContext::FromFunction);
+        calls.set_calls = Some(Vec::new());
+        let expr = self.bind_expr(call, scope, ctes, &mut calls)?;
+        let mut set_calls = calls.set_calls.unwrap_or_default();
+        let bound = match set_calls.pop_if(|it| expr == self.set_call_output(&it.columns)) {
+            Some(outermost) => outermost,
+            None => SetCall {
+                columns: vec![self.add_computed_column(&self.default_column_name(call), &expr)],
+                expr,
+            },
+        };
+        reject_set_calls(&bound.expr, &set_calls, "an argument in FROM", call.span)?;
+        if self.columns[bound.columns[0] as usize].data_type == Some(Type::Record) {
+            return Err(unsupported("a function in FROM that returns records").with_span(call.span));
+        }
+        Ok(bound)
+    }
+}

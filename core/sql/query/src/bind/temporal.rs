@@ -1,0 +1,64 @@
+//! Type checking of date, timestamp and interval arithmetic.
+//!
+//! A *chain* is a run of left-associative operators of equal precedence, such as `a + b - c`.
+
+use super::Binder;
+use crate::plan::{Expr, PlanExpr};
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
+
+impl Binder<'_> {
+    /// Whether the chain is arithmetic and has a date/time operand.
+    pub(super) fn is_temporal_chain(
+        &self,
+        first: &PlanExpr,
+        rest: &[(BinaryOp, PlanExpr)],
+    ) -> bool {
+        let is_arithmetic = |op: BinaryOp| !matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
+        let is_temporal = |expr: &PlanExpr| self.infer_type(expr).is_some_and(Type::is_temporal);
+        rest.iter().all(|(op, _)| is_arithmetic(*op))
+            && (is_temporal(first) || rest.iter().any(|(_, it)| is_temporal(it)))
+    }
+
+    pub(super) fn bind_temporal_chain(
+        &self,
+        mut first: PlanExpr,
+        mut rest: Vec<(BinaryOp, PlanExpr)>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let mut result_type = self.infer_type(&first);
+        for (i, (op, operand)) in rest.iter_mut().enumerate() {
+            let op = *op;
+            // An untyped literal is an interval if added to a timestamp, and a real number if used as
+            // a factor. Otherwise it takes the other operand's type.
+            let literal_type = |data_type: Type| match (op, data_type) {
+                (BinaryOp::Add, Type::Time | Type::Timestamp | Type::TimestampTz) => Type::Interval,
+                (BinaryOp::Multiply | BinaryOp::Divide, _) => Type::Real,
+                _ => data_type,
+            };
+            if let (Some(data_type), None) = (result_type, self.infer_type(operand)) {
+                *operand = self.convert(operand.clone(), literal_type(data_type), span)?;
+            }
+            let operand_type = self.infer_type(operand);
+            // `first` is the left operand of the first operator only.
+            if let (Some(data_type), None, 0) = (operand_type, result_type, i) {
+                first = self.convert(first, literal_type(data_type), span)?;
+                result_type = self.infer_type(&first);
+            }
+            let (Some(left), Some(right)) = (result_type, operand_type) else {
+                result_type = result_type.or(operand_type);
+                continue;
+            };
+            result_type = self.arithmetic_type(left, op, right);
+            if result_type.is_none() {
+                let (left, right) = (left.name(), right.name());
+                let message = format!("operator does not exist: {left} {} {right}", op.symbol());
+                return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+            }
+        }
+        Ok(Expr::Chain { first: first.into(), rest })
+    }
+}

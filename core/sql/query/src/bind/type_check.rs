@@ -1,0 +1,327 @@
+//! Type inference, implicit coercion and SQLite's type affinity.
+//!
+//! `Type::Decimal` is PostgreSQL's NUMERIC, with an optional precision and scale; its values are
+//! `Value::Numeric`. `Expr::Cast` is an explicit cast, whereas the binder inserts `Expr::Coerce`,
+//! for example to apply an affinity at run time.
+
+use super::Binder;
+use super::cast::cast_expr;
+use crate::plan::{Aggregate, Expr, Function, PlanExpr};
+use alloc::format;
+use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{
+    SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity, temporal_result_type,
+};
+
+impl Binder<'_> {
+    /// Returns `None` for unknown types, including NULL and string literals, which take their type
+    /// from context.
+    pub(super) fn infer_type(&self, expr: &PlanExpr) -> Option<Type> {
+        let boolean_type = if self.dialect.is_sqlite() { Type::Integer } else { Type::Boolean };
+        // The type of alternatives that are all untyped.
+        let default_type = (!self.dialect.is_sqlite()).then_some(Type::Text);
+        match expr {
+            Expr::Literal(value) => match value {
+                Value::Null | Value::Text(_) => None,
+                Value::Boolean(_) => Some(Type::Boolean),
+                Value::Integer(number) => Some(Type::of_integer_literal(*number)),
+                Value::Numeric(_) => Some(Type::Decimal(None)),
+                Value::Real(_) => Some(Type::Real),
+                Value::Padded(_) => Some(Type::Char(None)),
+                Value::Bytes(_) => Some(Type::Bytes),
+                Value::Date(_) => Some(Type::Date),
+                Value::Timestamp(_) => Some(Type::Timestamp),
+                Value::TimestampTz(_) => Some(Type::TimestampTz),
+                Value::Interval(_) => Some(Type::Interval),
+                Value::Float4(_) => Some(Type::Float4),
+                Value::Time(_) => Some(Type::Time),
+                Value::Json(_) => Some(Type::Json),
+                Value::Jsonb(_) => Some(Type::Jsonb),
+                Value::Enum(value) => Some(Type::Enum(value.type_id)),
+                Value::Record(_) => Some(Type::Record),
+                Value::Array(array) => array.element_type.array_of(),
+            },
+            Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
+            // A chain is `first op operand op operand ...`; `rest` holds the (op, operand) pairs.
+            Expr::Chain { first, rest } => match rest.last()?.0 {
+                // A chain's operators have equal precedence, so any one tells the kind of chain.
+                BinaryOp::Compare(_) => Some(boolean_type),
+                BinaryOp::Concat => {
+                    let mut operands =
+                        core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
+                    let has_bytes = operands.any(|it| self.infer_type(it) == Some(Type::Bytes));
+                    Some(if has_bytes && !self.dialect.is_sqlite() {
+                        Type::Bytes
+                    } else {
+                        Type::Text
+                    })
+                }
+                _ => {
+                    let operands = core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
+                    if operands.clone().any(|it| self.infer_type(it).is_some_and(Type::is_temporal))
+                    {
+                        let first = self.infer_type(first)?;
+                        return rest.iter().try_fold(first, |data_type, (op, operand)| {
+                            self.arithmetic_type(data_type, *op, self.infer_type(operand)?)
+                        });
+                    }
+                    self.numeric_chain_type(first, rest)
+                }
+            },
+            Expr::Negate(operand) => self.infer_type(operand).map(Type::without_precision),
+            Expr::BitNot(operand) if !self.dialect.is_sqlite() => self.infer_type(operand),
+            Expr::BitNot(_) => Some(Type::BigInt),
+            Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
+            Expr::Convert(_, target) => Some(target.data_type),
+            Expr::Case { arms, otherwise: else_result, .. } => {
+                let results =
+                    else_result.as_deref().into_iter().chain(arms.iter().map(|(_, result)| result));
+                self.common_type(results).or(default_type)
+            }
+            Expr::Call(function, args) => match function {
+                Function::Composite(op) => Some(op.result_type()),
+                Function::Builtin(builtin) => self.builtin_type(builtin, builtin.result, args),
+                Function::Lower
+                | Function::Upper
+                | Function::Substr
+                | Function::Trim
+                | Function::TrimLeft
+                | Function::TrimRight
+                | Function::Replace
+                | Function::Concat
+                | Function::TypeOf => Some(Type::Text),
+                Function::Length | Function::Position | Function::Sign => Some(Type::Integer),
+                Function::Abs
+                | Function::Round
+                | Function::Floor
+                | Function::Ceil
+                | Function::Trunc
+                | Function::Mod => self.infer_type(args.first()?).map(Type::without_precision),
+                // These draw random values for data generation. The first argument, a seed, has no
+                // say in the type.
+                Function::Uniform => self.common_type(args.iter().skip(1)),
+                Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
+                Function::NullIf => self.infer_type(args.first()?).or(default_type),
+                _ => self.common_type(args.iter()).or(default_type),
+            },
+            Expr::ScalarSubquery(plan) => {
+                let id = plan.columns.first()?;
+                self.columns.get(*id as usize).and_then(|it| it.data_type)
+            }
+            // All remaining expressions are predicates.
+            _ => Some(boolean_type),
+        }
+    }
+
+    /// The result type of `lhs op rhs`, or `None` for an invalid date/time operation.
+    pub(super) fn arithmetic_type(&self, lhs: Type, op: BinaryOp, rhs: Type) -> Option<Type> {
+        if lhs.is_temporal() || rhs.is_temporal() {
+            return temporal_result_type(op, lhs, rhs);
+        }
+        Some(lhs.common_type(rhs).without_precision())
+    }
+
+    /// Selects the SUM overload: in PostgreSQL, `sum(bigint)` is NUMERIC.
+    pub(super) fn resolve_sum_overload(
+        &self,
+        function: Aggregate,
+        argument: Option<&PlanExpr>,
+    ) -> Aggregate {
+        let data_type = argument.and_then(|it| self.infer_type(it));
+        if function == Aggregate::Sum
+            && data_type == Some(Type::BigInt)
+            && !self.dialect.is_sqlite()
+        {
+            return Aggregate::BigIntSum;
+        }
+        function
+    }
+
+    pub(super) fn aggregate_type(
+        &self,
+        function: Aggregate,
+        argument: Option<&PlanExpr>,
+    ) -> Option<Type> {
+        match function {
+            Aggregate::Count | Aggregate::ApproxDistinct => Some(Type::BigInt),
+            Aggregate::Avg | Aggregate::Variance { .. } if !self.dialect.is_sqlite() => {
+                argument.and_then(|it| self.infer_type(it)).map(|data_type| match data_type {
+                    Type::Real | Type::Interval => data_type,
+                    Type::Float4 => Type::Real,
+                    _ => Type::Decimal(None),
+                })
+            }
+            // `total` is SQLite's floating-point sum.
+            Aggregate::Avg | Aggregate::Total => Some(Type::Real),
+            Aggregate::BigIntSum => Some(Type::Decimal(None)),
+            Aggregate::StringAgg => Some(Type::Text),
+            Aggregate::Sum => match argument.and_then(|it| self.infer_type(it)) {
+                Some(data_type) if data_type.is_integer() => Some(Type::BigInt),
+                data_type => data_type.map(Type::without_precision),
+            },
+            // `First` passes through a selected column that is neither grouped nor aggregated.
+            Aggregate::First => argument.and_then(|it| self.infer_type(it)),
+            // The length of a CHAR determines its padding.
+            _ => argument.and_then(|it| self.infer_type(it)).map(|input| match input {
+                Type::Char(_) => input,
+                Type::Varchar(_) => Type::Text,
+                _ => input.without_precision(),
+            }),
+        }
+    }
+
+    /// SQLite's affinity of an expression. Only table columns and casts have one.
+    fn affinity(&self, expr: &PlanExpr) -> Option<Type> {
+        match expr {
+            Expr::Column(id) => {
+                let info = self.columns.get(*id as usize)?;
+                // `source` is set only for a column that is read directly from a table.
+                info.source.as_ref().and(info.data_type)
+            }
+            Expr::Cast(_, data_type) => Some(*data_type),
+            _ => None,
+        }
+    }
+
+    /// Coerces two operands to comparable types, or fails.
+    pub(super) fn coerce_comparison(
+        &self,
+        lhs: &mut PlanExpr,
+        rhs: &mut PlanExpr,
+        span: Span,
+    ) -> SqlResult<()> {
+        if self.dialect.is_sqlite() {
+            let (left, right) = (self.affinity(lhs), self.affinity(rhs));
+            self.apply_affinity(lhs, left, right);
+            self.apply_affinity(rhs, right, left);
+            return Ok(());
+        }
+        let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
+        // Integer width does not affect a comparison, so `k = 1::bigint` matches `k = 1`.
+        for side in [&mut *lhs, &mut *rhs].into_iter().filter(|_| !self.has_placeholders()) {
+            if let Expr::Cast(inner, data_type) = side
+                && let Expr::Literal(value @ Value::Integer(_)) = &**inner
+                && data_type.is_integer()
+            {
+                *side = Expr::Literal(value.clone());
+            }
+        }
+        super::json::reject_json_comparison(left.or(right)).map_err(|it| it.with_span(span))?;
+        // The left operand keeps its cast, because IN, BETWEEN and CASE compare it again.
+        if let Expr::Cast(inner, data_type) = rhs
+            && let Expr::Literal(value @ Value::Text(_)) = &**inner
+        {
+            *rhs =
+                Expr::Literal(self.cast_value(value, *data_type).map_err(|it| it.with_span(span))?);
+        }
+        match (left, right) {
+            (None, Some(data_type)) => self.coerce_untyped(lhs, data_type, span),
+            (Some(data_type), None) => self.coerce_untyped(rhs, data_type, span),
+            (Some(Type::Varchar(_)), Some(target @ Type::Char(_))) => {
+                self.coerce_untyped(lhs, target, span)
+            }
+            (Some(target @ Type::Char(_)), Some(Type::Varchar(_))) => {
+                self.coerce_untyped(rhs, target, span)
+            }
+            (Some(left), Some(right)) if !left.is_comparable_with(right) => {
+                let message = format!("cannot compare {} with {}", left.name(), right.name());
+                Err(SqlError::at(SqlState::UndefinedFunction, span, message)
+                    .hint("add an explicit type cast, as in CAST(x AS TEXT)"))
+            }
+            // As in PostgreSQL, an exact number is converted to a float when compared with one.
+            (Some(Type::Real), Some(Type::Decimal(_) | Type::BigInt)) => {
+                self.coerce(rhs, Type::Real, span)
+            }
+            (Some(Type::Decimal(_) | Type::BigInt), Some(Type::Real)) => {
+                self.coerce(lhs, Type::Real, span)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Converts a string literal. Other strings are converted only to an enum or CHAR.
+    fn coerce_untyped(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
+        if expr.literal().is_none() && matches!(data_type, Type::Enum(_) | Type::Char(_)) {
+            let operand = core::mem::replace(expr, Expr::Literal(Value::Null));
+            *expr = cast_expr(operand, self.catalog.declared_type(data_type.without_precision()));
+        }
+        self.coerce_literal(expr, data_type, span)?;
+        // A comparison ignores the padding, and plain text is faster to compare.
+        if let Expr::Literal(Value::Padded(text)) = expr {
+            *expr = Expr::Literal(Value::unpadded(text));
+        }
+        Ok(())
+    }
+
+    /// Converts a string literal to `data_type`; leaves other expressions unchanged.
+    pub(super) fn coerce_literal(
+        &self,
+        expr: &mut PlanExpr,
+        data_type: Type,
+        span: Span,
+    ) -> SqlResult<()> {
+        self.coerce_placeholder(expr, data_type);
+        if let Expr::Literal(value @ Value::Text(_)) = expr {
+            let converted = self.cast_value(value, data_type.without_precision());
+            *value = converted.map_err(|it| it.with_span(span))?;
+        }
+        Ok(())
+    }
+
+    /// As in SQLite: if only the other operand has numeric affinity, `expr` is converted
+    /// to a number. If the other has text affinity and `expr` has none, it is converted to text.
+    fn apply_affinity(
+        &self,
+        expr: &mut PlanExpr,
+        affinity: Option<Type>,
+        other_affinity: Option<Type>,
+    ) {
+        let target = match (affinity, other_affinity) {
+            (affinity, Some(other_affinity))
+                if other_affinity.is_number() && !affinity.is_some_and(Type::is_number) =>
+            {
+                other_affinity
+            }
+            (None, Some(Type::Text)) => Type::Text,
+            _ => return,
+        };
+        let is_compatible = match self.infer_type(expr) {
+            Some(data_type) => data_type == target || data_type.is_number() && target.is_number(),
+            None => false,
+        };
+        if is_compatible {
+            return;
+        }
+        if let Expr::Literal(value) = expr {
+            *value = match (&*value, target) {
+                (Value::Integer(_) | Value::Real(_), Type::Text) => {
+                    Value::Text(value.to_text(self.dialect).into())
+                }
+                (_, Type::Text) => return,
+                (value, _) => apply_numeric_affinity(value),
+            };
+            return;
+        }
+        let inner = core::mem::replace(expr, Expr::Literal(Value::Null));
+        *expr = Expr::Coerce(inner.into(), target);
+    }
+
+    pub(super) fn require_boolean(&self, expr: &PlanExpr, span: Span) -> SqlResult<()> {
+        if !self.infer_placeholder(expr, Type::Boolean)
+            && !self.dialect.is_sqlite()
+            && let Some(text @ Value::Text(_)) = expr.literal()
+        {
+            self.cast_value(text, Type::Boolean).map_err(|it| it.with_span(span))?;
+            return Err(unsupported("a string literal as a condition").with_span(span));
+        }
+        match self.infer_type(expr) {
+            Some(data_type) if !self.dialect.is_sqlite() && data_type != Type::Boolean => {
+                let message =
+                    format!("condition must be type boolean, not type {}", data_type.name());
+                Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
+            }
+            _ => Ok(()),
+        }
+    }
+}

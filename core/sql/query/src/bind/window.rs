@@ -1,0 +1,307 @@
+//! Binds window functions and their frames.
+
+use super::expression::{CallCollector, argument_count_error};
+use super::{Binder, CteScope, Scope};
+use crate::plan::{Aggregate, ColumnInfo, Expr, PlanExpr, WindowCall, WindowFrame, WindowFunction};
+use alloc::borrow::Cow;
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::{
+    self, Expr as AstExpr, FrameBound, FrameUnit, FunctionCall, Ident, OrderByExpr, WindowSpec,
+};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{Interval, SqlError, SqlResult, SqlState, Type, Value};
+
+impl Binder<'_> {
+    /// Adds the call to `calls.windows` and returns a reference to a new column for its result.
+    pub(super) fn bind_window_call(
+        &mut self,
+        call: &FunctionCall,
+        over: &WindowSpec,
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
+        let name = &call.name.text;
+        // `calls.windows` collects the query's window calls, and is `None` where they are
+        // forbidden. It stays `None` while this call is bound, which rejects nested calls.
+        let Some(windows) = calls.windows.take() else {
+            let message =
+                "window functions are only allowed in SELECT and ORDER BY, and cannot be nested";
+            return Err(SqlError::at(SqlState::WindowingError, span, message)
+                .hint("compute the window function in a subquery"));
+        };
+        let arg_count = call.arguments.len();
+        let (function, mut aggregate) = match WindowFunction::from_name(name) {
+            Some((function, min_args, max_args)) => {
+                if arg_count < min_args || arg_count > max_args || call.star {
+                    return Err(argument_count_error(name, min_args, max_args, arg_count, span));
+                }
+                (function, None)
+            }
+            None => {
+                let Some(function) = Aggregate::from_name(name, self.dialect) else {
+                    return Err(SqlError::at(
+                        SqlState::UndefinedFunction,
+                        call.name.span,
+                        format!("window function {name} does not exist"),
+                    ));
+                };
+                self.check_aggregate_syntax(function, call, span)?;
+                (WindowFunction::Aggregate, Some((function, call.distinct)))
+            }
+        };
+        if !call.order_by.is_empty() {
+            let message = "aggregate ORDER BY is not implemented for window functions";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
+        }
+        if call.distinct {
+            return Err(SqlError::at(
+                SqlState::FeatureNotSupported,
+                span,
+                "DISTINCT is not implemented for window functions",
+            )
+            .hint("remove duplicates in a subquery first"));
+        }
+        let over = resolve_window(over, &calls.named_windows)?;
+        let mut args = Vec::with_capacity(arg_count);
+        for expr in &call.arguments {
+            args.push(self.bind_expr(expr, scope, ctes, calls)?);
+        }
+        if let (WindowFunction::Lag | WindowFunction::Lead, [value, _, default]) =
+            (function, &mut args[..])
+        {
+            // The default must have the type of the value.
+            self.unify_types(&mut [value, default], span)?;
+        }
+        if let ("ntile", [count]) | ("lag" | "lead" | "nth_value", [_, count, ..]) =
+            (&**name, &mut args[..])
+            && !self.dialect.is_sqlite()
+        {
+            self.coerce_literal(count, Type::Integer, span)?;
+            let is_narrow = |data_type| matches!(data_type, Type::SmallInt | Type::Integer);
+            if let Some(found) = self.infer_type(count).filter(|found| !is_narrow(*found)) {
+                let message = format!("function {name} expects an integer, found {}", found.name());
+                return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+            }
+        }
+        let mut filter = None;
+        if let Some(condition) = &call.filter {
+            if aggregate.is_none() {
+                let message =
+                    format!("FILTER is not implemented for non-aggregate window function {name}");
+                return Err(SqlError::at(SqlState::FeatureNotSupported, condition.span, message));
+            }
+            let bound_condition = self.bind_expr(condition, scope, ctes, calls)?;
+            self.require_boolean(&bound_condition, condition.span)?;
+            filter = Some(bound_condition);
+        }
+        let mut partition_by = Vec::with_capacity(over.partition_by.len());
+        for expr in &over.partition_by {
+            partition_by.push(self.bind_expr(expr, scope, ctes, calls)?);
+        }
+        let mut order_by = Vec::with_capacity(over.order_by.len());
+        for key in &over.order_by {
+            let sort_expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
+            // Only the direction and NULL order are used, so the column ID is a placeholder.
+            let sort = self.sort_key(key, /* column */ 0);
+            order_by.push((sort_expr, sort.descending, sort.nulls_first));
+        }
+        let frame = match &over.frame {
+            Some(frame) => self.bind_frame(frame, &order_by)?,
+            None => WindowFrame::default(),
+        };
+        let data_type = match (function, &mut aggregate) {
+            (_, Some((aggregate, _))) => {
+                let (overload, data_type) = self.resolve_aggregate(*aggregate, &mut args, span)?;
+                *aggregate = overload;
+                data_type
+            }
+            (
+                WindowFunction::Lag
+                | WindowFunction::Lead
+                | WindowFunction::FirstValue
+                | WindowFunction::LastValue
+                | WindowFunction::NthValue,
+                None,
+            ) => args.first().and_then(|it| self.infer_type(it)),
+            (WindowFunction::PercentRank | WindowFunction::CumeDist, None) => Some(Type::Real),
+            (WindowFunction::Ntile, None) => Some(Type::Integer),
+            // The remaining functions number or rank rows.
+            _ => Some(Type::BigInt),
+        };
+        let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
+        if aggregate.is_none() && function != WindowFunction::Ntile {
+            // The value is the first argument, and its default is the third.
+            self.set_domain(id, self.common_domain(args.iter().step_by(2)));
+        }
+        let mut windows = windows;
+        windows.push((
+            WindowCall { function, aggregate, args, filter, partition_by, order_by, frame },
+            id,
+        ));
+        calls.windows = Some(windows);
+        Ok(Expr::Column(id))
+    }
+
+    /// `order` holds each sort key as `(expression, descending, nulls_first)`.
+    fn bind_frame(
+        &mut self,
+        frame: &ast::Frame,
+        order: &[(PlanExpr, bool, bool)],
+    ) -> SqlResult<WindowFrame> {
+        let error =
+            |message: &str| Err(SqlError::at(SqlState::WindowingError, frame.span, message));
+        match (&frame.start, &frame.end) {
+            (FrameBound::UnboundedFollowing, _) => {
+                return error("frame start cannot be UNBOUNDED FOLLOWING");
+            }
+            (_, FrameBound::UnboundedPreceding) => {
+                return error("frame end cannot be UNBOUNDED PRECEDING");
+            }
+            (FrameBound::CurrentRow | FrameBound::Following(_), FrameBound::Preceding(_))
+            | (FrameBound::Following(_), FrameBound::CurrentRow) => {
+                return error("frame end cannot precede frame start");
+            }
+            _ => {}
+        }
+        let has_offset = |frame_bound: &FrameBound<AstExpr>| {
+            matches!(frame_bound, FrameBound::Preceding(_) | FrameBound::Following(_))
+        };
+        if frame.unit == FrameUnit::Groups && order.is_empty() {
+            return error("GROUPS mode requires an ORDER BY clause");
+        }
+        let mut offset_type = Some(Type::BigInt);
+        if frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end)) {
+            let [(sort_expr, ..)] = order else {
+                return error(
+                    "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
+                );
+            };
+            offset_type = self.infer_type(sort_expr);
+            if offset_type.is_none_or(|it| !it.is_number() && !takes_interval_offset(it))
+                && !self.dialect.is_sqlite()
+            {
+                let message = "RANGE with an offset is only supported for numbers and times";
+                return Err(SqlError::at(SqlState::FeatureNotSupported, frame.span, message));
+            }
+        }
+        Ok(WindowFrame {
+            unit: frame.unit,
+            start: self.bind_frame_bound(&frame.start, frame.unit, offset_type)?,
+            end: self.bind_frame_bound(&frame.end, frame.unit, offset_type)?,
+            exclusion: frame.exclusion,
+        })
+    }
+
+    /// `key_type` is that of the ORDER BY key in a RANGE frame, and otherwise BIGINT.
+    fn eval_frame_offset(
+        &mut self,
+        offset: &AstExpr,
+        unit: FrameUnit,
+        key_type: Option<Type>,
+    ) -> SqlResult<Value> {
+        let (is_sqlite, key_type) = (self.dialect.is_sqlite(), key_type.unwrap_or(Type::Real));
+        let (expected, zero) = match key_type {
+            _ if takes_interval_offset(key_type) => {
+                (Type::Interval, Value::Interval(Interval::default()))
+            }
+            Type::Float4 => (Type::Real, Value::Integer(0)),
+            _ => (key_type.without_precision(), Value::Integer(0)),
+        };
+        let value = self.eval_constant(offset)?;
+        if value.is_null() && self.has_placeholders() {
+            offset.infer_parameter(expected);
+            return Ok(zero);
+        }
+        let has_valid_type = match value {
+            Value::Null | Value::Text(_) => !is_sqlite,
+            Value::Interval(_) => expected == Type::Interval,
+            Value::Integer(_) => expected != Type::Interval,
+            Value::Real(_) if is_sqlite => !expected.is_integer(),
+            Value::Numeric(_) => {
+                !expected.is_integer() && expected.is_number() || unit != FrameUnit::Range
+            }
+            Value::Real(_) | Value::Float4(_) => expected == Type::Real || unit != FrameUnit::Range,
+            _ => false,
+        };
+        let needs_cast = has_valid_type && !is_sqlite && !matches!(value, Value::Integer(_));
+        let value = if needs_cast { self.cast_value(&value, expected)? } else { value };
+        let state = match value {
+            _ if !has_valid_type && !is_sqlite => SqlState::FeatureNotSupported,
+            Value::Null if !is_sqlite => SqlState::NullValueNotAllowed,
+            Value::Real(number) if number.is_nan() => SqlState::InvalidPrecedingOrFollowingSize,
+            _ if !has_valid_type || value < zero => SqlState::InvalidPrecedingOrFollowingSize,
+            _ => return Ok(value),
+        };
+        let message = format!("frame offset must be a non-negative {}", expected.name());
+        Err(SqlError::at(state, offset.span, message))
+    }
+
+    fn bind_frame_bound(
+        &mut self,
+        frame_bound: &FrameBound<AstExpr>,
+        unit: FrameUnit,
+        offset_type: Option<Type>,
+    ) -> SqlResult<FrameBound<Value>> {
+        let mut eval_offset = |offset| self.eval_frame_offset(offset, unit, offset_type);
+        Ok(match frame_bound {
+            FrameBound::UnboundedPreceding => FrameBound::UnboundedPreceding,
+            FrameBound::Preceding(offset) => FrameBound::Preceding(eval_offset(offset)?),
+            FrameBound::CurrentRow => FrameBound::CurrentRow,
+            FrameBound::Following(offset) => FrameBound::Following(eval_offset(offset)?),
+            FrameBound::UnboundedFollowing => FrameBound::UnboundedFollowing,
+        })
+    }
+}
+
+fn takes_interval_offset(key_type: Type) -> bool {
+    key_type.is_temporal() || key_type == Type::Time
+}
+
+/// Merges `window` with the named window that it references.
+fn resolve_window<'w>(
+    window: &'w WindowSpec,
+    named: &[(Ident, WindowSpec)],
+) -> SqlResult<Cow<'w, WindowSpec>> {
+    let Some((name, is_bare_reference)) = &window.base else { return Ok(Cow::Borrowed(window)) };
+    let Some(i) = named.iter().position(|(ident, _)| ident.text == name.text) else {
+        let names = named.iter().map(|(ident, _)| ident.text.as_str());
+        let error = SqlError::at(
+            SqlState::UndefinedObject,
+            name.span,
+            format!("window \"{}\" does not exist", name.text),
+        );
+        return Err(error.with_suggestion(shardlab_base::text::nearest(&name.text, names)));
+    };
+    // A window may reference only earlier windows.
+    let (_, referenced) = &named[i];
+    let base = resolve_window(referenced, &named[..i])?.into_owned();
+    // A bare reference is `OVER w`, as opposed to `OVER (w ...)`.
+    if *is_bare_reference {
+        return Ok(Cow::Owned(base));
+    }
+    let conflict = if base.frame.is_some() {
+        "cannot copy the frame clause"
+    } else if !window.partition_by.is_empty() {
+        "cannot override PARTITION BY clause"
+    } else if !window.order_by.is_empty() && !base.order_by.is_empty() {
+        "cannot override ORDER BY clause"
+    } else {
+        let order: Vec<OrderByExpr> =
+            if base.order_by.is_empty() { window.order_by.clone() } else { base.order_by };
+        let frame = window.frame.clone();
+        return Ok(Cow::Owned(WindowSpec {
+            base: None,
+            partition_by: base.partition_by,
+            order_by: order,
+            frame,
+        }));
+    };
+    Err(SqlError::at(
+        SqlState::WindowingError,
+        name.span,
+        format!("{conflict} of window \"{}\"", name.text),
+    ))
+}

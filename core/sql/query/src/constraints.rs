@@ -1,0 +1,192 @@
+//! Type coercion and the constraints that can be checked on a single row.
+
+use crate::Settings;
+use crate::catalog::{Check, Column, Index, Table};
+use crate::executor::{ColumnSlot, Executor, PhysicalExpr};
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_sql_value::memory::{
+    MemoryBudget, ROW_BYTES, VALUE_BYTES, WRITE_BYTES, value_bytes, values_bytes,
+};
+use shardlab_sql_value::{
+    CastContext, Dialect, Row, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity,
+};
+
+impl Table {
+    /// The default of each column in the current transaction.
+    pub fn default_values(
+        &self,
+        settings: &Settings,
+        memory: &MemoryBudget,
+    ) -> SqlResult<Vec<Value>> {
+        let default_value = |column: &Column| {
+            let value = column.default_value(settings)?;
+            memory.charge(value_bytes(&value)).map(|()| value)
+        };
+        self.columns.iter().map(default_value).collect()
+    }
+
+    /// Assigns `values` to the columns of `old` at `positions`, and validates the result.
+    pub fn updated_row(
+        &self,
+        old: &[Value],
+        positions: &[usize],
+        values: &[Value],
+        settings: &Settings,
+        memory: &MemoryBudget,
+    ) -> SqlResult<Row> {
+        let mut new = old.to_vec();
+        for (position, value) in positions.iter().zip(values) {
+            new[*position] = value.clone();
+        }
+        self.coerce_and_validate(new, settings, memory)
+    }
+
+    pub fn invalid_row_id(&self, column: usize) -> SqlError {
+        SqlError::new(
+            SqlState::DatatypeMismatch,
+            format!("column \"{}\" requires an integer value", self.columns[column].name),
+        )
+    }
+
+    fn check_has_partition(&self, row: &[Value]) -> SqlResult<()> {
+        let Some(partitions) = self.time_partitions.filter(|it| it.partition_of(row).is_none())
+        else {
+            return Ok(());
+        };
+        let [start, end] =
+            [partitions.start, partitions.end].map(|it| partitions.format_position(it));
+        let message = format!("no partition of relation \"{}\" found for row", self.name);
+        Err(SqlError::new(SqlState::CheckViolation, message)
+            .hint(format!("the partitions cover [{start}, {end})")))
+    }
+
+    /// Coerces values to the column types and enforces NOT NULL and CHECK. The last value is the
+    /// row ID. Every row that a statement writes is built here, so this also charges `memory` for
+    /// storing the row.
+    pub fn coerce_and_validate(
+        &self,
+        mut row: Vec<Value>,
+        settings: &Settings,
+        memory: &MemoryBudget,
+    ) -> SqlResult<Row> {
+        let dialect = settings.dialect;
+        let meter = settings.meter_within(memory);
+        let executor = Executor::scalar(dialect, &meter);
+        for position in (0..self.columns.len()).filter(|it| self.columns[*it].generated.is_none()) {
+            row[position] = self.coerce_value(position, &row[position], dialect)?;
+            memory.charge(value_bytes(&row[position]))?;
+        }
+        for (position, column) in self.columns.iter().enumerate() {
+            if let Some(expr) = &column.generated {
+                row[position] =
+                    self.coerce_value(position, &executor.evaluate(expr, &row)?, dialect)?;
+                memory.charge(value_bytes(&row[position]))?;
+            }
+        }
+        if let (Some(position), Some(last)) = (self.rowid_alias, row.len().checked_sub(1)) {
+            if !matches!(row[position], Value::Integer(_)) {
+                return Err(self.invalid_row_id(position));
+            }
+            row[last] = row[position].clone();
+        }
+        self.check_has_partition(&row)?;
+        self.check_partition_bounds(&row, &executor)?;
+        self.checks.iter().try_for_each(|it| self.enforce_check(it, &row, settings))?;
+        let copies = if self.is_reference() { settings.shards as u64 } else { 1 };
+        memory.charge(ROW_BYTES + VALUE_BYTES + copies * WRITE_BYTES)?;
+        for index in &self.indexes {
+            memory.charge(copies * self.index_entry_bytes(index, &row)?)?;
+        }
+        Ok(row.into())
+    }
+
+    /// The memory that `row` adds to `index`. This evaluates the index's expressions, and so raises
+    /// their errors before anything is written.
+    pub fn index_entry_bytes(&self, index: &Index, row: &[Value]) -> SqlResult<u64> {
+        let computed_key = index.computed_key(row)?.unwrap_or_default();
+        // The entry of a global index is a row of a table with the same columns.
+        let global_entry_values = index.backing_table.as_ref().map_or(0, |_| self.columns.len());
+        let other_values = (index.columns.len() + global_entry_values) as u64;
+        Ok(WRITE_BYTES + other_values * VALUE_BYTES + values_bytes(&computed_key))
+    }
+
+    pub fn coerce_value(
+        &self,
+        position: usize,
+        value: &Value,
+        dialect: Dialect,
+    ) -> SqlResult<Value> {
+        self.check_not_null(position, value)?;
+        let column = &self.columns[position];
+        if value.is_null() && column.refinement.user_type().is_none() {
+            Ok(Value::Null)
+        } else if dialect.is_sqlite() {
+            Ok(apply_sqlite_affinity(value, column.data_type))
+        } else {
+            column
+                .refinement
+                .convert(value, column.data_type, CastContext::Assignment)
+                .map_err(|it| it.with_context(&column.name))
+        }
+    }
+
+    pub fn check_not_null(&self, position: usize, value: &Value) -> SqlResult<()> {
+        let column = &self.columns[position];
+        if !column.not_null || !value.is_null() {
+            return Ok(());
+        }
+        let message = format!(
+            "null value in column \"{}\" of relation \"{}\" violates not-null constraint",
+            column.name, self.name
+        );
+        Err(SqlError::new(SqlState::NotNullViolation, message))
+    }
+
+    pub fn enforce_check(
+        &self,
+        check: &Check,
+        row: &[Value],
+        settings: &Settings,
+    ) -> SqlResult<()> {
+        let (meter, condition) = (settings.meter(), check.condition.resolve(settings)?);
+        if Executor::scalar(settings.dialect, &meter).evaluate_predicate(&condition, row)?
+            != Some(false)
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "new row for relation \"{}\" violates check constraint: {}",
+            self.name, check.text
+        );
+        Err(SqlError::new(SqlState::CheckViolation, message))
+    }
+}
+
+/// Applies SQLite's type affinity. Text becomes a number only if all of it is numeric, and a real
+/// becomes an integer only if that is exact. Conversions to REAL and TEXT may round.
+fn apply_sqlite_affinity(value: &Value, data_type: Type) -> Value {
+    match (data_type, value) {
+        (Type::Any, _) => value.clone(),
+        (Type::Text, Value::Integer(_) | Value::Real(_)) => {
+            Value::Text(value.to_text(Dialect::Sqlite).into())
+        }
+        (Type::Text, _) => value.clone(),
+        (Type::Real, _) => match apply_numeric_affinity(value) {
+            Value::Integer(number) => Value::Real(number as f64),
+            other => other,
+        },
+        (_, Value::Real(number)) => {
+            let integer = *number as i64;
+            if integer as f64 == *number { Value::Integer(integer) } else { value.clone() }
+        }
+        _ => apply_numeric_affinity(value),
+    }
+}
+
+/// Whether a stored expression reads the column at `position`.
+pub fn references(expr: &PhysicalExpr, position: usize) -> bool {
+    let mut found = *expr == PhysicalExpr::Column(ColumnSlot::Local(position));
+    expr.for_each_child(&mut |child| found |= references(child, position));
+    found
+}

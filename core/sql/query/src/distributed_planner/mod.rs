@@ -1,0 +1,502 @@
+//! Turns a logical plan into stages that run on shards and the gateway.
+//!
+//! Operators run where their input is for as long as that is correct; then rows are gathered. The
+//! root operator runs at the gateway.
+//!
+//! The gateway is the node that coordinates a query. A stage is identified by its index in
+//! `DistributedPlan::stages`.
+
+mod aggregate;
+mod compile;
+mod cost;
+mod eager_aggregate;
+mod explain;
+mod join;
+mod join_order;
+mod lateral;
+mod lookup;
+mod partitioning;
+mod prune;
+mod recursive;
+mod scan;
+mod selectivity;
+mod semi_join;
+mod sort_limit_set;
+mod window;
+
+pub use explain::ExplainNode;
+pub use join::JoinStrategy;
+pub use scan::SEQ_SCAN_MAX_ROWS;
+
+use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan, SubqueryProbe};
+use crate::optimizer::has_volatile_call;
+use crate::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::statistics::{Statistics, row_count};
+use crate::storage::Sharding;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use partitioning::Partitioning;
+use shardlab_sql_value::{Dialect, SqlResult};
+
+#[derive(Clone, Debug)]
+pub struct DistributedPlan {
+    /// Stages in dependency order.
+    pub stages: Vec<Stage>,
+    /// Runs at the gateway after all stages.
+    pub root: PhysicalPlan,
+    pub explain: ExplainNode,
+    /// The names of the asynchronous indexes that the plan reads.
+    pub async_indexes: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Stage {
+    pub kind: StageKind,
+    /// Whether the output is collected into a hash set, for `IN (subquery)` lookups.
+    pub builds_hash_set: bool,
+}
+
+#[derive(Clone, Debug)]
+pub enum StageKind {
+    /// Runs on shards and gathers the results.
+    Remote {
+        physical_plan: Rc<PhysicalPlan>,
+        shards: Vec<usize>,
+        exchanges: Vec<Exchange>,
+        /// The stage reads only reference tables, so any one shard can stand in for `shards`.
+        any_shard: bool,
+    },
+    /// Runs at the gateway.
+    Local(PhysicalPlan),
+    /// Evaluates a recursive CTE: repeats the stages after `work_table_stage` until
+    /// `physical_plan`, the recursive term, yields no rows. Outputs the rows of all iterations.
+    Iterate {
+        physical_plan: PhysicalPlan,
+        /// Stage holding the previous iteration's rows; initially the non-recursive term.
+        work_table_stage: usize,
+        /// Stages that run only once.
+        loop_invariant_stages: Vec<usize>,
+        union_all: bool,
+        /// A pushed-down LIMIT: iteration stops once this many rows are produced.
+        limit: Option<u64>,
+    },
+}
+
+/// Sends the output of an earlier stage to shards.
+#[derive(Clone, Debug)]
+pub struct Exchange {
+    pub source_stage: usize,
+    /// The sharding and shard count that route each row; `None` sends all rows to every shard.
+    pub repartition: Option<(Sharding, usize)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Location {
+    /// Computable on whichever node consumes it: reads no table, or is part of a subquery that runs
+    /// on a shard and reads that shard's tables.
+    Anywhere,
+    Gateway,
+    /// Every shard has all rows.
+    Replicated,
+    /// Spread over these shards, with the partitioning if it is known.
+    Shards(Vec<usize>, Option<Partitioning>),
+}
+
+/// A physical subplan and the location of its output.
+#[derive(Clone, Debug)]
+struct Fragment {
+    physical_plan: PhysicalPlan,
+    columns: Vec<ColumnId>,
+    location: Location,
+    estimated_rows: u64,
+    /// Outputs of earlier stages that must be sent to the shards along with this subplan.
+    exchanges: Vec<Exchange>,
+    explain: ExplainNode,
+}
+
+/// Layout of a correlated subquery's outer row.
+#[derive(Clone, Debug)]
+struct OuterScope {
+    columns: Vec<ColumnId>,
+}
+
+/// Optional rewrites, applied wherever valid regardless of cost.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Rewrites {
+    /// Turns EXISTS into a join if shards cannot evaluate it locally.
+    pub semi_join: bool,
+    /// Aggregates a join's input before the join.
+    pub eager_aggregate: bool,
+}
+
+#[derive(Debug)]
+pub struct Planner<'p> {
+    pub shard_count: usize,
+    /// Row counts by table and shard.
+    pub row_counts: &'p BTreeMap<String, Vec<u64>>,
+    pub statistics: &'p BTreeMap<String, Statistics>,
+    pub column_info: &'p [ColumnInfo],
+    pub dialect: Dialect,
+    /// Whether to build EXPLAIN output.
+    pub explain_enabled: bool,
+    /// The strategy for every join that supports it, overriding the cost model's choice.
+    pub forced_join: Option<JoinStrategy>,
+    pub rewrites: Rewrites,
+    /// Whether the plan may use asynchronous indexes, which can miss recent rows.
+    pub allows_stale_indexes: bool,
+    /// The first column of each scan whose rows the statement locks.
+    pub locked_scans: &'p [ColumnId],
+    /// Restricts the scans of sharded tables to one shard.
+    pub target_shard: Option<usize>,
+    stages: Vec<Stage>,
+    /// The names of the asynchronous indexes that the stages read.
+    async_indexes: Vec<String>,
+    /// EXPLAIN trees of the subqueries planned so far.
+    subquery_explains: Vec<ExplainNode>,
+    /// One scope for each correlated subquery that encloses the operator being planned.
+    outer_scopes: Vec<OuterScope>,
+    /// Set while planning a correlated subquery that runs entirely on a shard.
+    in_shard_subquery: bool,
+    /// The recursive CTEs that are being planned.
+    active_ctes: Vec<recursive::ActiveCte>,
+}
+
+impl<'p> Planner<'p> {
+    #[must_use]
+    pub fn new(
+        shard_count: usize,
+        (row_counts, statistics): (
+            &'p BTreeMap<String, Vec<u64>>,
+            &'p BTreeMap<String, Statistics>,
+        ),
+        column_info: &'p [ColumnInfo],
+        dialect: Dialect,
+        explain_enabled: bool,
+    ) -> Self {
+        Self {
+            shard_count,
+            row_counts,
+            statistics,
+            column_info,
+            dialect,
+            explain_enabled,
+            forced_join: None,
+            allows_stale_indexes: false,
+            locked_scans: &[],
+            target_shard: None,
+            rewrites: Rewrites::default(),
+            stages: Vec::new(),
+            async_indexes: Vec::new(),
+            subquery_explains: Vec::new(),
+            outer_scopes: Vec::new(),
+            in_shard_subquery: false,
+            active_ctes: Vec::new(),
+        }
+    }
+
+    pub fn build_plan(mut self, plan: &LogicalPlan) -> SqlResult<DistributedPlan> {
+        let fragment = self.plan_node(plan, &ColumnSet::from_columns(&plan.columns))?;
+        let fragment = Self::project_columns(fragment, &plan.columns);
+        let fragment = self.gather(fragment, &ColumnSet::from_columns(&plan.columns));
+        self.subquery_explains.insert(0, fragment.explain);
+        let explain = ExplainNode { children: self.subquery_explains, ..ExplainNode::default() };
+        Ok(DistributedPlan {
+            stages: self.stages,
+            root: fragment.physical_plan,
+            explain,
+            async_indexes: self.async_indexes,
+        })
+    }
+
+    /// Plans an operator. Columns outside `needed` may be dropped.
+    fn plan_node(&mut self, plan: &LogicalPlan, needed: &ColumnSet) -> SqlResult<Fragment> {
+        const NO_ROW_LIMIT: u64 = u64::MAX;
+        match &plan.operation {
+            LogicalOp::Values(rows) => self.plan_values(plan, rows),
+            LogicalOp::Scan(table) => {
+                self.plan_scan(table, &plan.columns, /* conditions */ &[], needed)
+            }
+            LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
+            LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
+            LogicalOp::InnerJoin(inputs, on) => {
+                self.plan_inner_join(inputs, on, needed, NO_ROW_LIMIT)
+            }
+            LogicalOp::OuterJoin(outer) => self.plan_outer_join(outer, needed, NO_ROW_LIMIT),
+            LogicalOp::Aggregate(aggregation) => self.plan_aggregate(plan, aggregation),
+            LogicalOp::Window(input, calls) => self.plan_window(plan, input, calls, needed),
+            LogicalOp::FunctionScan { calls, with_ordinality } => {
+                self.plan_function_scan(plan, calls, *with_ordinality)
+            }
+            LogicalOp::DistinctOn(input, keys) => self.plan_distinct_on(input, keys, needed),
+            LogicalOp::Lateral(lateral) => self.plan_lateral(lateral, needed),
+            LogicalOp::Sort(input, keys) => self.plan_sort(input, keys, needed),
+            LogicalOp::Limit { input, offset, count } => {
+                self.plan_limit(input, *offset, *count, needed)
+            }
+            LogicalOp::Distinct(input) => self.plan_distinct(input),
+            LogicalOp::Set(operator, inputs) => self.plan_set_operation(plan, *operator, inputs),
+            LogicalOp::Recursive(recursive) => self.plan_recursive_cte(plan, recursive),
+            LogicalOp::WorkTable(cte_id) => self.plan_work_table(plan, *cte_id),
+        }
+    }
+
+    fn plan_values(&mut self, plan: &LogicalPlan, rows: &[Vec<PlanExpr>]) -> SqlResult<Fragment> {
+        // Only rows without outer references and subqueries can be evaluated on any node.
+        let mut is_constant = true;
+        for expr in rows.iter().flatten() {
+            is_constant &= expr.literal().is_some()
+                || ColumnSet::from_expr(expr) == ColumnSet::default()
+                    && !crate::optimizer::has_subquery(expr)
+                    && !has_volatile_call(expr);
+        }
+        let mut exchanges = Vec::new();
+        let mut compiled = Vec::with_capacity(rows.len());
+        for row in rows {
+            compiled.push(self.compile_exprs(
+                row,
+                /* input columns */ &[],
+                self.in_shard_subquery,
+                &mut exchanges,
+            )?);
+        }
+        let location = if is_constant || self.in_shard_subquery {
+            Location::Anywhere
+        } else {
+            Location::Gateway
+        };
+        let explain =
+            self.explain_node(|| format!("Values Scan (rows={})", rows.len()), Vec::new());
+        let (physical_plan, estimated_rows) = (PhysicalPlan::Values(compiled), rows.len() as u64);
+        Ok(Fragment {
+            physical_plan,
+            columns: plan.columns.clone(),
+            location,
+            estimated_rows,
+            exchanges,
+            explain,
+        })
+    }
+
+    fn plan_filter(
+        &mut self,
+        input: &LogicalPlan,
+        conditions: &[PlanExpr],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut required = needed.clone();
+        conditions.iter().for_each(|it| required.add_expr(it));
+        let fragment = match &input.operation {
+            LogicalOp::Scan(table) if !conditions.iter().any(has_volatile_call) => {
+                self.plan_scan(table, &input.columns, conditions, &required)?
+            }
+            _ => self.plan_node(input, &required)?,
+        };
+        let input_rows = fragment.estimated_rows;
+        let mut fragment = self.add_filter(fragment, conditions.iter().collect(), &required)?;
+        // Distributions describe the whole table, not just the shards that pruning has left.
+        if let LogicalOp::Scan(table) = &input.operation
+            && self.distribution(input.columns[0]).is_some()
+        {
+            let rows = self.estimate_filtered_rows(row_count(self.row_counts, table), conditions);
+            fragment.estimated_rows = rows.min(input_rows);
+        }
+        Ok(fragment)
+    }
+
+    /// Evaluates predicates in place where possible. The rest become semi joins if that rewrite is
+    /// enabled and applies, or else run after gathering. `required` must include their columns.
+    fn add_filter(
+        &mut self,
+        mut fragment: Fragment,
+        conditions: Vec<&PlanExpr>,
+        required: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let (in_place, at_gateway): (Vec<_>, Vec<_>) =
+            conditions.into_iter().partition(|it| self.can_evaluate_at(it, &fragment));
+        for (mut conditions, needs_gather) in [(in_place, false), (at_gateway, true)] {
+            if needs_gather && self.rewrites.semi_join && self.outer_scopes.is_empty() {
+                for condition in core::mem::take(&mut conditions) {
+                    match semi_join::SemiJoin::from_predicate(condition, &fragment) {
+                        Some(semi) => fragment = self.plan_semi_join(fragment, &semi, required)?,
+                        None => conditions.push(condition),
+                    }
+                }
+            }
+            if conditions.is_empty() {
+                continue;
+            }
+            if needs_gather {
+                fragment = self.gather(fragment, required);
+            }
+            let mut compiled = Vec::with_capacity(conditions.len());
+            for condition in &conditions {
+                compiled.push(self.compile_for_fragment(condition, &mut fragment)?);
+            }
+            // In a correlated subquery, equalities with the outer row become a hash table lookup
+            // instead of a scan per outer row. The lookup may return extra rows, so the filter
+            // stays.
+            if !compiled.iter().any(has_volatile_call)
+                && let Some(probe) =
+                    SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
+            {
+                fragment.physical_plan = PhysicalPlan::Probe(probe.into());
+                fragment.explain = self.explain_node(
+                    || "Hash Lookup (hash table built once)".into(),
+                    vec![fragment.explain],
+                );
+            }
+            fragment.estimated_rows =
+                self.estimate_filtered_rows(fragment.estimated_rows, conditions.iter().copied());
+            let label = || {
+                let formatted =
+                    conditions.iter().map(|it| crate::plan::format_expr(it, self.column_info));
+                format!("Filter: {}", formatted.collect::<Vec<_>>().join(" AND "))
+            };
+            let child = core::mem::take(&mut fragment.explain);
+            fragment.explain = self.explain_node(label, vec![child]);
+            fragment.physical_plan = PhysicalPlan::Filter(fragment.physical_plan.into(), compiled);
+        }
+        Ok(fragment)
+    }
+
+    fn plan_project(
+        &mut self,
+        plan: &LogicalPlan,
+        input: &LogicalPlan,
+        exprs: &[PlanExpr],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut required = ColumnSet::default();
+        let (mut columns, mut retained) = (Vec::new(), Vec::new());
+        for (id, expr) in plan.columns.iter().zip(exprs) {
+            if needed.contains(*id) && !columns.contains(id) {
+                required.add_expr(expr);
+                columns.push(*id);
+                retained.push(expr);
+            }
+        }
+        let mut fragment = self.plan_node(input, &required)?;
+        // Elide an identity projection.
+        if columns.iter().zip(&retained).all(|(id, expr)| **expr == Expr::Column(*id)) {
+            return Ok(fragment);
+        }
+        if !retained.iter().all(|it| self.can_evaluate_at(it, &fragment)) {
+            fragment = self.gather(fragment, &required);
+        }
+        let mut compiled = Vec::with_capacity(retained.len());
+        for expr in &retained {
+            compiled.push(self.compile_for_fragment(expr, &mut fragment)?);
+        }
+        fragment.physical_plan = PhysicalPlan::Project(fragment.physical_plan.into(), compiled);
+        // Pass-through columns preserve the partitioning.
+        if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
+            partitioning.retain_columns(&|id| retained.contains(&&Expr::Column(id)));
+        }
+        fragment.columns = columns;
+        Ok(fragment)
+    }
+
+    fn project_columns(mut fragment: Fragment, columns: &[ColumnId]) -> Fragment {
+        if fragment.columns == columns {
+            return fragment;
+        }
+        let pos =
+            |id: &ColumnId| fragment.columns.iter().position(|it| it == id).unwrap_or(usize::MAX);
+        let compiled: Vec<PhysicalExpr> =
+            columns.iter().map(|id| Expr::Column(ColumnSlot::Local(pos(id)))).collect();
+        fragment.physical_plan = PhysicalPlan::Project(fragment.physical_plan.into(), compiled);
+        fragment.columns = columns.to_vec();
+        fragment
+    }
+
+    /// Moves the `needed` columns to the gateway.
+    fn gather(&mut self, mut fragment: Fragment, needed: &ColumnSet) -> Fragment {
+        let shards = match &fragment.location {
+            _ if self.in_shard_subquery => return fragment,
+            Location::Gateway => return fragment,
+            Location::Anywhere => {
+                fragment.location = Location::Gateway;
+                return fragment;
+            }
+
+            Location::Replicated => vec![0],
+            Location::Shards(shards, _) => shards.clone(),
+        };
+        let any_shard = fragment.location == Location::Replicated;
+        let retained: Vec<ColumnId> =
+            fragment.columns.iter().copied().filter(|it| needed.contains(*it)).collect();
+        let fragment = Self::project_columns(fragment, &retained);
+        let label = || {
+            // In a repartitioned lookup join, shards that receive no keys are skipped at run time.
+            if fragment.exchanges.iter().any(|it| it.prunes_shards(&fragment.physical_plan)) {
+                return format!(
+                    "Gather (rows={}) from the shards that own a lookup key",
+                    fragment.estimated_rows
+                );
+            }
+            let (target_count, shard_count) = (shards.len(), self.shard_count);
+            let targets = match target_count {
+                0 => "no shards".into(),
+                _ if target_count == shard_count => "all shards".into(),
+                _ if any_shard => "any shard".into(),
+                _ => {
+                    let names: Vec<String> =
+                        shards.iter().map(|shard| format!("s{shard}")).collect();
+                    names.join(", ")
+                }
+            };
+            format!(
+                "Gather (rows={}) from {targets} ({target_count} of {shard_count})",
+                fragment.estimated_rows
+            )
+        };
+        let mut explain = self.explain_node(label, vec![fragment.explain]);
+        explain.stage = Some(self.stages.len());
+        explain.estimated_rows = fragment.estimated_rows;
+        let kind = StageKind::Remote {
+            physical_plan: Rc::new(fragment.physical_plan),
+            shards,
+            exchanges: fragment.exchanges,
+            any_shard,
+        };
+        self.stages.push(Stage { kind, builds_hash_set: false });
+        Fragment {
+            physical_plan: PhysicalPlan::StageOutput(self.stages.len() - 1),
+            columns: fragment.columns,
+            location: Location::Gateway,
+            estimated_rows: fragment.estimated_rows,
+            exchanges: Vec::new(),
+            explain,
+        }
+    }
+
+    fn explain_node(
+        &self,
+        label: impl FnOnce() -> String,
+        children: Vec<ExplainNode>,
+    ) -> ExplainNode {
+        if self.explain_enabled {
+            ExplainNode { text: label(), children, ..ExplainNode::default() }
+        } else {
+            ExplainNode::default()
+        }
+    }
+}
+
+impl Fragment {
+    /// Whether rows that are equal on the columns accepted by `includes_column` share a shard.
+    fn is_partitioned_by(&self, includes_column: &dyn Fn(ColumnId) -> bool) -> bool {
+        matches!(&self.location, Location::Shards(_, Some(partitioning)) if partitioning.is_covered_by(includes_column))
+    }
+
+    /// Whether one node has all rows.
+    fn is_single_node(&self) -> bool {
+        match &self.location {
+            Location::Shards(shards, _) => shards.len() <= 1,
+            _ => true,
+        }
+    }
+}

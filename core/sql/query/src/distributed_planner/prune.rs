@@ -1,0 +1,228 @@
+//! Shard pruning: finds the shards that may hold rows satisfying a query's predicates.
+//!
+//! A composite shard key is matched left to right. A *prefix* holds values for its leading columns.
+//! For the key `(a, b)`, `a IN (1, 2)` yields the prefixes `[1]` and `[2]`, and the predicates on
+//! `b` are then examined once for each.
+
+use crate::executor::KeyInterner;
+use crate::plan::{ColumnId, Expr, PlanExpr};
+use crate::storage::ShardingRule;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use shardlab_sql_value::Value;
+use shardlab_sql_value::operator::Comparison;
+
+/// Sorted shard indexes; `None` means all shards.
+type ShardSet = Option<Vec<usize>>;
+
+/// Bounds the work, since IN lists on several key columns multiply the prefixes. Beyond this many,
+/// a prefix keeps all of its shards, whatever the predicates on later key columns.
+const MAX_PREFIXES: u32 = 256;
+
+/// Values of the `high_exclusive` argument of `shards_in_range`.
+const EXCLUDE_HIGH: bool = true;
+const INCLUDE_HIGH: bool = false;
+
+pub(super) fn prune_shards(
+    rule: &ShardingRule,
+    key: &[ColumnId],
+    shard_count: usize,
+    conditions: &[PlanExpr],
+) -> ShardSet {
+    if *rule == ShardingRule::Unsharded {
+        return Some(alloc::vec![0]);
+    }
+    let pruner = Pruner { rule, key, shard_count, prefix_budget: Cell::new(MAX_PREFIXES) };
+    let ShardingRule::Subpartitioned(subpartitioning) = rule.declared() else {
+        return pruner.prune_conjunction(&[], conditions);
+    };
+    if let ShardingRule::Split(split) = rule {
+        let initial = prune_shards(&split.declared, key, split.layout.initial_shards, conditions);
+        return intersect(
+            initial.map(|it| split.successors(it, None, None)),
+            pruner.prune_conjunction(&[], conditions),
+        );
+    }
+    // The leading (outer) key columns select a partition, which is a run of shards. The remaining
+    // (inner) columns select a shard within it.
+    let prune_level = |rule, key, shard_count| {
+        prune_shards(rule, key, shard_count, conditions)
+            .unwrap_or_else(|| (0..shard_count).collect())
+    };
+    let (outer, inner) = key.split_at(subpartitioning.outer_column_count);
+    let mut candidates = Vec::new();
+    for partition in
+        prune_level(&subpartitioning.outer, outer, subpartitioning.partition_count(shard_count))
+    {
+        let shard_range = subpartitioning.partition_shards(partition, shard_count);
+        prune_level(&subpartitioning.inner, inner, shard_range.len())
+            .iter()
+            .for_each(|it| candidates.push(shard_range.start + it));
+    }
+    (candidates.len() < shard_count).then_some(candidates)
+}
+
+struct Pruner<'p> {
+    rule: &'p ShardingRule,
+    key: &'p [ColumnId],
+    shard_count: usize,
+    prefix_budget: Cell<u32>,
+}
+
+impl Pruner<'_> {
+    fn prune_conjunction(&self, prefix: &[Value], conditions: &[PlanExpr]) -> ShardSet {
+        let mut candidates: ShardSet = None;
+        for condition in conditions {
+            candidates = intersect(candidates, self.prune_predicate(prefix, condition, conditions));
+        }
+        candidates
+    }
+
+    fn prune_prefix(&self, prefix: &[Value], conditions: &[PlanExpr]) -> ShardSet {
+        if prefix.len() == self.key.len() {
+            return Some(alloc::vec![self.rule.shard(prefix, self.shard_count)]);
+        }
+        let prefix_budget = self.prefix_budget.replace(self.prefix_budget.get().saturating_sub(1));
+        let narrowed =
+            if prefix_budget > 0 { self.prune_conjunction(prefix, conditions) } else { None };
+        // The inclusive range from `prefix` to itself covers every key that starts with it.
+        intersect(
+            narrowed,
+            Some(self.rule.shards_in_range(prefix, prefix, INCLUDE_HIGH, self.shard_count)),
+        )
+    }
+
+    fn prune_keys(
+        &self,
+        prefix: &[Value],
+        operands: &[PlanExpr],
+        keys: &KeyInterner,
+        conjuncts: &[PlanExpr],
+    ) -> ShardSet {
+        let positions = operand_positions(&self.key[prefix.len()..], operands);
+        if positions.is_empty() {
+            return None;
+        }
+        keys.project(&positions).keys().try_fold(Vec::new(), |candidates, key| {
+            let shards = self.prune_prefix(&[prefix, key].concat(), conjuncts);
+            union(Some(candidates), shards).filter(|it| it.len() < self.shard_count)
+        })
+    }
+
+    /// Prunes by `condition` on the key column after `prefix`. If it fixes that column's value,
+    /// `conjuncts`, the terms of the enclosing AND, are examined for the next key column.
+    fn prune_predicate(
+        &self,
+        prefix: &[Value],
+        condition: &PlanExpr,
+        conjuncts: &[PlanExpr],
+    ) -> ShardSet {
+        let is_next_key_column = |expr: &PlanExpr| *expr == Expr::Column(self.key[prefix.len()]);
+        let extend_prefix = |value: &Value| {
+            let mut values = prefix.to_vec();
+            values.push(value.clone());
+            values
+        };
+        // Bounds are key prefixes, so `prefix` itself leaves this column unbounded on that side.
+        let between = |low: &[Value], high: &[Value], high_exclusive| {
+            Some(self.rule.shards_in_range(low, high, high_exclusive, self.shard_count))
+        };
+        let equal_to = |value: &Value| {
+            if value.is_null() {
+                Some(Vec::new())
+            } else {
+                self.prune_prefix(&extend_prefix(value), conjuncts)
+            }
+        };
+        match condition {
+            Expr::Literal(value) => {
+                let is_false =
+                    matches!(value, Value::Null | Value::Boolean(false) | Value::Integer(0));
+                is_false.then(Vec::new)
+            }
+            Expr::Compare(op, operands) => {
+                let (op, value) = match &**operands {
+                    (left, Expr::Literal(value)) if is_next_key_column(left) => (*op, value),
+                    (Expr::Literal(value), right) if is_next_key_column(right) => {
+                        (op.commuted(), value)
+                    }
+                    // A comparison with NULL never holds.
+                    (left, right) => {
+                        let is_null = |it: &PlanExpr| it.literal().is_some_and(Value::is_null);
+                        return (is_null(left) || is_null(right)).then(Vec::new);
+                    }
+                };
+                if value.is_null() {
+                    return Some(Vec::new());
+                }
+                match op {
+                    Comparison::Equal => equal_to(value),
+                    Comparison::NotEqual => None,
+                    Comparison::Less => between(prefix, &extend_prefix(value), EXCLUDE_HIGH),
+                    Comparison::LessEqual => between(prefix, &extend_prefix(value), INCLUDE_HIGH),
+                    // `>` is treated as `>=`, which at worst keeps a shard too many.
+                    _ => between(&extend_prefix(value), prefix, INCLUDE_HIGH),
+                }
+            }
+            Expr::Between { operands, negated: false } if is_next_key_column(&operands.0) => {
+                // The operands are the tested expression, the lower bound and the upper bound.
+                match (&operands.1, &operands.2) {
+                    (Expr::Literal(low), Expr::Literal(high))
+                        if low.is_null() || high.is_null() || low > high =>
+                    {
+                        Some(Vec::new())
+                    }
+                    (Expr::Literal(low), Expr::Literal(high)) => {
+                        between(&extend_prefix(low), &extend_prefix(high), INCLUDE_HIGH)
+                    }
+                    _ => None,
+                }
+            }
+            Expr::In { operand, list, negated: false } if is_next_key_column(operand) => {
+                let mut candidates = Some(Vec::new());
+                for item in list {
+                    candidates = union(candidates, item.literal().and_then(equal_to));
+                }
+                candidates
+            }
+            Expr::InKeys(operands, keys) => self.prune_keys(prefix, operands, keys, conjuncts),
+            Expr::IsNull { operand, negated: false } if is_next_key_column(operand) => {
+                self.prune_prefix(&extend_prefix(&Value::Null), conjuncts)
+            }
+            Expr::And(terms) => self.prune_conjunction(prefix, terms),
+            Expr::Or(terms) => {
+                let mut candidates = Some(Vec::new());
+                for term in terms {
+                    candidates = union(candidates, self.prune_predicate(prefix, term, conjuncts));
+                }
+                candidates
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The position among `operands` of each column of `key`, up to the first that is missing.
+pub(super) fn operand_positions(key: &[ColumnId], operands: &[PlanExpr]) -> Vec<usize> {
+    key.iter().map_while(|id| operands.iter().position(|it| *it == Expr::Column(*id))).collect()
+}
+
+fn intersect(left: ShardSet, right: ShardSet) -> ShardSet {
+    match (left, right) {
+        (Some(mut left), Some(right)) => {
+            left.retain(|shard| right.contains(shard));
+            Some(left)
+        }
+        (left, right) => left.or(right),
+    }
+}
+
+fn union(left: ShardSet, right: ShardSet) -> ShardSet {
+    let (mut left, right) = (left?, right?);
+    for shard in right {
+        if let Err(pos) = left.binary_search(&shard) {
+            left.insert(pos, shard);
+        }
+    }
+    Some(left)
+}

@@ -1,0 +1,254 @@
+//! ORDER BY, LIMIT, DISTINCT and set operations, pushed down to shards where possible.
+//!
+//! A `Fragment` is a physical subplan with the location of its output; `gather` moves that output
+//! to the gateway, the node that coordinates the query. `needed` holds the columns that the parent
+//! operator reads.
+//!
+//! `Location::Shards` holds the shards and, if known, how the rows are partitioned among them.
+
+use super::recursive::push_limit_into_cte;
+use super::{Fragment, Location, Planner};
+use crate::executor::{PhysicalPlan, SortColumn};
+use crate::plan::{ColumnId, ColumnSet, LogicalOp, LogicalPlan, SortKey};
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_syntax::ast::{SetKind, SetOperator};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+impl Planner<'_> {
+    pub(super) fn plan_sort(
+        &mut self,
+        input: &LogicalPlan,
+        keys: &[SortKey],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut needed_with_sort_keys = needed.clone();
+        keys.iter().for_each(|key| needed_with_sort_keys.insert(key.column));
+        let mut fragment = self.plan_node(input, &needed_with_sort_keys)?;
+        if !fragment.is_single_node() {
+            fragment = self.gather(fragment, &needed_with_sort_keys);
+        }
+        self.add_sort(fragment, keys, /* limit */ None)
+    }
+
+    pub(super) fn add_sort(
+        &self,
+        fragment: Fragment,
+        keys: &[SortKey],
+        limit: Option<u64>,
+    ) -> SqlResult<Fragment> {
+        let mut sort_columns = Vec::with_capacity(keys.len());
+        for key in keys {
+            let Some(position) = fragment.columns.iter().position(|it| *it == key.column) else {
+                return Err(SqlError::new(
+                    SqlState::InternalError,
+                    "ORDER BY column not found in subplan output",
+                ));
+            };
+            sort_columns.push(SortColumn {
+                position,
+                descending: key.descending,
+                nulls_first: key.nulls_first,
+            });
+        }
+        let label = || {
+            let name = |key: &SortKey| {
+                let info = self.column_info.get(key.column as usize);
+                let name = info.map_or("?", |it| it.name.as_str());
+                if key.descending { format!("{name} DESC") } else { name.into() }
+            };
+            let keys: Vec<String> = keys.iter().map(name).collect();
+            let top_n = limit.map_or_else(String::new, |limit| format!("Top-{limit} "));
+            format!("{top_n}Sort by {}", keys.join(", "))
+        };
+        let explain = self.explain_node(label, vec![fragment.explain]);
+        let count = limit.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let physical_plan = PhysicalPlan::Sort {
+            input: fragment.physical_plan.into(),
+            keys: sort_columns,
+            limit: count,
+        };
+        let estimated_rows =
+            limit.map_or(fragment.estimated_rows, |limit| limit.min(fragment.estimated_rows));
+        Ok(Fragment { physical_plan, explain, estimated_rows, ..fragment })
+    }
+
+    pub(super) fn plan_limit(
+        &mut self,
+        input: &LogicalPlan,
+        offset: u64,
+        count: Option<u64>,
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        // No shard contributes more than offset plus count rows.
+        let rows_to_fetch = count.map(|it| it.saturating_add(offset));
+        // If the input is a recursive CTE, it can stop iterating once it has that many rows.
+        let limited_cte = rows_to_fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
+        let input = limited_cte.as_ref().unwrap_or(input);
+        let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {
+            let mut needed_with_sort_keys = needed.clone();
+            keys.iter().for_each(|key| needed_with_sort_keys.insert(key.column));
+            let mut fragment = self.plan_node(inner, &needed_with_sort_keys)?;
+            if !fragment.is_single_node() {
+                if rows_to_fetch.is_some() {
+                    fragment = self.add_sort(fragment, keys, rows_to_fetch)?;
+                }
+                fragment = self.gather(fragment, &needed_with_sort_keys);
+            }
+            self.add_sort(fragment, keys, rows_to_fetch)?
+        } else {
+            let mut fragment = self.plan_node(input, needed)?;
+            if !fragment.is_single_node() {
+                if let Some(fetch) = rows_to_fetch {
+                    fragment.physical_plan = PhysicalPlan::Limit {
+                        input: fragment.physical_plan.into(),
+                        offset: 0,
+                        count: Some(fetch),
+                    };
+                    let shards = self.shard_count as u64;
+                    fragment.estimated_rows =
+                        fragment.estimated_rows.min(fetch.saturating_mul(shards));
+                    let label = || format!("Limit {fetch} per shard");
+                    fragment.explain = self.explain_node(label, vec![fragment.explain]);
+                }
+                fragment = self.gather(fragment, needed);
+            }
+            fragment
+        };
+        fragment.physical_plan =
+            PhysicalPlan::Limit { input: fragment.physical_plan.into(), offset, count };
+        fragment.estimated_rows =
+            fragment.estimated_rows.saturating_sub(offset).min(count.unwrap_or(u64::MAX));
+        let label = || match count {
+            Some(count) => format!("Limit {count} Offset {offset}"),
+            None => format!("Offset {offset}"),
+        };
+        fragment.explain = self.explain_node(label, vec![fragment.explain]);
+        Ok(fragment)
+    }
+
+    pub(super) fn plan_distinct(&mut self, input: &LogicalPlan) -> SqlResult<Fragment> {
+        let needed = ColumnSet::from_columns(&input.columns);
+        let fragment = self.plan_node(input, &needed)?;
+        let fragment = Self::project_columns(fragment, &input.columns);
+        let duplicates_share_a_shard =
+            fragment.is_partitioned_by(&|id| fragment.columns.contains(&id));
+        let one_pass_suffices = fragment.is_single_node() || duplicates_share_a_shard;
+        let fragment = self.add_distinct(fragment);
+        Ok(if one_pass_suffices {
+            fragment
+        } else {
+            let fragment = self.gather(fragment, &needed);
+            self.add_distinct(fragment)
+        })
+    }
+
+    pub(super) fn add_distinct(&self, fragment: Fragment) -> Fragment {
+        let explain = self.explain_node(|| "Unique".into(), vec![fragment.explain]);
+        Fragment {
+            physical_plan: PhysicalPlan::Distinct(fragment.physical_plan.into()),
+            explain,
+            ..fragment
+        }
+    }
+
+    pub(super) fn plan_set_operation(
+        &mut self,
+        plan: &LogicalPlan,
+        operator: SetOperator,
+        inputs: &[LogicalPlan],
+    ) -> SqlResult<Fragment> {
+        let mut fragments = Vec::with_capacity(inputs.len());
+        for input in inputs {
+            let fragment = self.plan_node(input, &ColumnSet::from_columns(&input.columns))?;
+            fragments.push(Self::project_columns(fragment, &input.columns));
+        }
+        let location = match common_single_node(&fragments) {
+            Some(location) => location,
+            // Each shard can compute the UNION of its own rows. EXCEPT and INTERSECT must compare
+            // rows across shards, so they run at the gateway.
+            None if operator.kind == SetKind::Union => match common_shards(&fragments) {
+                Some(shards) => Location::Shards(shards, None),
+                None => Location::Gateway,
+            },
+            None => Location::Gateway,
+        };
+        if location == Location::Gateway {
+            fragments = fragments
+                .into_iter()
+                .map(|fragment| {
+                    let needed = ColumnSet::from_columns(&fragment.columns);
+                    self.gather(fragment, &needed)
+                })
+                .collect();
+        }
+        let columns: Vec<ColumnId> = plan.columns.clone();
+        let estimated_rows =
+            fragments.iter().map(|it| it.estimated_rows).fold(0, u64::saturating_add);
+        let exchanges =
+            fragments.iter_mut().flat_map(|it| core::mem::take(&mut it.exchanges)).collect();
+        let children = fragments.iter_mut().map(|it| core::mem::take(&mut it.explain)).collect();
+        let label = || {
+            let kind = match operator.kind {
+                SetKind::Union => "Union",
+                SetKind::Except => "Except",
+                SetKind::Intersect => "Intersect",
+            };
+            if operator.all { format!("{kind} All") } else { kind.into() }
+        };
+        let explain = self.explain_node(label, children);
+        let physical_plan =
+            PhysicalPlan::Set(operator, fragments.into_iter().map(|it| it.physical_plan).collect());
+        let fragment =
+            Fragment { physical_plan, columns, location, estimated_rows, exchanges, explain };
+        if fragment.is_single_node() || operator.all {
+            return Ok(fragment);
+        }
+        // Each shard removed its own duplicates, but different shards may still return equal rows.
+        let needed = ColumnSet::from_columns(&fragment.columns);
+        let fragment = self.gather(fragment, &needed);
+        Ok(self.add_distinct(fragment))
+    }
+}
+
+/// A single node that can produce all fragments, if any. An `Anywhere` fragment can run on any
+/// node, and a `Replicated` one on any shard.
+fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
+    let mut location = Location::Anywhere;
+    for fragment in fragments {
+        location = match (location, &fragment.location) {
+            (location, Location::Anywhere) => location,
+            (Location::Anywhere, other) if fragment.is_single_node() => other.clone(),
+            (Location::Gateway, Location::Gateway) => Location::Gateway,
+            (Location::Replicated, Location::Replicated) => Location::Replicated,
+            (Location::Replicated, Location::Shards(shards, _)) if shards.len() == 1 => {
+                Location::Shards(shards.clone(), None)
+            }
+            (Location::Shards(shards, _), Location::Replicated) if shards.len() == 1 => {
+                Location::Shards(shards, None)
+            }
+            (Location::Shards(shards, _), Location::Shards(other, _))
+                if shards == *other && shards.len() == 1 =>
+            {
+                Location::Shards(shards, None)
+            }
+            _ => return None,
+        };
+    }
+    // The partitioning refers to one input's columns, not to those of the combined output.
+    if let Location::Shards(_, partitioning) = &mut location {
+        *partitioning = None;
+    }
+    Some(location)
+}
+
+/// The fragments' shards, if all fragments run on exactly the same ones.
+fn common_shards(fragments: &[Fragment]) -> Option<Vec<usize>> {
+    let shards = |fragment: &Fragment| match &fragment.location {
+        Location::Shards(shards, _) => Some(shards.clone()),
+        _ => None,
+    };
+    let first = shards(fragments.first()?)?;
+    fragments.iter().all(|it| shards(it).as_ref() == Some(&first)).then_some(first)
+}

@@ -1,0 +1,398 @@
+//! Vectorized execution over column chunks with selection vectors.
+//!
+//! Invariant: the vectorized path returns the same rows as the row-at-a-time path, or fails. After
+//! a failure the operator reruns row by row, so errors raised here never reach the user.
+//!
+//! A `Chunk` is a block of rows, stored as whole rows, as column vectors or both. The *required*
+//! columns of a plan are those that its consumer reads; a batch may omit the others.
+
+use super::column_vector::{ColumnVector, PrimitiveVector, gather};
+use super::vectorized_expr::TRUE;
+use super::{
+    ColumnSlot, Executor, HashAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, SubPlan,
+};
+use crate::plan::Expr;
+use crate::storage::{AccessPath, Chunk};
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_value::{SqlResult, Value};
+
+const BATCH_SIZE: usize = 1024;
+
+#[derive(Clone, Debug)]
+pub(super) struct ChunkSelection<'b> {
+    pub(super) chunk: &'b Chunk,
+    /// Selection vector; `None` selects all rows.
+    pub(super) selection: Option<Vec<u32>>,
+    /// Number of columns.
+    pub(super) width: usize,
+}
+
+/// A set of rows. Row `i` consists of the `i`th selected row of each input, side by side. Only the
+/// output of a join has several inputs.
+#[derive(Clone, Debug)]
+pub(super) struct Batch<'b> {
+    pub(super) inputs: Vec<ChunkSelection<'b>>,
+    pub(super) len: usize,
+}
+
+impl ChunkSelection<'_> {
+    pub(super) fn row_index(&self, pos: usize) -> usize {
+        self.selection.as_ref().map_or(pos, |selection| selection[pos] as usize)
+    }
+
+    fn value(&self, column: usize, pos: usize) -> Value {
+        match self.chunk.column(column) {
+            Some(vector) => vector.value(self.row_index(pos)),
+            None => self
+                .chunk
+                .rows
+                .get(self.row_index(pos))
+                .map_or(Value::Null, |row| row[column].clone()),
+        }
+    }
+}
+
+/// Positions of the items that differ from `excluded`. Branch-free, because matches are
+/// unpredictable.
+pub(super) fn positions_except(items: &[u32], excluded: u32) -> Vec<u32> {
+    let (mut selection, mut count) = (vec![0; items.len()], 0);
+    let out = &mut selection[..];
+    for (pos, item) in items.iter().enumerate() {
+        out[count] = pos as u32;
+        count += usize::from(*item != excluded);
+    }
+    selection.truncate(count);
+    selection
+}
+
+impl<'b> Batch<'b> {
+    pub(super) fn from_chunk(chunk: &'b Chunk) -> Self {
+        let width = chunk.rows.first().map_or(0, |row| row.len());
+        Self {
+            inputs: vec![ChunkSelection { chunk, selection: None, width }],
+            len: chunk.rows.len(),
+        }
+    }
+
+    pub(super) fn width(&self) -> usize {
+        self.inputs.iter().map(|input| input.width).sum()
+    }
+
+    /// Borrows a row, or assembles it in `scratch`. Only required columns are guaranteed to be set.
+    pub(super) fn row<'r>(&'r self, pos: usize, scratch: &'r mut Vec<Value>) -> RowRef<'r> {
+        if let [input] = &self.inputs[..]
+            && let Some(row) = input.chunk.rows.get(input.row_index(pos))
+        {
+            return RowRef::shared(row);
+        }
+        scratch.clear();
+        for input in &self.inputs {
+            scratch.extend((0..input.width).map(|column| input.value(column, pos)));
+        }
+        RowRef::transient(scratch)
+    }
+
+    /// Maps a column of the batch to the input that holds it and its position in that input.
+    fn locate_column(&self, mut column: usize) -> Option<(&ChunkSelection<'b>, usize)> {
+        for input in &self.inputs {
+            if column < input.width {
+                return Some((input, column));
+            }
+            column -= input.width;
+        }
+        None
+    }
+
+    pub(super) fn column(&self, batch_column: usize) -> ColumnVector<'_> {
+        let Some((input, input_column)) = self.locate_column(batch_column) else {
+            return ColumnVector::from_values(vec![Value::Null; self.len]);
+        };
+        match input.chunk.column(input_column) {
+            Some(vector) => vector.select(input.selection.as_deref()),
+            None => ColumnVector::from_values(
+                (0..self.len).map(|row| input.value(input_column, row)).collect(),
+            ),
+        }
+    }
+
+    /// The column as a vector of primitive values; `None` if it has another representation. A
+    /// dictionary column is rejected first, which saves applying the selection to it.
+    pub(super) fn primitives(&self, batch_column: usize) -> Option<PrimitiveVector<'_>> {
+        let (input, column) = self.locate_column(batch_column)?;
+        if let Some(ColumnVector::Dictionary(..)) = input.chunk.column(column) {
+            return None;
+        }
+        if let ColumnVector::Primitive(primitives) = self.column(batch_column) {
+            Some(primitives)
+        } else {
+            None
+        }
+    }
+
+    /// The rows at the batch positions in `selection`, which may repeat.
+    pub(super) fn select(&self, selection: &[u32]) -> Self {
+        let inputs = self.inputs.iter().map(|input| {
+            let existing = input.selection.as_deref();
+            // Compose the two selections: the result is `existing[selection[i]]`, or `selection`
+            // itself if there is no `existing`. `gather(items, positions)` picks `items` at
+            // `positions`, or all of them for `None`.
+            let selection = gather(existing.unwrap_or(selection), existing.and(Some(selection)));
+            ChunkSelection { selection: Some(selection.into_owned()), ..*input }
+        });
+        Self { inputs: inputs.collect(), len: selection.len() }
+    }
+}
+
+pub(super) fn has_correlated_subquery(expr: &PhysicalExpr) -> bool {
+    let mut found = matches!(expr.subquery(), Some(SubPlan::Correlated { .. }));
+    expr.for_each_child(&mut |child| found = found || has_correlated_subquery(child));
+    found
+}
+
+/// Collects the input columns that `expr` reads, directly or from within a correlated subquery.
+pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
+    let referenced = match (expr, expr.subquery()) {
+        (Expr::Column(ColumnSlot::Local(pos)), _) => core::slice::from_ref(pos),
+        (_, Some(SubPlan::Correlated { outer_columns, .. })) => outer_columns,
+        _ => &[],
+    };
+    for pos in referenced {
+        if !columns.contains(pos) {
+            columns.push(*pos);
+        }
+    }
+    expr.for_each_child(&mut |child| collect_columns(child, columns));
+}
+
+fn with_referenced_columns(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<usize> {
+    let mut required = required.to_vec();
+    exprs.iter().for_each(|it| collect_columns(it, &mut required));
+    required
+}
+
+pub(super) fn aggregate_columns(aggregate: &HashAggregate) -> Vec<usize> {
+    let mut required = with_referenced_columns(&[], &aggregate.keys);
+    for call in &aggregate.calls {
+        for expr in call.exprs() {
+            collect_columns(expr, &mut required);
+        }
+    }
+    required
+}
+
+/// The columns to require of `plan` in order to turn its batches into whole rows: all for a join,
+/// and none for a table scan, whose chunks already store whole rows.
+pub(super) fn columns_for_whole_rows(plan: &PhysicalPlan) -> Vec<usize> {
+    match plan {
+        PhysicalPlan::Filter(input, _) => columns_for_whole_rows(input),
+        PhysicalPlan::Join(join) => (0..join.left_width + join.right_width).collect(),
+        _ => Vec::new(),
+    }
+}
+
+pub(super) fn has_join(plan: &PhysicalPlan) -> bool {
+    match plan {
+        PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => has_join(input),
+        plan => matches!(plan, PhysicalPlan::Join(_)),
+    }
+}
+
+type ScanVisitor<'t> = dyn FnMut(&String, &[usize]) + 't;
+
+/// Calls `visit` with the table of each full scan and the columns worth caching as vectors.
+/// `required` lists the columns that the parent operator reads in batches; it is `None` if the
+/// parent consumes one row at a time.
+pub fn visit_scanned_columns(
+    plan: &PhysicalPlan,
+    required: Option<&[usize]>,
+    visit: &mut ScanVisitor<'_>,
+) {
+    match plan {
+        PhysicalPlan::Scan(table, AccessPath::FullScan, _) => {
+            required.iter().for_each(|required| visit(table, required));
+        }
+        PhysicalPlan::Filter(input, exprs) => {
+            // A filter reads batches even if its parent does not, except from an index scan.
+            if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index { .. }, _)) {
+                visit_scanned_columns(
+                    input,
+                    Some(&with_referenced_columns(required.unwrap_or_default(), exprs)),
+                    visit,
+                );
+            }
+            exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
+        }
+        PhysicalPlan::Project(input, exprs) => {
+            let required = (required.is_some() || has_join(input))
+                .then(|| with_referenced_columns(&[], exprs));
+            visit_scanned_columns(input, required.as_deref(), visit);
+            exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
+        }
+        PhysicalPlan::Aggregate(aggregate) => {
+            visit_scanned_columns(&aggregate.input, Some(&aggregate_columns(aggregate)), visit);
+        }
+        PhysicalPlan::Join(join) => {
+            let [mut left, mut right] = join.required_columns_by_side(required.unwrap_or_default());
+            for (left_key, right_key) in &join.keys {
+                collect_columns(left_key, &mut left);
+                collect_columns(right_key, &mut right);
+            }
+            visit_scanned_columns(&join.left, join.is_vectorizable().then_some(&left), visit);
+            visit_scanned_columns(&join.right, join.is_vectorizable().then_some(&right), visit);
+            join.residual.iter().for_each(|it| visit_subquery_scans(it, visit));
+        }
+        // A probe looks up the rows that match the outer row of a correlated subquery.
+        PhysicalPlan::Probe(probe) => {
+            let mut required = with_referenced_columns(&[], &probe.filters);
+            probe.keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
+            visit_scanned_columns(&probe.input, Some(&required), visit);
+        }
+        // A top-N sort reads only its first sort key as a vector.
+        PhysicalPlan::Sort { input, keys, limit: Some(_) } => {
+            visit_scanned_columns(
+                input,
+                keys.first().map(|key| core::slice::from_ref(&key.position)),
+                visit,
+            );
+        }
+        PhysicalPlan::Sort { input, .. }
+        | PhysicalPlan::Limit { input, .. }
+        | PhysicalPlan::Distinct(input)
+        | PhysicalPlan::DistinctOn(input, _)
+        | PhysicalPlan::Window(input, _) => visit_scanned_columns(input, None, visit),
+        _ => {}
+    }
+}
+
+fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
+    if let Some(SubPlan::Correlated { plan, .. }) = expr.subquery() {
+        visit_scanned_columns(plan, None, visit);
+    }
+    expr.for_each_child(&mut |child| visit_subquery_scans(child, visit));
+}
+
+impl Executor<'_> {
+    /// Runs `operation`, unless vectorization is disabled. Returns false if the caller must use the
+    /// row-at-a-time path instead.
+    ///
+    /// A failure disables vectorization from then on. It also rolls back the meter, so that the
+    /// rerun is not charged twice. The meter tracks how many more rows the query may process, the
+    /// memory that it holds, and the lookup tables of its correlated subqueries (`probe_tables`).
+    pub(super) fn try_vectorized(&self, operation: &mut dyn FnMut() -> SqlResult<()>) -> bool {
+        let meter = self.meter;
+        let (remaining_rows, used_memory) = (meter.remaining_rows.get(), meter.memory.used());
+        let (probe_table_count, probe_table_bytes) =
+            (meter.probe_tables.borrow().len(), meter.probe_table_bytes.get());
+        let succeeded = !meter.force_row_mode.get() && operation().is_ok();
+        if !succeeded {
+            meter.remaining_rows.set(remaining_rows);
+            meter.memory.restore(used_memory);
+            meter.probe_table_bytes.set(probe_table_bytes);
+            meter.probe_tables.borrow_mut().truncate(probe_table_count);
+            meter.force_row_mode.set(true);
+        }
+        succeeded
+    }
+
+    /// The chunks of a full table scan.
+    pub(super) fn full_scan_chunks(&self, plan: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
+        let PhysicalPlan::Scan(table, AccessPath::FullScan, _) = plan else { return None };
+        self.store?.chunks(table)
+    }
+
+    pub(super) fn is_vectorizable(&self, plan: &PhysicalPlan) -> bool {
+        match plan {
+            PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
+                self.is_vectorizable(input)
+            }
+            PhysicalPlan::Join(join) => {
+                join.is_vectorizable()
+                    && (self.is_vectorizable(&join.left) || self.is_vectorizable(&join.right))
+            }
+            plan => self.full_scan_chunks(plan).is_some(),
+        }
+    }
+
+    /// Emits non-empty batches that have at least the `required` columns.
+    pub(super) fn for_each_batch(
+        &self,
+        plan: &PhysicalPlan,
+        required: &[usize],
+        visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        match plan {
+            _ if !self.is_vectorizable(plan) => {
+                let mut rows = Vec::new();
+                self.execute(plan, &mut |row| {
+                    if rows.len() == BATCH_SIZE {
+                        visit(&Batch::from_chunk(&Chunk::from_rows(core::mem::take(&mut rows))))?;
+                    }
+                    rows.push(row.materialize());
+                    Ok(RowFlow::Continue)
+                })?;
+                if rows.is_empty() {
+                    Ok(())
+                } else {
+                    visit(&Batch::from_chunk(&Chunk::from_rows(rows)))
+                }
+            }
+            PhysicalPlan::Filter(input, exprs) => self.for_each_batch(
+                input,
+                &with_referenced_columns(required, exprs),
+                &mut |batch| {
+                    let batch = self.filter_batch(exprs, batch.clone())?;
+                    if batch.len == 0 { Ok(()) } else { visit(&batch) }
+                },
+            ),
+            PhysicalPlan::Project(input, exprs) => {
+                self.for_each_batch(input, &with_referenced_columns(&[], exprs), &mut |batch| {
+                    let mut chunk = Chunk::from_rows(Vec::new());
+                    for (pos, expr) in exprs.iter().enumerate() {
+                        let mut owned = ColumnVector::default();
+                        owned.append(&self.evaluate_vector(expr, batch)?);
+                        chunk.set_column(pos, owned);
+                    }
+                    let projected =
+                        ChunkSelection { chunk: &chunk, selection: None, width: exprs.len() };
+                    visit(&Batch { inputs: vec![projected], len: batch.len })
+                })
+            }
+            PhysicalPlan::Join(join) => self.join_batches(join, required, visit),
+            _ => {
+                for chunk in self.full_scan_chunks(plan).unwrap_or_default() {
+                    self.charge_rows(chunk.rows.len())?;
+                    visit(&Batch::from_chunk(chunk))?;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Narrows a batch to the rows that satisfy all `conditions`.
+    pub(super) fn filter_batch<'b>(
+        &self,
+        conditions: &[PhysicalExpr],
+        mut batch: Batch<'b>,
+    ) -> SqlResult<Batch<'b>> {
+        for condition in conditions {
+            if batch.len == 0 {
+                break;
+            }
+            let truths = self.evaluate_predicate_batch(condition, &batch)?;
+            // Branch-free: every position is written, but only a true one advances `count`.
+            let (mut selection, mut count) = (vec![0; batch.len], 0);
+            let out = &mut selection[..];
+            for (pos, truth) in truths.iter().enumerate() {
+                out[count] = pos as u32;
+                count += usize::from(*truth == TRUE);
+            }
+            if count < batch.len {
+                batch = batch.select(&selection[..count]);
+            }
+        }
+        Ok(batch)
+    }
+}

@@ -1,0 +1,118 @@
+//! Evaluates `CompositeOp`.
+
+use super::Executor;
+use crate::functions::args::{Args, mismatch};
+use crate::plan::{CompositeOp, ElementTest, Function};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql_value::record::require_bounded_size;
+use shardlab_sql_value::{Array, Record, SqlError, SqlResult, SqlState, Type, Value, checked_like};
+
+/// Array elements that count as one row of work.
+const ELEMENTS_PER_ROW: usize = 64;
+
+impl Executor<'_> {
+    /// Except for subscripting, a function of an array is assumed to visit all of its elements.
+    pub(super) fn charge_array_arguments(
+        &self,
+        function: Function,
+        args: &[Value],
+    ) -> SqlResult<()> {
+        if matches!(function, Function::Composite(CompositeOp::Element(_))) {
+            return Ok(());
+        }
+        args.iter()
+            .filter_map(Value::as_array)
+            .try_for_each(|it| self.charge_rows(it.elements.len() / ELEMENTS_PER_ROW))
+    }
+}
+
+pub(super) fn call(op: CompositeOp, args: &[Value]) -> SqlResult<Value> {
+    Ok(match (op, args) {
+        (CompositeOp::Array(item_type), _) => Array::from_items(item_type, args.to_vec())?.into(),
+        (CompositeOp::Element(_) | CompositeOp::Slice(_), _) if args.iter().any(Value::is_null) => {
+            Value::Null
+        }
+        (CompositeOp::Element(_), [Value::Array(array), subscripts @ ..]) => {
+            array.element_at(&indexes(subscripts)?).cloned().unwrap_or(Value::Null)
+        }
+        (CompositeOp::Slice(_), [Value::Array(array), subscripts @ ..]) => {
+            array.slice(&bounds(subscripts))?.into()
+        }
+        (
+            CompositeOp::SetElement(element) | CompositeOp::SetSlice(element),
+            [target, subscripts @ .., source],
+        ) => assign(op, element, target, subscripts, source)?,
+        (CompositeOp::Quantified { .. }, [_, Value::Null]) => Value::Null,
+        (CompositeOp::Quantified { test, all }, [value, Value::Array(array)]) => {
+            quantify(test, all, value, array)?
+        }
+        (CompositeOp::Record, [Value::Record(template), fields @ ..]) => {
+            require_bounded_size(fields, &|it| template.type_at(it))?;
+            Value::Record(
+                Record { columns: Rc::clone(&template.columns), fields: fields.to_vec() }.into(),
+            )
+        }
+        (CompositeOp::FieldsAreNull { negated }, [Value::Record(record)]) => {
+            Value::Boolean(record.fields.iter().all(|it| it.is_null() != negated))
+        }
+        (CompositeOp::FieldsAreNull { negated }, _) => Value::Boolean(!negated),
+        _ => return Err(mismatch(0, "array")),
+    })
+}
+
+fn indexes(subscripts: &[Value]) -> SqlResult<Vec<i64>> {
+    (0..subscripts.len()).map(|pos| subscripts.int(pos)).collect()
+}
+
+fn bounds(subscripts: &[Value]) -> Vec<(Option<i64>, Option<i64>)> {
+    subscripts.chunks(2).map(|pair| (pair.int(0).ok(), pair.int(1).ok())).collect()
+}
+
+fn assign(
+    op: CompositeOp,
+    element_type: Type,
+    target: &Value,
+    subscripts: &[Value],
+    source: &Value,
+) -> SqlResult<Value> {
+    if subscripts.iter().any(Value::is_null) {
+        let message = "array subscript in assignment must not be null";
+        return Err(SqlError::new(SqlState::NullValueNotAllowed, message));
+    }
+    let empty = Array::new(element_type, Vec::new());
+    let array = target.as_array().unwrap_or(&empty);
+    match (op, source) {
+        (CompositeOp::SetElement(_), _) => array.with_element(&indexes(subscripts)?, source),
+        (_, Value::Array(source)) => array.with_slice(&bounds(subscripts), &source.elements),
+        _ => Ok(array.clone()),
+    }
+    .map(Value::from)
+}
+
+fn quantify(test: ElementTest, all: bool, value: &Value, array: &Array) -> SqlResult<Value> {
+    let mut result = Value::Boolean(all);
+    for element in &array.elements {
+        match test_element(test, &[value.clone(), element.clone()])? {
+            Value::Boolean(truth) if truth != all => return Ok(Value::Boolean(truth)),
+            Value::Null => result = Value::Null,
+            _ => {}
+        }
+    }
+    Ok(result)
+}
+
+fn test_element(test: ElementTest, operands: &[Value; 2]) -> SqlResult<Value> {
+    Ok(match test {
+        ElementTest::Builtin(builtin) => builtin.call(operands)?,
+        _ if operands.iter().any(Value::is_null) => Value::Null,
+        ElementTest::Compare(op) => Value::Boolean(op.holds(operands[0].cmp(&operands[1]))),
+        ElementTest::Like(options) => {
+            let (text, pattern) = (operands.text(0)?, operands.text(1)?);
+            Value::Boolean(
+                checked_like(text, pattern, Some('\\'), options.case_insensitive)?
+                    != options.negated,
+            )
+        }
+    })
+}

@@ -1,0 +1,46 @@
+//! Rejects cross joins that are certain to exceed the limit on the rows a statement may process.
+
+use super::{Executor, PhysicalPlan};
+use crate::storage::AccessPath;
+use shardlab_sql_value::SqlResult;
+
+impl Executor<'_> {
+    /// Call only if all rows of `plan` will be consumed: under a LIMIT, for example, the join may
+    /// stop before it reaches the row limit.
+    pub(super) fn reject_oversized_cross_join(&self, plan: &PhysicalPlan) -> SqlResult<()> {
+        match plan {
+            PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
+                self.reject_oversized_cross_join(input)
+            }
+            PhysicalPlan::Join(join) if join.keys.is_empty() => {
+                let pairs = self.min_rows(&join.left).saturating_mul(self.min_rows(&join.right));
+                if pairs > self.meter.max_rows { Err(self.row_limit_error()) } else { Ok(()) }
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A lower bound on the number of rows that `plan` produces; 0 if unknown.
+    pub(super) fn min_rows(&self, plan: &PhysicalPlan) -> u64 {
+        let rows = match plan {
+            PhysicalPlan::Project(input, _) => return self.min_rows(input),
+            PhysicalPlan::Join(join) if join.keys.is_empty() && join.residual.is_empty() => {
+                return self.min_rows(&join.left).saturating_mul(self.min_rows(&join.right));
+            }
+            PhysicalPlan::FunctionScan { calls, .. }
+                if !calls.iter().any(super::batch::has_correlated_subquery) =>
+            {
+                return calls.iter().filter_map(|it| self.known_row_count(it)).max().unwrap_or(0);
+            }
+            // The rows that an earlier stage of the distributed plan has already produced.
+            PhysicalPlan::StageOutput(stage) => {
+                self.stage_output(*stage).ok().map(|it| it.rows().len())
+            }
+            PhysicalPlan::Scan(table, AccessPath::FullScan, _) => {
+                self.store.and_then(|store| store.min_row_count(table))
+            }
+            _ => None,
+        };
+        rows.unwrap_or(0) as u64
+    }
+}

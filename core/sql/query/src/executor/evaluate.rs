@@ -1,0 +1,462 @@
+//! Row-at-a-time expression evaluation.
+//!
+//! A `Materialized` subquery was computed once by an earlier stage of the plan, whereas a
+//! `Correlated` one runs for each outer row. A `Chain` is a run of left-associative operators, such
+//! as `a + b - c`.
+//!
+//! The executor counts work as a number of rows processed. Matching a long string costs far more
+//! than a typical row, so it is charged as several.
+
+use super::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
+use crate::plan::{Expr, Function};
+use alloc::format;
+use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
+use shardlab_sql_value::{
+    Dialect, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity, binary_op, cast,
+    check_integer_range, checked_like, coerce_to_number, like, negate,
+};
+
+/// Strings of about this length or more count toward resource limits.
+const LONG_STRING_BYTES: usize = 1024;
+/// Bytes matched by LIKE that count as one row of work.
+const LIKE_BYTES_PER_ROW: u64 = 16;
+/// The bytes by which constant folding may enlarge a plan at one operator.
+const MAX_FOLDING_GROWTH: u64 = 1024;
+/// The memory for the intermediate values of a constant that is being folded.
+const FOLDING_MEMORY: u64 = 1 << 20;
+/// A cast may enlarge its operand by this factor, as when it parses the text of an array.
+const MAX_CAST_EXPANSION: u64 = 64;
+
+pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
+    evaluate_within(expr, dialect, MemoryBudget::default())
+}
+
+fn evaluate_within(
+    expr: &PhysicalExpr,
+    dialect: Dialect,
+    memory: MemoryBudget,
+) -> SqlResult<Value> {
+    let meter =
+        ResourceMeter::new(shardlab_sql_value::limits::DEFAULT_WORK_LIMIT).with_memory(memory);
+    Executor::scalar(dialect, &meter).evaluate(expr, &[])
+}
+
+/// Evaluates a constant that is to replace `expr` in a plan. Plans are outside the memory budget, so
+/// this fails if the value is much larger than the literals that it is computed from. The caller
+/// then leaves `repeat('x', 1000000)`, for example, to the executor.
+pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
+    fn literal_bytes(expr: &PhysicalExpr) -> u64 {
+        let mut bytes = expr.literal().map_or(0, value_bytes);
+        expr.for_each_child(&mut |child| bytes += literal_bytes(child));
+        bytes
+    }
+    let input_bytes = literal_bytes(expr);
+    let working_memory = MemoryBudget::new(FOLDING_MEMORY + MAX_CAST_EXPANSION * input_bytes);
+    let value = evaluate_within(expr, dialect, working_memory)?;
+    let is_cast = matches!(expr, Expr::Cast(operand, _) | Expr::Convert(operand, _)
+        if operand.literal().is_some());
+    let expansion = if is_cast { MAX_CAST_EXPANSION } else { 1 };
+    let allowance = MemoryBudget::new(MAX_FOLDING_GROWTH + expansion * input_bytes);
+    allowance.require(value_bytes(&value)).map(|()| value)
+}
+
+fn compare(op: Comparison, left: &Value, right: &Value) -> Option<bool> {
+    (!left.is_null() && !right.is_null()).then(|| op.holds(left.cmp(right)))
+}
+
+/// The character of an ESCAPE clause. An empty string turns escaping off.
+fn escape_character(text: &str) -> SqlResult<Option<char>> {
+    if text.chars().nth(1).is_some() {
+        let message = "escape string must be empty or one character";
+        return Err(SqlError::new(SqlState::InvalidEscapeSequence, message));
+    }
+    Ok(text.chars().next())
+}
+
+fn negate_if(truth: Option<bool>, negated: bool) -> Option<bool> {
+    truth.map(|it| it != negated)
+}
+
+impl Executor<'_> {
+    /// Borrows columns and literals; evaluates anything else into `scratch`.
+    fn evaluate_ref<'v>(
+        &self,
+        expr: &'v PhysicalExpr,
+        row: &'v [Value],
+        scratch: &'v mut Value,
+    ) -> SqlResult<&'v Value> {
+        match expr {
+            Expr::Column(ColumnSlot::Local(pos)) if *pos < row.len() => return Ok(&row[*pos]),
+            Expr::Literal(value) => return Ok(value),
+            _ => {}
+        }
+        *scratch = self.evaluate(expr, row)?;
+        Ok(scratch)
+    }
+
+    fn truth_value_of(&self, value: &Value) -> SqlResult<Option<bool>> {
+        match value {
+            Value::Null => Ok(None),
+            Value::Boolean(truth) => Ok(Some(*truth)),
+            value if self.dialect.is_sqlite() => {
+                Ok(Some(coerce_to_number(value).cmp(&Value::Integer(0)).is_ne()))
+            }
+            value => {
+                let message = format!(
+                    "condition must be type boolean, found \"{}\"",
+                    value.to_text(self.dialect)
+                );
+                Err(SqlError::new(SqlState::DatatypeMismatch, message))
+            }
+        }
+    }
+
+    /// Three-valued logic: `None` is UNKNOWN.
+    pub fn evaluate_predicate(
+        &self,
+        expr: &PhysicalExpr,
+        row: &[Value],
+    ) -> SqlResult<Option<bool>> {
+        let (mut scratch1, mut scratch2, mut scratch3) = (Value::Null, Value::Null, Value::Null);
+        Ok(match expr {
+            Expr::Compare(op, operands) => {
+                let left = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
+                compare(*op, left, self.evaluate_ref(&operands.1, row, &mut scratch2)?)
+            }
+            Expr::And(terms) => return self.short_circuit(terms, row, false),
+            Expr::Or(terms) => return self.short_circuit(terms, row, true),
+            Expr::Not(operand) => self.evaluate_predicate(operand, row)?.map(|truth| !truth),
+            Expr::IsNull { operand, negated } => {
+                Some(self.evaluate_ref(operand, row, &mut scratch1)?.is_null() != *negated)
+            }
+            // `IS [NOT] TRUE` or `IS [NOT] FALSE`.
+            Expr::IsTruth { operand, truth, negated } => {
+                Some((self.evaluate_predicate(operand, row)? == Some(*truth)) != *negated)
+            }
+            Expr::IsDistinct { operands, negated } => {
+                let left = self.evaluate_ref(&operands.0, row, &mut scratch1)?;
+                Some((left != self.evaluate_ref(&operands.1, row, &mut scratch2)?) != *negated)
+            }
+            Expr::Between { operands, negated } => {
+                let (tested, lower_bound, upper_bound) = &**operands;
+                let value = self.evaluate_ref(tested, row, &mut scratch1)?;
+                let meets_lower_bound = compare(
+                    Comparison::GreaterEqual,
+                    value,
+                    self.evaluate_ref(lower_bound, row, &mut scratch2)?,
+                );
+                let meets_upper_bound = compare(
+                    Comparison::LessEqual,
+                    value,
+                    self.evaluate_ref(upper_bound, row, &mut scratch3)?,
+                );
+                let within = match (meets_lower_bound, meets_upper_bound) {
+                    (Some(false), _) | (_, Some(false)) => Some(false),
+                    (Some(true), Some(true)) => Some(true),
+                    _ => None,
+                };
+                negate_if(within, *negated)
+            }
+            Expr::In { operand, list, negated } => {
+                if list.is_empty() {
+                    return Ok(Some(*negated));
+                }
+                let value = self.evaluate_ref(operand, row, &mut scratch1)?;
+                if value.is_null() {
+                    return Ok(None);
+                }
+                let mut found = Some(false);
+                for item in list {
+                    let item = self.evaluate_ref(item, row, &mut scratch2)?;
+                    if item.is_null() {
+                        found = None;
+                    } else if item == value {
+                        found = Some(true);
+                        break;
+                    }
+                }
+                negate_if(found, *negated)
+            }
+            Expr::InKeys(operands, keys) => return self.evaluate_in_keys(operands, keys, row),
+            Expr::InSubquery { operand, query, negated } => {
+                let value = self.evaluate_ref(operand, row, &mut scratch1)?;
+                negate_if(self.evaluate_in_subquery(value, query, row)?, *negated)
+            }
+            Expr::Like(operands, options) => {
+                let (text, pattern, escape) = (&operands.0, &operands.1, &operands.2);
+                let text = self.evaluate_ref(text, row, &mut scratch1)?;
+                let pattern = self.evaluate_ref(pattern, row, &mut scratch2)?;
+                let escape = match escape {
+                    Some(escape) => match self.evaluate_ref(escape, row, &mut scratch3)? {
+                        Value::Null => return Ok(None),
+                        escape => escape_character(&escape.to_text(self.dialect))?,
+                    },
+                    None if self.dialect.is_sqlite() => None,
+                    None => Some('\\'),
+                };
+                let like = |text: &str, pattern: &str| match self.dialect {
+                    Dialect::Sqlite => Ok(like(text, pattern, escape, options.case_insensitive)),
+                    Dialect::Postgres => {
+                        checked_like(text, pattern, escape, options.case_insensitive)
+                    }
+                };
+                let is_match = match (text, pattern) {
+                    (Value::Null, _) | (_, Value::Null) => None,
+                    (Value::Text(text), Value::Text(pattern)) => {
+                        // Report a long string as several rows, so that `budget`, the wall-clock
+                        // limit, gets a chance to cancel the statement.
+                        if text.len() >= LONG_STRING_BYTES {
+                            super::report_progress(
+                                self.meter.budget,
+                                text.len() as u64 / LIKE_BYTES_PER_ROW,
+                            )?;
+                        }
+                        Some(like(text, pattern)?)
+                    }
+                    (text, pattern) => {
+                        let (text, pattern) =
+                            (text.to_text(self.dialect), pattern.to_text(self.dialect));
+                        Some(like(&text, &pattern)?)
+                    }
+                };
+                negate_if(is_match, options.negated)
+            }
+            Expr::Exists(query) => Some(match query {
+                SubPlan::Materialized(stage) => !self.stage_output(*stage)?.rows().is_empty(),
+                SubPlan::Correlated { plan, .. } => {
+                    let mut found = false;
+                    self.run_correlated(plan, row, &mut |_| {
+                        found = true;
+                        Ok(RowFlow::Stop)
+                    })?;
+                    found
+                }
+            }),
+            _ => {
+                let value = self.evaluate_ref(expr, row, &mut scratch1)?;
+                return self.truth_value_of(value);
+            }
+        })
+    }
+
+    /// Stops at the first term that equals `decisive`: false for AND, true for OR.
+    fn short_circuit(
+        &self,
+        terms: &[PhysicalExpr],
+        row: &[Value],
+        decisive: bool,
+    ) -> SqlResult<Option<bool>> {
+        let mut result = Some(!decisive);
+        for term in terms {
+            match self.evaluate_predicate(term, row)? {
+                Some(truth) if truth == decisive => return Ok(Some(decisive)),
+                Some(_) => {}
+                None => result = None,
+            }
+        }
+        Ok(result)
+    }
+
+    fn evaluate_in_keys(
+        &self,
+        operands: &[PhysicalExpr],
+        keys: &super::KeyInterner,
+        row: &[Value],
+    ) -> SqlResult<Option<bool>> {
+        let mut key = smallvec::SmallVec::<[Value; 4]>::new();
+        for operand in operands {
+            key.push(self.evaluate(operand, row)?);
+        }
+        Ok((!key.iter().any(Value::is_null)).then(|| keys.find(&key).is_some()))
+    }
+
+    fn evaluate_in_subquery(
+        &self,
+        value: &Value,
+        query: &SubPlan,
+        row: &[Value],
+    ) -> SqlResult<Option<bool>> {
+        let plan = match query {
+            SubPlan::Materialized(stage) => {
+                let (found, compared) = self.stage_output(*stage)?.contains(value);
+                self.charge_rows(compared)?;
+                return Ok(found);
+            }
+            SubPlan::Correlated { plan, .. } => plan,
+        };
+        let mut found = Some(false);
+        self.run_correlated(plan, row, &mut |row| {
+            let matches = super::stage_output::matches_in_row(value, row.values);
+            if matches != Some(false) {
+                found = matches;
+            }
+            Ok(if matches == Some(true) { RowFlow::Stop } else { RowFlow::Continue })
+        })?;
+        Ok(found)
+    }
+
+    pub fn evaluate(&self, expr: &PhysicalExpr, row: &[Value]) -> SqlResult<Value> {
+        match expr {
+            Expr::Literal(value) => Ok(value.clone()),
+            Expr::Column(ColumnSlot::Local(pos)) => {
+                Ok(row.get(*pos).cloned().unwrap_or(Value::Null))
+            }
+            Expr::Column(ColumnSlot::Outer { depth, offset: pos }) => {
+                // Depth 0 is the nearest enclosing query.
+                let mut outer = self.outer;
+                for _ in 0..*depth {
+                    outer = outer.and_then(|it| it.parent);
+                }
+                outer.and_then(|it| it.row.get(*pos)).cloned().ok_or_else(|| {
+                    SqlError::new(
+                        SqlState::InternalError,
+                        "correlated subquery executed without an outer row",
+                    )
+                })
+            }
+            Expr::Chain { first, rest } => {
+                let mut scratch = Value::Null;
+                let mut value = self.evaluate(first, row)?;
+                for (op, next) in rest {
+                    let next = self.evaluate_ref(next, row, &mut scratch)?;
+                    if *op == BinaryOp::Concat {
+                        self.require_working_memory([&value, next])?;
+                    }
+                    value = self.charge_value(binary_op(*op, &value, next, self.dialect)?)?;
+                }
+                Ok(value)
+            }
+            Expr::Negate(operand) => negate(&self.evaluate(operand, row)?, self.dialect),
+            Expr::BitNot(operand) => match self.evaluate(operand, row)? {
+                Value::Null => Ok(Value::Null),
+                value => match cast(&value, Type::BigInt, self.dialect)? {
+                    Value::Integer(number) => Ok(Value::Integer(!number)),
+                    other => Ok(other),
+                },
+            },
+            Expr::Case { operand, arms, otherwise } => {
+                let operand = operand.as_ref().map(|it| self.evaluate(it, row)).transpose()?;
+                for (when, then) in arms {
+                    let is_match = match &operand {
+                        Some(operand) => {
+                            compare(Comparison::Equal, operand, &self.evaluate(when, row)?)
+                        }
+                        None => self.evaluate_predicate(when, row)?,
+                    };
+                    if is_match == Some(true) {
+                        return self.evaluate(then, row);
+                    }
+                }
+                otherwise.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))
+            }
+            Expr::Cast(operand, data_type) => {
+                let operand = self.evaluate(operand, row)?;
+                self.require_working_memory([&operand])?;
+                self.charge_value(cast(&operand, *data_type, self.dialect)?)
+            }
+            Expr::Convert(operand, target) => {
+                let operand = self.evaluate(operand, row)?;
+                self.require_working_memory([&operand])?;
+                self.charge_value(target.cast(&operand, self.dialect)?)
+            }
+            // `Coerce` is an integer overflow check in PostgreSQL, and type affinity in SQLite.
+            Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
+                self.evaluate_range_checked(operand, *data_type, row)
+            }
+            Expr::Coerce(operand, data_type) => {
+                let value = self.evaluate(operand, row)?;
+                Ok(match (&value, *data_type) {
+                    (Value::Integer(_) | Value::Real(_), Type::Text) => {
+                        Value::Text(value.to_text(self.dialect).into())
+                    }
+                    (_, Type::Text) => value,
+                    _ => apply_numeric_affinity(&value),
+                })
+            }
+            // COALESCE evaluates lazily.
+            Expr::Call(Function::Sequence(function), args) => {
+                self.call_sequence(*function, args, row)
+            }
+            Expr::Call(Function::Coalesce, args) => {
+                for arg in args {
+                    let value = self.evaluate(arg, row)?;
+                    if !value.is_null() {
+                        return Ok(value);
+                    }
+                }
+                Ok(Value::Null)
+            }
+            Expr::Call(function, args) => {
+                let mut values = smallvec::SmallVec::<[Value; 4]>::new();
+                for arg in args {
+                    values.push(self.evaluate(arg, row)?);
+                }
+                self.charge_array_arguments(*function, &values)?;
+                self.require_working_memory(&values)?;
+                self.charge_value(match function {
+                    Function::Builtin(builtin) => {
+                        builtin.call_in(&self.meter.call_context, &values)?
+                    }
+                    _ => super::function::call(*function, &values, self.dialect)?,
+                })
+            }
+            Expr::ScalarSubquery(query) => self.scalar_subquery(query, row),
+            _ => Ok(match self.evaluate_predicate(expr, row)? {
+                None => Value::Null,
+                Some(truth) if self.dialect.is_sqlite() => Value::Integer(truth.into()),
+                Some(truth) => Value::Boolean(truth),
+            }),
+        }
+    }
+
+    /// Checks each intermediate integer against the range of `data_type`, which is SMALLINT or
+    /// INTEGER. Their arithmetic runs in 64 bits and so does not detect overflow by itself.
+    fn evaluate_range_checked(
+        &self,
+        expr: &PhysicalExpr,
+        data_type: Type,
+        row: &[Value],
+    ) -> SqlResult<Value> {
+        let Expr::Chain { first, rest } = expr else {
+            return check_integer_range(self.evaluate(expr, row)?, data_type);
+        };
+        let mut scratch = Value::Null;
+        let mut value = self.evaluate(first, row)?;
+        for (op, next) in rest {
+            let next = self.evaluate_ref(next, row, &mut scratch)?;
+            value = binary_op(*op, &value, next, self.dialect)?;
+            value = check_integer_range(value, data_type)?;
+        }
+        Ok(value)
+    }
+
+    /// The only value of a query, or NULL if it has no row. Further rows are an error, except in
+    /// SQLite, which ignores them.
+    fn scalar_subquery(&self, query: &SubPlan, row: &[Value]) -> SqlResult<Value> {
+        let mut value = None;
+        let is_sqlite = self.dialect.is_sqlite();
+        let mut accept_row = |row: &[Value]| {
+            if value.is_some() {
+                let message = "more than one row returned by a subquery used as an expression";
+                return Err(SqlError::new(SqlState::CardinalityViolation, message)
+                    .hint("add LIMIT 1 or use an aggregate"));
+            }
+            value = Some(row.first().cloned().unwrap_or(Value::Null));
+            Ok(if is_sqlite { RowFlow::Stop } else { RowFlow::Continue })
+        };
+        match query {
+            SubPlan::Materialized(stage) => {
+                for row in self.stage_output(*stage)?.rows() {
+                    if accept_row(row)? == RowFlow::Stop {
+                        break;
+                    }
+                }
+            }
+            SubPlan::Correlated { plan, .. } => {
+                self.run_correlated(plan, row, &mut |row| accept_row(row.values))?;
+            }
+        }
+        Ok(value.unwrap_or(Value::Null))
+    }
+}

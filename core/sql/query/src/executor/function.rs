@@ -1,0 +1,215 @@
+//! Scalar function implementations.
+
+use crate::functions::{check_length, to_lower, to_upper};
+use crate::plan::Function;
+use alloc::format;
+use alloc::string::String;
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{
+    Dialect, RoundingMode, SqlError, SqlResult, SqlState, Type, Value, binary_op, cast,
+    coerce_to_number, negate, rounded,
+};
+
+pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
+    let text_arg = |pos: usize| -> String {
+        args.get(pos).map_or_else(String::new, |value| value.to_text(dialect))
+    };
+    let accepts_null = matches!(
+        function,
+        Function::Builtin(_)
+            | Function::Composite(_)
+            | Function::Least
+            | Function::Greatest
+            | Function::Concat
+            | Function::TypeOf
+            | Function::NullIf
+            | Function::SatisfiesHashPartition
+    );
+    if !accepts_null && args.iter().any(Value::is_null) {
+        return Ok(Value::Null);
+    }
+    let first = args.first().unwrap_or(&Value::Null);
+    let second = args.get(1);
+    Ok(match function {
+        Function::Composite(op) => super::composite::call(op, args)?,
+        Function::Builtin(builtin) => builtin.call(args)?,
+        Function::Abs => match numeric_arg(function, first, dialect)? {
+            Value::Integer(number) if number < 0 => negate(&Value::Integer(number), dialect)?,
+            Value::Real(number) => Value::Real(number.abs()),
+            Value::Float4(number) => Value::Float4(number.abs()),
+            Value::Numeric(number) if number.is_negative() => Value::Numeric(number.negated()),
+            number => number,
+        },
+        Function::NullIf => match second {
+            Some(second) if !first.is_null() && first == second => Value::Null,
+            _ => first.clone(),
+        },
+        Function::Coalesce => args.iter().find(|it| !it.is_null()).cloned().unwrap_or(Value::Null),
+        Function::Sequence(_) => return Err(shardlab_sql_value::error::protocol_error()),
+        Function::SatisfiesHashPartition => crate::partitions::satisfies_hash_partition(args),
+        Function::Uniform => super::random::uniform(args)?,
+        Function::Zipf => super::random::zipf(args)?,
+        Function::Length => Value::Integer(text_arg(0).chars().count() as i64),
+        Function::Lower => {
+            Value::Text(text_arg(0).chars().map(to_lower).collect::<String>().into())
+        }
+        Function::Upper => {
+            Value::Text(text_arg(0).chars().map(to_upper).collect::<String>().into())
+        }
+        Function::Substr => substr(&text_arg(0), args, dialect)?,
+        Function::Trim | Function::TrimLeft | Function::TrimRight => {
+            let (text, chars) =
+                (text_arg(0), second.map_or_else(|| " ".into(), |it| it.to_text(dialect)));
+            let is_trimmed = |ch: char| chars.contains(ch);
+            let mut trimmed = text.as_str();
+            if function != Function::TrimRight {
+                trimmed = trimmed.trim_start_matches(is_trimmed);
+            }
+            if function != Function::TrimLeft {
+                trimmed = trimmed.trim_end_matches(is_trimmed);
+            }
+            Value::text(trimmed)
+        }
+        Function::Replace => {
+            let (text, from, to) = (text_arg(0), text_arg(1), text_arg(2));
+            let count = if from.is_empty() { 0 } else { text.matches(&from).count() };
+            check_length(count.saturating_mul(to.len()).saturating_add(text.len()))?;
+            if count == 0 {
+                Value::Text(text.into())
+            } else {
+                Value::Text(text.replace(&from, &to).into())
+            }
+        }
+        Function::Round => rounded(
+            &numeric_arg(function, first, dialect)?,
+            second,
+            RoundingMode::Nearest,
+            dialect,
+        )?,
+        Function::Trunc => rounded(
+            &numeric_arg(function, first, dialect)?,
+            second,
+            RoundingMode::TowardZero,
+            dialect,
+        )?,
+        Function::Floor => {
+            rounded(
+                &numeric_arg(function, first, dialect)?,
+                /* digits */ None,
+                RoundingMode::Floor,
+                dialect,
+            )?
+        }
+        Function::Ceil => {
+            rounded(
+                &numeric_arg(function, first, dialect)?,
+                /* digits */ None,
+                RoundingMode::Ceiling,
+                dialect,
+            )?
+        }
+        Function::Least | Function::Greatest => least_or_greatest(function, args, dialect),
+        Function::Sign => {
+            let number = numeric_arg(function, first, dialect)?;
+            let is_nan = matches!(number, Value::Real(it) if it.is_nan());
+            let sign = if is_nan { 0 } else { number.cmp(&Value::Integer(0)) as i64 };
+            match number {
+                Value::Numeric(_) => Value::Numeric(sign.into()),
+                _ if dialect.is_sqlite() => Value::Integer(sign),
+                _ => Value::Real(sign as f64),
+            }
+        }
+        Function::Mod => {
+            binary_op(BinaryOp::Modulo, first, second.unwrap_or(&Value::Null), dialect)?
+        }
+        Function::Position => {
+            let (text, substring) = (text_arg(0), text_arg(1));
+            let pos = text.find(&substring).map_or(0, |pos| text[..pos].chars().count() + 1);
+            Value::Integer(pos as i64)
+        }
+        Function::Concat => {
+            let mut result = String::new();
+            for (pos, value) in args.iter().enumerate() {
+                result += if value.is_null() { String::new() } else { text_arg(pos) }.as_str();
+                check_length(result.len())?;
+            }
+            Value::Text(result.into())
+        }
+        Function::TypeOf => Value::text(match first {
+            Value::Null => "null",
+            Value::Integer(_) | Value::Boolean(_) => "integer",
+            Value::Real(_) | Value::Numeric(_) => "real",
+            Value::Bytes(_) => "blob",
+            _ => "text",
+        }),
+    })
+}
+
+fn numeric_arg(function: Function, value: &Value, dialect: Dialect) -> SqlResult<Value> {
+    match value {
+        Value::Float4(number) if function != Function::Abs => Ok(Value::Real(f64::from(*number))),
+        Value::Float4(_) | Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => {
+            Ok(value.clone())
+        }
+        value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
+        value => {
+            let message = format!(
+                "function {} requires a numeric argument, found \"{}\"",
+                function.name(),
+                value.to_text(dialect)
+            );
+            Err(SqlError::new(SqlState::UndefinedFunction, message))
+        }
+    }
+}
+
+/// SQLite returns NULL if any argument is NULL; PostgreSQL ignores NULL arguments.
+fn least_or_greatest(function: Function, args: &[Value], dialect: Dialect) -> Value {
+    if dialect.is_sqlite() && args.iter().any(Value::is_null) {
+        return Value::Null;
+    }
+    let mut best = &Value::Null;
+    for value in args.iter().filter(|it| !it.is_null()) {
+        let is_better = if function == Function::Least { value < best } else { value > best };
+        if best.is_null() || is_better {
+            best = value;
+        }
+    }
+    best.clone()
+}
+
+fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
+    let integer_arg = |pos: usize| -> SqlResult<Option<i64>> {
+        let Some(value) = args.get(pos) else { return Ok(None) };
+        match cast(value, Type::BigInt, dialect)? {
+            Value::Integer(number) => Ok(Some(number)),
+            _ => Ok(None),
+        }
+    };
+    let (mut start, mut count) = (integer_arg(1)?.unwrap_or(1), integer_arg(2)?);
+    if dialect.is_sqlite() {
+        // A negative start counts from the end; a negative length goes backwards.
+        let length = text.chars().count() as i64;
+        if start < 0 {
+            start = start.saturating_add(length + 1);
+        } else if start == 0 {
+            // Position 0 lies before the first character, but still uses up one of `count`.
+            count = count.map(|it| if it > 0 { it - 1 } else { it });
+            start = 1;
+        }
+        if let Some(negative_count) = count.filter(|it| *it < 0) {
+            (start, count) =
+                (start.saturating_add(negative_count), Some(negative_count.saturating_neg()));
+        }
+    } else if count.is_some_and(|it| it < 0) {
+        return Err(SqlError::new(
+            SqlState::SubstringError,
+            "negative substring length not allowed",
+        ));
+    }
+    let end = count.map_or(i64::MAX, |it| start.saturating_add(it));
+    let (skip, end) = (start.max(1) - 1, end.max(1) - 1);
+    let count = usize::try_from((end - skip).max(0)).unwrap_or(usize::MAX);
+    let skip = usize::try_from(skip).unwrap_or(usize::MAX);
+    Ok(Value::Text(text.chars().skip(skip).take(count).collect::<String>().into()))
+}

@@ -1,0 +1,570 @@
+//! Push-based executor, shared by the gateway and the shards.
+//!
+//! Operators push borrowed rows into a sink, which may stop them early. A row is copied only when
+//! it is retained.
+//!
+//! A distributed query is a sequence of stages. Each is a `PhysicalPlan` that runs on the gateway
+//! (the coordinating node) or on shards, and may read the outputs of earlier stages by index.
+
+mod aggregate;
+mod batch;
+mod batch_interner;
+mod buffered_aggregate;
+mod column_vector;
+mod composite;
+mod cross_join_guard;
+mod evaluate;
+mod frame;
+mod function;
+mod function_scan;
+mod join;
+mod key_interner;
+mod lateral;
+mod memory;
+mod probe;
+mod random;
+mod regression;
+mod scans;
+mod sequence_calls;
+mod set;
+mod sketch;
+mod sort;
+mod stage_output;
+mod variance;
+mod vectorized_expr;
+mod vectorized_join;
+mod vectorized_ops;
+mod window;
+
+pub use aggregate::{AggregateMode, HashAggregate, PhysicalAggregate};
+pub use batch::visit_scanned_columns;
+pub use column_vector::ColumnVector;
+pub use evaluate::evaluate_constant;
+pub(crate) use evaluate::evaluate_for_folding;
+pub(crate) use function::call as call_function;
+pub use join::{HashJoin, JoinType};
+pub use key_interner::KeyInterner;
+pub use probe::SubqueryProbe;
+pub use scans::{has_subquery, may_satisfy};
+pub use sequence_calls::Evaluation;
+pub use sort::SortColumn;
+pub use stage_output::{RowBlock, StageOutput};
+pub use window::PhysicalWindow;
+
+use crate::plan::Expr;
+use crate::storage::RowSource;
+use crate::storage::{AccessPath, ScanRole};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cell::{Cell, RefCell};
+use shardlab_base::BudgetRef;
+use shardlab_sql_syntax::ast::SetOperator;
+use shardlab_sql_value::memory::{MemoryBudget, ROW_BYTES, row_bytes};
+use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ColumnSlot {
+    /// Offset in the current row.
+    Local(usize),
+    /// A column of an enclosing query's row; depth 0 is the nearest.
+    Outer { depth: usize, offset: usize },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum SubPlan {
+    /// Runs once per outer row and reads `outer_columns` of that row.
+    Correlated { plan: Box<PhysicalPlan>, outer_columns: Box<[usize]> },
+    /// Index of the stage that computed the result.
+    Materialized(usize),
+}
+
+pub type PhysicalExpr = Expr<ColumnSlot, SubPlan>;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum PhysicalPlan {
+    Values(Vec<Vec<PhysicalExpr>>),
+    /// Reads the named table.
+    Scan(String, AccessPath, ScanRole),
+    /// Reads the output of the stage with this index.
+    StageOutput(usize),
+    /// Yields the rows that match the outer row of a correlated subquery.
+    Probe(Rc<SubqueryProbe>),
+    Filter(Box<Self>, Vec<PhysicalExpr>),
+    Project(Box<Self>, Vec<PhysicalExpr>),
+    Join(Box<HashJoin>),
+    Aggregate(Box<HashAggregate>),
+    Window(Box<Self>, Vec<PhysicalWindow>),
+    FunctionScan {
+        calls: Vec<PhysicalExpr>,
+        with_ordinality: bool,
+    },
+    Sort {
+        input: Box<Self>,
+        keys: Vec<SortColumn>,
+        limit: Option<usize>,
+    },
+    Limit {
+        input: Box<Self>,
+        offset: u64,
+        count: Option<u64>,
+    },
+    Distinct(Box<Self>),
+    /// Keeps the first row for each value of the columns at these positions.
+    DistinctOn(Box<Self>, Vec<usize>),
+    Lateral {
+        input: Box<Self>,
+        subquery: SubPlan,
+        subquery_width: usize,
+        /// Pads input rows without a match with `subquery_width` NULLs, as in a LEFT JOIN.
+        preserve_unmatched: bool,
+    },
+    Set(SetOperator, Vec<Self>),
+}
+
+/// Whether more rows are wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowFlow {
+    Continue,
+    Stop,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct RowRef<'r> {
+    pub values: &'r [Value],
+    /// The reference-counted row that holds `values`; `None` if they are in a temporary buffer.
+    shared: Option<&'r Row>,
+}
+
+impl<'r> RowRef<'r> {
+    #[must_use]
+    pub fn shared(row: &'r Row) -> Self {
+        Self { values: row, shared: Some(row) }
+    }
+
+    #[must_use]
+    pub fn transient(values: &'r [Value]) -> Self {
+        Self { values, shared: None }
+    }
+
+    /// Copies the values only if the row is transient.
+    #[must_use]
+    pub fn materialize(&self) -> Row {
+        self.shared.map_or_else(|| self.values.into(), Rc::clone)
+    }
+}
+
+pub type RowSink<'s> = dyn FnMut(RowRef<'_>) -> SqlResult<RowFlow> + 's;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Executor<'r> {
+    pub dialect: Dialect,
+    /// Local tables; `None` at the gateway.
+    pub store: Option<&'r dyn RowSource>,
+    pub stage_outputs: &'r [Option<Rc<StageOutput>>],
+    pub outer: Option<&'r OuterRow<'r>>,
+    pub meter: &'r ResourceMeter,
+}
+
+/// Progress is reported, and cancellation checked, once every 2^12 rows.
+const PROGRESS_INTERVAL_LOG2: u32 = 12;
+
+/// Reports `rows` more processed rows to `budget`, the caller's optional wall-clock limit. Fails if
+/// the budget cancels the statement.
+pub fn report_progress(budget: BudgetRef, rows: u64) -> SqlResult<()> {
+    match budget.is_none_or(|budget| budget.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
+        true => Ok(()),
+        false => {
+            Err(SqlError::new(SqlState::QueryCanceled, "canceling statement due to user request"))
+        }
+    }
+}
+
+/// Work and memory accounting for one statement on one node.
+#[derive(Clone, Debug)]
+pub struct ResourceMeter {
+    remaining_rows: Cell<u64>,
+    /// The work limit: a statement that processes more rows fails.
+    max_rows: u64,
+    call_context: crate::functions::CallContext,
+    /// What the statement held before this meter was made, and what operators have charged since.
+    memory: MemoryBudget,
+    long_values: RefCell<memory::LongValues>,
+    /// The part of `memory` that `probe_tables` take.
+    probe_table_bytes: Cell<u64>,
+    /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
+    probe_tables: RefCell<probe::ProbeTables>,
+    sequence_calls: RefCell<sequence_calls::Replay>,
+    /// Set once vectorized execution has failed.
+    force_row_mode: Cell<bool>,
+    /// If present, receives each stored row that a scan visits.
+    scan_log: Option<RefCell<Vec<ScannedRow>>>,
+    /// Cancels a statement that takes too much real time, independently of `max_rows`.
+    budget: BudgetRef,
+}
+
+/// A table name and one of its stored rows.
+pub type ScannedRow = (Rc<str>, Row);
+
+impl ResourceMeter {
+    /// Enables volatile functions.
+    pub fn with_random_seed(mut self, seed: u64) -> Self {
+        self.call_context.rng = Some(shardlab_base::Rng::derive(seed, /* stream */ 0).into());
+        self
+    }
+
+    /// Logs the scanned rows, which requires row-at-a-time execution.
+    pub fn with_scan_log(self) -> Self {
+        Self { scan_log: Some(RefCell::default()), force_row_mode: Cell::new(true), ..self }
+    }
+
+    pub fn into_scan_log(self) -> Vec<ScannedRow> {
+        self.scan_log.unwrap_or_default().into_inner()
+    }
+
+    #[must_use]
+    pub fn new(max_rows: u64) -> Self {
+        Self {
+            remaining_rows: Cell::new(max_rows),
+            max_rows,
+            memory: MemoryBudget::default(),
+            long_values: RefCell::default(),
+            probe_table_bytes: Cell::new(0),
+            probe_tables: RefCell::default(),
+            call_context: Default::default(),
+            sequence_calls: RefCell::default(),
+            force_row_mode: Cell::new(false),
+            scan_log: None,
+            budget: None,
+        }
+    }
+
+    #[must_use]
+    pub fn with_budget(self, budget: BudgetRef) -> Self {
+        Self { budget, ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn with_memory(self, memory: MemoryBudget) -> Self {
+        Self { memory, ..self }
+    }
+
+    /// Continues from the work of earlier steps.
+    #[must_use]
+    pub fn with_rows_processed(self, rows: u64) -> Self {
+        Self { remaining_rows: Cell::new(self.max_rows.saturating_sub(rows)), ..self }
+    }
+
+    #[must_use]
+    pub fn rows_processed(&self) -> u64 {
+        self.max_rows - self.remaining_rows.get()
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct OuterRow<'r> {
+    row: &'r [Value],
+    parent: Option<&'r Self>,
+}
+
+impl<'r> Executor<'r> {
+    /// An executor without tables or stage outputs.
+    pub fn scalar(dialect: Dialect, meter: &'r ResourceMeter) -> Self {
+        Self { dialect, store: None, stage_outputs: &[], outer: None, meter }
+    }
+
+    fn charge_rows(&self, rows: usize) -> SqlResult<()> {
+        match self.meter.remaining_rows.get().checked_sub(rows as u64) {
+            Some(remaining) => {
+                let before = self.meter.remaining_rows.replace(remaining);
+                // The high bits differ only if a progress interval boundary was crossed.
+                if (before ^ remaining) >> PROGRESS_INTERVAL_LOG2 == 0 {
+                    Ok(())
+                } else {
+                    self.report_intervals(before, remaining)
+                }
+            }
+            None => {
+                self.meter.remaining_rows.set(0);
+                Err(self.row_limit_error())
+            }
+        }
+    }
+
+    #[cold]
+    fn report_intervals(&self, before: u64, remaining: u64) -> SqlResult<()> {
+        report_progress(
+            self.meter.budget,
+            ((before >> PROGRESS_INTERVAL_LOG2) - (remaining >> PROGRESS_INTERVAL_LOG2))
+                << PROGRESS_INTERVAL_LOG2,
+        )
+    }
+
+    fn row_limit_error(&self) -> SqlError {
+        let message = format!(
+            "statement exceeded the work limit of {} rows on one node",
+            self.meter.max_rows
+        );
+        SqlError::new(SqlState::ConfigurationLimitExceeded, message)
+            .hint("check for a missing join condition")
+    }
+
+    pub fn collect_rows(&self, plan: &PhysicalPlan) -> SqlResult<Vec<Row>> {
+        self.collect_rows_within(plan, &MemoryBudget::new(u64::MAX))
+    }
+
+    /// Collects rows that must also fit into `allowance`, a second budget for the result alone.
+    pub fn collect_rows_within(
+        &self,
+        plan: &PhysicalPlan,
+        allowance: &MemoryBudget,
+    ) -> SqlResult<Vec<Row>> {
+        self.reject_oversized_cross_join(plan)?;
+        // A result that is certain not to fit fails before any time is spent on it.
+        self.require_memory(self.min_rows(plan).saturating_mul(ROW_BYTES))?;
+        let keep = |rows: &mut Vec<Row>, row: RowRef<'_>| {
+            let bytes = row_bytes(row.values);
+            self.charge_memory(bytes)?;
+            allowance.charge(bytes)?;
+            rows.push(row.materialize());
+            SqlResult::Ok(())
+        };
+        let (mut rows, allowance_used) = (Vec::new(), allowance.used());
+        let mut collect_batches = || {
+            let mut scratch = Vec::new();
+            self.for_each_batch(plan, &batch::columns_for_whole_rows(plan), &mut |batch| {
+                (0..batch.len).try_for_each(|pos| keep(&mut rows, batch.row(pos, &mut scratch)))
+            })
+        };
+        if batch::has_join(plan)
+            && self.is_vectorizable(plan)
+            && self.try_vectorized(&mut collect_batches)
+        {
+            return Ok(rows);
+        }
+        // Run row by row instead, discarding any output of a failed vectorized attempt.
+        rows.clear();
+        allowance.restore(allowance_used);
+        self.execute(plan, &mut |row| keep(&mut rows, row).map(|()| RowFlow::Continue))?;
+        Ok(rows)
+    }
+
+    pub fn execute(&self, plan: &PhysicalPlan, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+        match plan {
+            PhysicalPlan::Values(rows) => {
+                let mut row = Vec::new();
+                for exprs in rows {
+                    row.clear();
+                    for expr in exprs {
+                        row.push(self.evaluate(expr, &[])?);
+                    }
+                    if sink(RowRef::transient(&row))? == RowFlow::Stop {
+                        return Ok(RowFlow::Stop);
+                    }
+                }
+                Ok(RowFlow::Continue)
+            }
+            PhysicalPlan::Scan(table, access, role) => self.scan(table, access, *role, &[], sink),
+            PhysicalPlan::StageOutput(stage) => {
+                let stage_output = self.stage_output(*stage)?;
+                for row in stage_output.rows() {
+                    self.charge_rows(1)?;
+                    if sink(RowRef::shared(row))? == RowFlow::Stop {
+                        return Ok(RowFlow::Stop);
+                    }
+                }
+                // Partial aggregates are stored in blocks, apart from ordinary rows.
+                for block in &stage_output.partial_aggregate_blocks {
+                    for row in block.rows() {
+                        self.charge_rows(1)?;
+                        if sink(RowRef::transient(row))? == RowFlow::Stop {
+                            return Ok(RowFlow::Stop);
+                        }
+                    }
+                }
+                Ok(RowFlow::Continue)
+            }
+            PhysicalPlan::Filter(input, conditions) => {
+                // Use the table's columnar chunks if the filter can be vectorized.
+                if let Some(chunks) = self.filterable_chunks(input, conditions) {
+                    return self.filter_chunks(chunks, conditions, sink);
+                }
+                self.filter_rows(input, conditions, sink)
+            }
+            PhysicalPlan::Project(input, exprs) => {
+                let mut projected = Vec::with_capacity(exprs.len());
+                self.execute(input, &mut |row| {
+                    projected.clear();
+                    for expr in exprs {
+                        projected.push(self.evaluate(expr, row.values)?);
+                    }
+                    sink(RowRef::transient(&projected))
+                })
+            }
+            PhysicalPlan::Probe(probe) => self.probe(probe, sink),
+            PhysicalPlan::Join(join) => self.join(join, sink),
+            PhysicalPlan::Aggregate(aggregate) => self.execute_aggregate(aggregate, sink),
+            PhysicalPlan::Window(input, windows) => self.execute_windows(input, windows, sink),
+            PhysicalPlan::FunctionScan { calls, with_ordinality } => {
+                self.scan_functions(calls, *with_ordinality, sink)
+            }
+            PhysicalPlan::Sort { input, keys, limit } => self.sort(input, keys, *limit, sink),
+            PhysicalPlan::Limit { input, offset, count } => {
+                let (mut offset, mut remaining) = (*offset, count.unwrap_or(u64::MAX));
+                if remaining == 0 {
+                    return Ok(RowFlow::Continue);
+                }
+                let mut sink_stopped = false;
+                self.execute(input, &mut |row| {
+                    if offset > 0 {
+                        offset -= 1;
+                        return Ok(RowFlow::Continue);
+                    }
+                    remaining -= 1;
+                    sink_stopped = sink(row)? == RowFlow::Stop;
+                    Ok(if sink_stopped || remaining == 0 {
+                        RowFlow::Stop
+                    } else {
+                        RowFlow::Continue
+                    })
+                })?;
+                Ok(if sink_stopped { RowFlow::Stop } else { RowFlow::Continue })
+            }
+            PhysicalPlan::Distinct(input) => {
+                let mut keys = KeyInterner::default();
+                self.execute(input, &mut |row| {
+                    let (_, is_new) = keys.intern(row.values);
+                    if !is_new {
+                        return Ok(RowFlow::Continue);
+                    }
+                    self.charge_key(row.values)?;
+                    sink(row)
+                })
+            }
+            PhysicalPlan::DistinctOn(input, positions) => {
+                let mut keys = KeyInterner::default();
+                let mut key = Vec::with_capacity(positions.len());
+                self.execute(input, &mut |row| {
+                    key.clear();
+                    key.extend(positions.iter().map(|pos| row.values[*pos].clone()));
+                    let (_, is_new) = keys.intern(&key);
+                    if !is_new {
+                        return Ok(RowFlow::Continue);
+                    }
+                    self.charge_key(&key)?;
+                    sink(row)
+                })
+            }
+            PhysicalPlan::Lateral { input, subquery, subquery_width, preserve_unmatched } => {
+                self.execute_lateral(input, subquery, *subquery_width, *preserve_unmatched, sink)
+            }
+            PhysicalPlan::Set(operator, inputs) => self.set_operation(*operator, inputs, sink),
+        }
+    }
+
+    fn filter_rows(
+        &self,
+        input: &PhysicalPlan,
+        conditions: &[PhysicalExpr],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let mut filter = |row: RowRef<'_>| {
+            if self.satisfies(conditions, row.values)? { sink(row) } else { Ok(RowFlow::Continue) }
+        };
+        match input {
+            PhysicalPlan::Scan(table, access, role) => {
+                self.scan(table, access, *role, conditions, &mut filter)
+            }
+            _ => self.execute(input, &mut filter),
+        }
+    }
+
+    fn satisfies(&self, conditions: &[PhysicalExpr], row: &[Value]) -> SqlResult<bool> {
+        for condition in conditions {
+            if self.evaluate_predicate(condition, row)? != Some(true) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn stage_output(&self, stage: usize) -> SqlResult<&StageOutput> {
+        let stage_output = self.stage_outputs.get(stage).and_then(Option::as_deref);
+        stage_output.ok_or_else(|| {
+            SqlError::new(
+                SqlState::InternalError,
+                format!("output of stage {stage} is not available on this node"),
+            )
+        })
+    }
+
+    /// `conditions` only prune time partitions.
+    fn scan(
+        &self,
+        table: &str,
+        access: &AccessPath,
+        role: ScanRole,
+        conditions: &[PhysicalExpr],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let partition = self.store.and_then(|store| store.open_table(table, role, conditions));
+        let Some(partition) = partition else {
+            return Err(SqlError::new(
+                SqlState::UndefinedTable,
+                format!("relation \"{table}\" does not exist on this node"),
+            ));
+        };
+        // Opening a time partition costs as much as reading a row.
+        self.charge_rows(partition.time_partition_count())?;
+        let log = self.meter.scan_log.as_ref().map(|log| (log, Rc::<str>::from(table)));
+        let mut emit = |row: &Row| {
+            self.charge_rows(1)?;
+            if let Some((log, table)) = &log {
+                log.borrow_mut().push((Rc::clone(table), Rc::clone(row)));
+            }
+            sink(RowRef::shared(row))
+        };
+        // A batched lookup probes the index once per distinct key from an earlier stage.
+        if let AccessPath::BatchedIndexLookup { index, stage, key_positions: positions } = access {
+            let mut seen = KeyInterner::default();
+            let (low_bound, high_bound) = (None, None);
+            for row in self.stage_output(*stage)?.rows() {
+                let key: Vec<Value> = positions.iter().map(|pos| row[*pos].clone()).collect();
+                let (_, is_new) = seen.intern(&key);
+                if is_new
+                    && partition.scan_index(*index, &key, low_bound, high_bound, &mut emit)?
+                        == RowFlow::Stop
+                {
+                    return Ok(RowFlow::Stop);
+                }
+            }
+            return Ok(RowFlow::Continue);
+        }
+        let AccessPath::Index { index, ranges } = access else {
+            return partition.scan(&mut emit);
+        };
+        for range in ranges {
+            let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
+                exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
+            };
+            // Each bound has one value, or none if that end is unbounded.
+            let (equal, low, high) = (
+                evaluate_all(&range.prefix)?,
+                evaluate_all(&range.low)?,
+                evaluate_all(&range.high)?,
+            );
+            // A NULL bound matches nothing.
+            if equal.iter().chain(&low).chain(&high).any(Value::is_null) {
+                continue;
+            }
+            if partition.scan_index(*index, &equal, low.first(), high.first(), &mut emit)?
+                == RowFlow::Stop
+            {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+}

@@ -1,0 +1,174 @@
+//! Hash lookups for correlated subqueries. The subquery's input is hashed once and probed for
+//! each outer row, instead of being rescanned.
+
+use super::batch::Batch;
+use super::join::{JoinHashTable, NO_ENTRY};
+use super::vectorized_join::JoinIndex;
+use super::{
+    ColumnSlot, ColumnVector, Executor, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink,
+};
+use crate::plan::Expr;
+use crate::storage::{AccessPath, Chunk};
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES};
+use shardlab_sql_value::operator::Comparison;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SubqueryProbe {
+    /// The source, which is the same for all outer rows.
+    pub(super) input: PhysicalPlan,
+    /// Equality keys as (outer, inner).
+    pub(super) keys: Vec<(PhysicalExpr, PhysicalExpr)>,
+    /// Conditions that are the same for all outer rows. Rows that fail them need not be indexed.
+    pub(super) filters: Vec<PhysicalExpr>,
+}
+
+/// Each probe with the hash table built for it.
+pub(super) type ProbeTables = Vec<(Rc<SubqueryProbe>, ProbeTable)>;
+
+#[derive(Clone, Debug)]
+pub(super) enum ProbeTable {
+    Rows(Rc<JoinHashTable>),
+    /// An index over a table's chunks (batches of rows), which avoids copying the rows. The vector
+    /// locates each indexed row as (chunk, position).
+    Chunks(JoinIndex, Vec<(u32, u32)>),
+}
+
+fn is_local_comparison(condition: &PhysicalExpr) -> bool {
+    matches!(condition.as_column_comparison(), Some((ColumnSlot::Local(_), ..)))
+}
+
+impl SubqueryProbe {
+    /// Builds a probe from the conditions of the form `outer column = inner column`, if `input` is
+    /// a full scan or the result of an earlier query stage. Other conditions are ignored, so the
+    /// caller must still apply them.
+    #[must_use]
+    pub fn from_predicates(input: &PhysicalPlan, conditions: &[PhysicalExpr]) -> Option<Self> {
+        let key = |condition: &PhysicalExpr| {
+            let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
+            match &**operands {
+                (
+                    outer @ Expr::Column(ColumnSlot::Outer { .. }),
+                    local @ Expr::Column(ColumnSlot::Local(_)),
+                )
+                | (
+                    local @ Expr::Column(ColumnSlot::Local(_)),
+                    outer @ Expr::Column(ColumnSlot::Outer { .. }),
+                ) => Some((outer.clone(), local.clone())),
+                _ => None,
+            }
+        };
+        let keys: Vec<_> = conditions.iter().filter_map(key).collect();
+        let is_uncorrelated = matches!(
+            input,
+            PhysicalPlan::Scan(_, AccessPath::FullScan, _) | PhysicalPlan::StageOutput(_)
+        );
+        (is_uncorrelated && !keys.is_empty()).then(|| {
+            let filters = conditions.iter().filter(|it| is_local_comparison(it)).cloned().collect();
+            Self { input: input.clone(), keys, filters }
+        })
+    }
+}
+
+impl Executor<'_> {
+    /// Emits the input rows whose key equals that of the current outer row.
+    pub(super) fn probe(
+        &self,
+        probe: &Rc<SubqueryProbe>,
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        // The resource meter also caches the hash tables.
+        let (table_index, tables) = (self.ensure_probe_table(probe)?, &self.meter.probe_tables);
+        // The outer expressions read only the enclosing query's row, so the local row is empty.
+        let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
+        let key = key.collect::<SqlResult<Vec<_>>>()?;
+        // Rows with equal keys form a list, linked through `next_in_chain` and ended by `NO_ENTRY`.
+        let mut next_match = match &mut tables.borrow_mut()[table_index].1 {
+            ProbeTable::Rows(table) => {
+                table.keys.find(&key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
+            }
+            ProbeTable::Chunks(index, _) => {
+                let vectors: Vec<_> =
+                    key.into_iter().map(|it| ColumnVector::from_values(vec![it])).collect();
+                let probe_row_count = 1;
+                index.first_matches(&vectors, probe_row_count)[0]
+            }
+        };
+        let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();
+        while next_match != NO_ENTRY {
+            self.charge_rows(1)?;
+            // Release the borrow before emitting: the sink may build another table.
+            let (row_index, guard) = (next_match as usize, tables.borrow());
+            let is_stopped = match &guard[table_index].1 {
+                ProbeTable::Rows(table) => {
+                    let row = Rc::clone(&table.rows[row_index]);
+                    next_match = table.next_in_chain[row_index];
+                    drop(guard);
+                    sink(RowRef::shared(&row))?
+                }
+                ProbeTable::Chunks(index, locations) => {
+                    let (chunk, position) = locations[row_index];
+                    let row = &chunks[chunk as usize].rows[position as usize];
+                    next_match = index.next_in_chain[row_index];
+                    drop(guard);
+                    sink(RowRef::shared(row))?
+                }
+            } == RowFlow::Stop;
+            if is_stopped {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    fn index_chunks(&self, probe: &SubqueryProbe, chunks: &[Rc<Chunk>]) -> SqlResult<ProbeTable> {
+        let (mut keys, mut locations) =
+            (vec![ColumnVector::default(); probe.keys.len()], Vec::new());
+        for (number, chunk) in (0..).zip(chunks) {
+            self.charge_rows(chunk.rows.len())?;
+            let batch = self.filter_batch(&probe.filters, Batch::from_chunk(chunk))?;
+            self.charge_memory(batch.len as u64 * (ROW_BYTES + keys.len() as u64 * VALUE_BYTES))?;
+            for (vector, (_, key)) in keys.iter_mut().zip(&probe.keys) {
+                vector.append(&self.evaluate_vector(key, &batch)?);
+            }
+            locations
+                .extend((0..batch.len).map(|pos| (number, batch.inputs[0].row_index(pos) as u32)));
+        }
+        Ok(ProbeTable::Chunks(
+            JoinIndex::new(keys, locations.len(), /* untyped */ false),
+            locations,
+        ))
+    }
+
+    /// Builds the table on first use and returns its index.
+    fn ensure_probe_table(&self, probe: &Rc<SubqueryProbe>) -> SqlResult<usize> {
+        let tables = &self.meter.probe_tables;
+        if let Some(pos) = tables.borrow().iter().position(|it| Rc::ptr_eq(&it.0, probe)) {
+            return Ok(pos);
+        }
+        let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
+        let other_bytes = budget.used().saturating_sub(probe_bytes.get());
+        let mut table = None;
+        if let Some(chunks) = self.full_scan_chunks(&probe.input) {
+            // If vectorized execution fails or is disabled, `table` stays `None`.
+            self.try_vectorized(&mut || {
+                table = Some(self.index_chunks(probe, chunks)?);
+                Ok(())
+            });
+        }
+        let table = match table {
+            Some(table) => table,
+            None => {
+                let input = PhysicalPlan::Filter(probe.input.clone().into(), probe.filters.clone());
+                ProbeTable::Rows(self.build_hash_table(&input, &probe.keys)?.into())
+            }
+        };
+        probe_bytes.set(budget.used().saturating_sub(other_bytes));
+        let mut tables = tables.borrow_mut();
+        tables.push((Rc::clone(probe), table));
+        Ok(tables.len() - 1)
+    }
+}

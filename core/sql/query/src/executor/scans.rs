@@ -1,0 +1,140 @@
+//! Finds the rows that a plan may read, for conflict detection.
+
+use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, ResourceMeter, SubPlan};
+use crate::storage::AccessPath;
+use shardlab_sql_value::{Dialect, Value, limits};
+
+/// Receives a table name and conditions that all rows read from it satisfy.
+type ScanVisitor<'v> = &'v mut dyn FnMut(&str, &[PhysicalExpr]);
+
+/// The nodes of a plan that a traversal reports.
+enum PlanPart<'p> {
+    /// A table, and the conditions that all rows read from it satisfy.
+    Scan(&'p str, &'p [PhysicalExpr]),
+    Expr(&'p PhysicalExpr),
+}
+
+type PlanVisitor<'v> = &'v mut dyn FnMut(PlanPart<'_>);
+
+impl PhysicalPlan {
+    /// Visits every table scan, including those in subqueries.
+    pub fn for_each_scan(&self, visit: ScanVisitor<'_>) {
+        self.visit_parts(&[], &mut |part| {
+            if let PlanPart::Scan(table, filter) = part {
+                visit(table, filter);
+            }
+        });
+    }
+
+    /// Visits every expression and subexpression, including those in subqueries.
+    pub(crate) fn for_each_expr(&self, visit: &mut dyn FnMut(&PhysicalExpr)) {
+        self.visit_parts(&[], &mut |part| {
+            if let PlanPart::Expr(expr) = part {
+                visit(expr);
+            }
+        });
+    }
+
+    fn visit_parts(&self, filter: &[PhysicalExpr], visit: PlanVisitor<'_>) {
+        match self {
+            Self::Scan(table, access, _) => {
+                visit(PlanPart::Scan(table, filter));
+                if let AccessPath::Index { ranges, .. } = access {
+                    visit_exprs(
+                        ranges.iter().flat_map(|it| [&it.prefix, &it.low, &it.high]).flatten(),
+                        visit,
+                    );
+                }
+            }
+            Self::StageOutput(_) => {}
+            Self::Values(rows) => visit_exprs(rows.iter().flatten(), visit),
+            Self::FunctionScan { calls, .. } => visit_exprs(calls, visit),
+            Self::Probe(probe) => probe.input.visit_parts(&[], visit),
+            Self::Filter(input, conditions) => {
+                input.visit_parts(conditions, visit);
+                visit_exprs(conditions, visit);
+            }
+            Self::Project(input, exprs) => {
+                input.visit_parts(&[], visit);
+                visit_exprs(exprs, visit);
+            }
+            Self::Join(join) => {
+                join.left.visit_parts(&[], visit);
+                join.right.visit_parts(&[], visit);
+                visit_exprs(
+                    join.keys.iter().flat_map(|(left, right)| [left, right]).chain(&join.residual),
+                    visit,
+                );
+            }
+            Self::Aggregate(aggregate) => {
+                aggregate.input.visit_parts(&[], visit);
+                visit_exprs(
+                    aggregate
+                        .calls
+                        .iter()
+                        .flat_map(PhysicalAggregate::exprs)
+                        .chain(&aggregate.keys),
+                    visit,
+                );
+            }
+            Self::Window(input, windows) => {
+                input.visit_parts(&[], visit);
+                for window in windows {
+                    visit_exprs(
+                        window
+                            .aggregate
+                            .iter()
+                            .flat_map(PhysicalAggregate::exprs)
+                            .chain(&window.args),
+                        visit,
+                    );
+                    visit_exprs(
+                        window.order_by.iter().map(|(key, ..)| key).chain(&window.partition_by),
+                        visit,
+                    );
+                }
+            }
+            Self::Lateral { input, subquery, .. } => {
+                input.visit_parts(&[], visit);
+                visit_subquery(subquery, visit);
+            }
+            Self::Sort { input, .. }
+            | Self::Limit { input, .. }
+            | Self::Distinct(input)
+            | Self::DistinctOn(input, _) => input.visit_parts(&[], visit),
+            Self::Set(_, inputs) => inputs.iter().for_each(|input| input.visit_parts(&[], visit)),
+        }
+    }
+}
+
+fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: PlanVisitor<'_>) {
+    for expr in exprs {
+        visit(PlanPart::Expr(expr));
+        if let Some(subquery) = expr.subquery() {
+            visit_subquery(subquery, visit);
+        }
+        expr.for_each_child(&mut |child| visit_exprs([child], visit));
+    }
+}
+
+fn visit_subquery(subquery: &SubPlan, visit: PlanVisitor<'_>) {
+    if let SubPlan::Correlated { plan, .. } = subquery {
+        plan.visit_parts(&[], visit);
+    }
+}
+
+pub fn has_subquery(expr: &PhysicalExpr) -> bool {
+    let mut found = expr.subquery().is_some();
+    expr.for_each_child(&mut |child| found = found || has_subquery(child));
+    found
+}
+
+/// False only if a condition certainly rejects the row. One that cannot be evaluated from the row
+/// alone, or that raises an error, counts as satisfied.
+pub fn may_satisfy(row: &[Value], conditions: &[PhysicalExpr], dialect: Dialect) -> bool {
+    let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
+    let executor = Executor::scalar(dialect, &meter);
+    conditions.iter().all(|it| {
+        has_subquery(it) || executor.evaluate_predicate(it, row).map_or(true, |it| it == Some(true))
+    })
+}

@@ -1,0 +1,318 @@
+//! Vectorized expression evaluation, with a row-at-a-time fallback.
+//!
+//! A `PrimitiveVector` stores values as `i64`s, and its `max_abs` bounds their absolute values.
+//! Checking that bound once proves that the wrapping arithmetic on each row cannot overflow. A
+//! constant is a vector of length one. Fast paths return `None` to request the fallback.
+
+use super::batch::{Batch, collect_columns, has_correlated_subquery};
+use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
+use super::{ColumnSlot, Executor, PhysicalExpr};
+use crate::plan::Expr;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
+use shardlab_sql_value::{SqlResult, Type, Value};
+
+/// Three-valued logic, ordered so that AND is the minimum and OR the maximum.
+const FALSE: u8 = 0;
+const UNKNOWN: u8 = 1;
+pub(super) const TRUE: u8 = 2;
+
+/// Products with this many decimal places or more are left to the row-at-a-time path.
+const PRODUCT_SCALE_LIMIT: u16 = 100;
+
+fn encode_truth(truth: Option<bool>) -> u8 {
+    truth.map_or(UNKNOWN, |it| if it { TRUE } else { FALSE })
+}
+
+impl PrimitiveVector<'_> {
+    /// The values and a mask for `values[row & mask]`, which maps every row to 0 for a constant.
+    fn values_and_index_mask(&self) -> (&[i64], usize) {
+        (&self.values, if self.values.len() == 1 { 0 } else { usize::MAX })
+    }
+
+    fn scale(&self) -> Option<u16> {
+        match self.data_type {
+            PrimitiveType::Integer => Some(0),
+            PrimitiveType::Decimal(scale) => Some(scale),
+            _ => None,
+        }
+    }
+
+    /// Raises the decimal scale to `other`'s if lower. `None` on overflow or unsupported types.
+    fn align_scale(&mut self, other: &PrimitiveVector<'_>) -> Option<()> {
+        if self.data_type == other.data_type {
+            // Floats cannot be added or compared as `i64`s.
+            return (self.data_type != PrimitiveType::Real).then_some(());
+        }
+        let (scale, other_scale) = (self.scale()?, other.scale()?);
+        if scale <= other_scale {
+            let factor = 10_i64.checked_pow((other_scale - scale).into())?;
+            self.max_abs =
+                self.max_abs.checked_mul(factor as u64).filter(|it| *it <= i64::MAX as u64)?;
+            self.values.to_mut().iter_mut().for_each(|it| *it = it.wrapping_mul(factor));
+            self.data_type = PrimitiveType::Decimal(other_scale);
+        }
+        Some(())
+    }
+
+    /// Adds, subtracts or multiplies; `None` if overflow is possible.
+    fn apply_arithmetic(
+        mut self,
+        op: BinaryOp,
+        mut other: PrimitiveVector<'_>,
+    ) -> Option<PrimitiveVector<'static>> {
+        let product_scale = self.scale()? + other.scale()?;
+        let (data_type, max_abs) = match op {
+            BinaryOp::Multiply if product_scale < PRODUCT_SCALE_LIMIT => {
+                let is_integer = (self.data_type, other.data_type)
+                    == (PrimitiveType::Integer, PrimitiveType::Integer);
+                (
+                    if is_integer { self.data_type } else { PrimitiveType::Decimal(product_scale) },
+                    self.max_abs.checked_mul(other.max_abs)?,
+                )
+            }
+            BinaryOp::Add | BinaryOp::Subtract => {
+                self.align_scale(&other)?;
+                other.align_scale(&self)?;
+                (self.data_type, self.max_abs.checked_add(other.max_abs)?)
+            }
+            _ => return None,
+        };
+        i64::try_from(max_abs).ok()?;
+        let ((lhs, lhs_mask), (rhs, rhs_mask)) =
+            (self.values_and_index_mask(), other.values_and_index_mask());
+        let row_count = lhs.len().max(rhs.len());
+        let mut values = vec![0; row_count];
+        let out = &mut values[..];
+        if op == BinaryOp::Multiply {
+            for pos in 0..row_count {
+                out[pos] = lhs[pos & lhs_mask].wrapping_mul(rhs[pos & rhs_mask]);
+            }
+        } else {
+            let sign = if op == BinaryOp::Add { 1 } else { -1 };
+            for pos in 0..row_count {
+                out[pos] = lhs[pos & lhs_mask].wrapping_add(rhs[pos & rhs_mask].wrapping_mul(sign));
+            }
+        }
+        // A vector without NULLs has an empty null mask.
+        let len = self.nulls.len().max(other.nulls.len());
+        let nulls = (0..len).map(|pos| is_null(&self.nulls, pos) || is_null(&other.nulls, pos));
+        Some(PrimitiveVector { data_type, max_abs, values: values.into(), nulls: nulls.collect() })
+    }
+
+    fn compare(
+        mut self,
+        op: Comparison,
+        mut other: PrimitiveVector<'_>,
+        len: usize,
+    ) -> Option<Vec<u8>> {
+        other.align_scale(&self)?;
+        self.align_scale(&other)?;
+        let holds = |order| encode_truth(Some(op.holds(order)));
+        // Indexed without branching by `(left >= right) + (left > right)`.
+        let truth_by_ordering =
+            [holds(Ordering::Less), holds(Ordering::Equal), holds(Ordering::Greater)];
+        let ((lhs, lhs_mask), (rhs, rhs_mask)) =
+            (self.values_and_index_mask(), other.values_and_index_mask());
+        let mut truths = vec![UNKNOWN; len];
+        let out = &mut truths[..];
+        if rhs_mask == 0 && lhs.len() == len {
+            let constant = rhs[0];
+            for pos in 0..len {
+                out[pos] = truth_by_ordering
+                    [usize::from(lhs[pos] >= constant) + usize::from(lhs[pos] > constant)];
+            }
+        } else {
+            for pos in 0..len {
+                let (left, right) = (lhs[pos & lhs_mask], rhs[pos & rhs_mask]);
+                out[pos] =
+                    truth_by_ordering[usize::from(left >= right) + usize::from(left > right)];
+            }
+        }
+        for nulls in [&self.nulls, &other.nulls] {
+            for (truth, _) in out.iter_mut().zip(nulls.iter()).filter(|(_, is_null)| **is_null) {
+                *truth = UNKNOWN;
+            }
+        }
+        Some(truths)
+    }
+}
+
+/// Replaces each truth value by its minimum with `other`'s for AND, or the maximum for OR.
+fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
+    for (truth, other) in truths.iter_mut().zip(other) {
+        *truth = if is_and { (*truth).min(*other) } else { (*truth).max(*other) };
+    }
+}
+
+impl Executor<'_> {
+    pub(super) fn evaluate_vector<'b>(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &'b Batch<'_>,
+    ) -> SqlResult<ColumnVector<'b>> {
+        if let Expr::Column(ColumnSlot::Local(pos)) = expr {
+            return Ok(batch.column(*pos));
+        }
+        if let Some(primitives) =
+            self.evaluate_primitive(expr, batch).filter(|it| it.values.len() == batch.len)
+        {
+            return Ok(ColumnVector::Primitive(primitives));
+        }
+        let mut values = Vec::new();
+        let codes = self.for_each_input_row(expr, batch, &mut |row| {
+            values.push(self.evaluate(expr, row)?);
+            Ok(())
+        })?;
+        let (vector, mut owned) = (ColumnVector::from_values(values), ColumnVector::default());
+        let Some(codes) = codes else { return Ok(vector) };
+        // Expand the results from one per dictionary entry to one per row. The selection borrows
+        // from the local `vector`, so it is copied into `owned`.
+        owned.append(&vector.select(Some(&codes)));
+        Ok(owned)
+    }
+
+    pub(super) fn evaluate_vectors<'b>(
+        &self,
+        exprs: &mut dyn Iterator<Item = &PhysicalExpr>,
+        batch: &'b Batch<'_>,
+    ) -> SqlResult<Vec<ColumnVector<'b>>> {
+        let mut vectors = Vec::new();
+        for expr in exprs {
+            vectors.push(self.evaluate_vector(expr, batch)?);
+        }
+        Ok(vectors)
+    }
+
+    /// Visits each row and returns `None`. If `expr` reads only one column with a small dictionary,
+    /// visits each dictionary entry instead and returns every row's index into the dictionary (its
+    /// code). A constant `expr` is treated as a dictionary with one entry.
+    /// Neither shortcut applies if `expr` has a correlated subquery.
+    fn for_each_input_row(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &Batch<'_>,
+        visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>,
+    ) -> SqlResult<Option<Vec<u32>>> {
+        let mut columns = Vec::new();
+        collect_columns(expr, &mut columns);
+        let vectors: Vec<ColumnVector<'_>> = columns.iter().map(|pos| batch.column(*pos)).collect();
+        let mut row = vec![Value::Null; batch.width()];
+        match &vectors[..] {
+            _ if has_correlated_subquery(expr) => {}
+            [] => return visit(&row).map(|()| Some(vec![0; batch.len])),
+            [vector] => {
+                if let Some((codes, dictionary)) = vector.small_dictionary() {
+                    for value in dictionary {
+                        row[columns[0]] = value.clone();
+                        visit(&row)?;
+                    }
+                    return Ok(Some(codes.to_vec()));
+                }
+            }
+            _ => {}
+        }
+        for pos in 0..batch.len {
+            for (column, vector) in columns.iter().zip(&vectors) {
+                row[*column] = vector.value(pos);
+            }
+            visit(&row)?;
+        }
+        Ok(None)
+    }
+
+    /// The fast path for values stored as `i64`s. Never fails or counts against the work limit.
+    fn evaluate_primitive<'b>(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &'b Batch<'_>,
+    ) -> Option<PrimitiveVector<'b>> {
+        let (first, rest, max_allowed_abs) = match expr {
+            Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
+            // Any other column belongs to an enclosing query and is constant within the batch.
+            Expr::Literal(_) | Expr::Column(_) => {
+                let value = self.evaluate(expr, &[]).ok().filter(|it| !it.is_null())?;
+                return PrimitiveVector::from_values(&[value]);
+            }
+            Expr::Chain { first, rest } => (first, rest, u64::MAX),
+            // Every intermediate result of the operator chain must fit the target integer type.
+            Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {
+                match (&**operand, data_type) {
+                    (Expr::Chain { first, rest }, Type::SmallInt) => (first, rest, i16::MAX as u64),
+                    (Expr::Chain { first, rest }, Type::Integer) => (first, rest, i32::MAX as u64),
+                    _ => return None,
+                }
+            }
+            _ => return None,
+        };
+        let mut primitives = self.evaluate_primitive(first, batch)?;
+        for (op, next) in rest {
+            primitives = primitives
+                .apply_arithmetic(*op, self.evaluate_primitive(next, batch)?)
+                .filter(|it| it.max_abs <= max_allowed_abs)?;
+        }
+        Some(primitives)
+    }
+
+    fn compare_primitive(
+        &self,
+        left: &PhysicalExpr,
+        op: Comparison,
+        right: &PhysicalExpr,
+        batch: &Batch<'_>,
+    ) -> Option<Vec<u8>> {
+        let right = self.evaluate_primitive(right, batch)?;
+        self.evaluate_primitive(left, batch)?.compare(op, right, batch.len)
+    }
+
+    pub(super) fn evaluate_predicate_batch(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &Batch<'_>,
+    ) -> SqlResult<Vec<u8>> {
+        let not = |truths: Vec<u8>| truths.into_iter().map(|it| TRUE - it).collect();
+        let vectorized = match expr {
+            // This evaluates every term for every row, so it excludes correlated subqueries, which
+            // must run only for the rows that earlier terms leave undecided.
+            Expr::And(terms) | Expr::Or(terms) if !has_correlated_subquery(expr) => {
+                let is_and = matches!(expr, Expr::And(_));
+                let mut truths = vec![encode_truth(Some(is_and)); batch.len];
+                for term in terms {
+                    combine_truths(
+                        &mut truths,
+                        &self.evaluate_predicate_batch(term, batch)?,
+                        is_and,
+                    );
+                }
+                Some(truths)
+            }
+            Expr::Not(operand) => Some(not(self.evaluate_predicate_batch(operand, batch)?)),
+            Expr::Compare(op, operands) => {
+                self.compare_primitive(&operands.0, *op, &operands.1, batch)
+            }
+            Expr::Between { operands, negated } => {
+                let (value, lower, upper) = &**operands;
+                let low = self.compare_primitive(value, Comparison::GreaterEqual, lower, batch);
+                let high = self.compare_primitive(value, Comparison::LessEqual, upper, batch);
+                low.zip(high).map(|(mut low, high)| {
+                    let is_and = true;
+                    combine_truths(&mut low, &high, is_and);
+                    if *negated { not(low) } else { low }
+                })
+            }
+            _ => None,
+        };
+        if let Some(truths) = vectorized {
+            return Ok(truths);
+        }
+        let mut truths = Vec::new();
+        let codes = self.for_each_input_row(expr, batch, &mut |row| {
+            truths.push(encode_truth(self.evaluate_predicate(expr, row)?));
+            Ok(())
+        })?;
+        // With `codes`, expand the results from one per dictionary entry to one per row.
+        Ok(gather(&truths, codes.as_deref()).into_owned())
+    }
+}

@@ -1,0 +1,185 @@
+//! Functions on BYTEA: slicing, digests and encodings.
+
+use super::args::Args;
+use super::string::{negative_length_error, overlay_bounds};
+use super::{
+    BIGINT, BYTEA, Builtin, FLOAT8, INT, Param, TEXT, check_length, count, invalid_parameter, text,
+};
+use alloc::format;
+use alloc::string::String;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use md5::Md5;
+use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast, valid_text};
+
+/// The input bytes in a line of 76 characters.
+const BASE64_LINE_BYTES: usize = 57;
+
+/// The IEEE 754 encoding. The bits of a computed NaN depend on the platform, so they are fixed here.
+fn float_bytes(args: &[Value]) -> SqlResult<Value> {
+    Ok(Value::Bytes(match args {
+        [Value::Float4(it)] => (if it.is_nan() { f32::NAN } else { *it }).to_be_bytes().into(),
+        [Value::Real(it)] => (if it.is_nan() { f64::NAN } else { *it }).to_be_bytes().into(),
+        _ => return Ok(Value::Null),
+    }))
+}
+
+pub(super) static BUILTINS: &[Builtin] = &[
+    Builtin::scalar("float4send", &[Param::Of(Type::Float4)], BYTEA, float_bytes),
+    Builtin::scalar("float8send", &[FLOAT8], BYTEA, float_bytes),
+    Builtin::scalar("length", &[BYTEA], INT, |args| count(args.bytes(0)?.len())),
+    Builtin::scalar("octet_length", &[BYTEA], INT, |args| count(args.bytes(0)?.len())),
+    Builtin::scalar("octet_length", &[TEXT], INT, |args| count(args.bytes(0)?.len())),
+    Builtin::scalar("bit_length", &[BYTEA], INT, |args| count(8 * args.bytes(0)?.len())),
+    Builtin::scalar("bit_length", &[TEXT], INT, |args| count(8 * args.bytes(0)?.len())),
+    Builtin::scalar("bit_count", &[BYTEA], BIGINT, |args| {
+        count(args.bytes(0)?.iter().map(|it| it.count_ones() as usize).sum())
+    }),
+    Builtin::scalar("substr", &[BYTEA, INT], BYTEA, substring),
+    Builtin::scalar("substr", &[BYTEA, INT, INT], BYTEA, substring),
+    Builtin::scalar("substring", &[BYTEA, INT], BYTEA, substring),
+    Builtin::scalar("substring", &[BYTEA, INT, INT], BYTEA, substring),
+    Builtin::scalar("overlay", &[BYTEA, BYTEA, INT], BYTEA, overlay),
+    Builtin::scalar("overlay", &[BYTEA, BYTEA, INT, INT], BYTEA, overlay),
+    Builtin::scalar("position", &[BYTEA, BYTEA], INT, position),
+    Builtin::scalar("btrim", &[BYTEA, BYTEA], BYTEA, trim::<true, true>),
+    Builtin::scalar("ltrim", &[BYTEA, BYTEA], BYTEA, trim::<true, false>),
+    Builtin::scalar("rtrim", &[BYTEA, BYTEA], BYTEA, trim::<false, true>),
+    Builtin::scalar("get_byte", &[BYTEA, INT], INT, |args| {
+        count(args.bytes(0)?[index(args, 1)?].into())
+    }),
+    Builtin::scalar("get_bit", &[BYTEA, BIGINT], INT, get_bit),
+    Builtin::scalar("set_byte", &[BYTEA, INT, INT], BYTEA, set_byte),
+    Builtin::scalar("set_bit", &[BYTEA, BIGINT, INT], BYTEA, set_bit),
+    Builtin::scalar("md5", &[TEXT], TEXT, |args| text(&hex(&Md5::digest(args.bytes(0)?)))),
+    Builtin::scalar("md5", &[BYTEA], TEXT, |args| text(&hex(&Md5::digest(args.bytes(0)?)))),
+    Builtin::scalar("sha224", &[BYTEA], BYTEA, |args| bytea(&Sha224::digest(args.bytes(0)?))),
+    Builtin::scalar("sha256", &[BYTEA], BYTEA, |args| bytea(&Sha256::digest(args.bytes(0)?))),
+    Builtin::scalar("sha384", &[BYTEA], BYTEA, |args| bytea(&Sha384::digest(args.bytes(0)?))),
+    Builtin::scalar("sha512", &[BYTEA], BYTEA, |args| bytea(&Sha512::digest(args.bytes(0)?))),
+    Builtin::scalar("encode", &[BYTEA, TEXT], TEXT, encode),
+    Builtin::scalar("decode", &[TEXT, TEXT], BYTEA, decode),
+    Builtin::scalar("convert_to", &[TEXT, TEXT], BYTEA, |args| bytea(convert(args)?.as_bytes())),
+    Builtin::scalar("convert_from", &[BYTEA, TEXT], TEXT, |args| text(convert(args)?)),
+];
+
+fn bytea(bytes: &[u8]) -> SqlResult<Value> {
+    check_length(bytes.len())?;
+    Ok(Value::Bytes(bytes.into()))
+}
+
+pub(super) fn hex(bytes: &[u8]) -> String {
+    let nibbles = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    nibbles.filter_map(|it| char::from_digit(it.into(), 16)).collect()
+}
+
+fn split(bytes: &[u8], pos: i64) -> (&[u8], &[u8]) {
+    bytes.split_at(pos.clamp(0, bytes.len() as i64) as usize)
+}
+
+fn substring(args: &[Value]) -> SqlResult<Value> {
+    let (start, length) = (args.int(1)? - 1, args.int(2).unwrap_or(i64::MAX));
+    if length < 0 {
+        return Err(negative_length_error());
+    }
+    bytea(split(split(args.bytes(0)?, start.saturating_add(length)).0, start).1)
+}
+
+fn overlay(args: &[Value]) -> SqlResult<Value> {
+    let (bytes, replacement) = (args.bytes(0)?, args.bytes(1)?);
+    let (start, end) = overlay_bounds(args, replacement.len())?;
+    bytea(&[split(bytes, start).0, replacement, split(bytes, end).1].concat())
+}
+
+fn position(args: &[Value]) -> SqlResult<Value> {
+    // Only strings have a linear-time search in the standard library.
+    let as_latin1 = |bytes: &[u8]| bytes.iter().copied().map(char::from).collect::<String>();
+    let (haystack, needle) = (as_latin1(args.bytes(0)?), as_latin1(args.bytes(1)?));
+    count(haystack.find(&needle).map_or(0, |pos| haystack[..pos].chars().count() + 1))
+}
+
+fn trim<const LEADING: bool, const TRAILING: bool>(args: &[Value]) -> SqlResult<Value> {
+    let (bytes, mut is_trimmed) = (args.bytes(0)?, [false; 256]);
+    args.bytes(1)?.iter().for_each(|it| is_trimmed[usize::from(*it)] = true);
+    let rest =
+        &bytes[bytes.iter().take_while(|it| LEADING && is_trimmed[usize::from(**it)]).count()..];
+    let trailing = rest.iter().rev().take_while(|it| TRAILING && is_trimmed[usize::from(**it)]);
+    bytea(&rest[..rest.len() - trailing.count()])
+}
+
+/// The second argument as a valid index of a bit or byte in the first.
+fn index(args: &[Value], units_per_byte: i64) -> SqlResult<usize> {
+    let (index, last) = (args.int(1)?, args.bytes(0)?.len() as i64 * units_per_byte - 1);
+    if !(0..=last).contains(&index) {
+        let message = format!("index {index} out of valid range, 0..{last}");
+        return Err(SqlError::new(SqlState::ArraySubscriptError, message));
+    }
+    Ok(index as usize)
+}
+
+fn get_bit(args: &[Value]) -> SqlResult<Value> {
+    let bit = index(args, 8)?;
+    count(usize::from((args.bytes(0)?[bit / 8] >> (bit % 8)) & 1))
+}
+
+fn set_byte(args: &[Value]) -> SqlResult<Value> {
+    let mut bytes = args.bytes(0)?.to_vec();
+    bytes[index(args, 1)?] = args.int(2)? as u8;
+    bytea(&bytes)
+}
+
+fn set_bit(args: &[Value]) -> SqlResult<Value> {
+    let (mut bytes, bit) = (args.bytes(0)?.to_vec(), index(args, 8)?);
+    match args.int(2)? {
+        0 => bytes[bit / 8] &= !(1 << (bit % 8)),
+        1 => bytes[bit / 8] |= 1 << (bit % 8),
+        _ => return Err(invalid_parameter("new bit must be 0 or 1")),
+    }
+    bytea(&bytes)
+}
+
+fn encode(args: &[Value]) -> SqlResult<Value> {
+    let bytes = args.bytes(0)?;
+    let base64_line = |line: &[u8]| {
+        STANDARD.encode(line) + if line.len() == BASE64_LINE_BYTES { "\n" } else { "" }
+    };
+    let escape = |byte: &u8| match byte {
+        b'\\' => "\\\\".into(),
+        0 | 128.. => format!("\\{byte:03o}"),
+        _ => char::from(*byte).into(),
+    };
+    let encoded: String = match args.text(1)?.to_ascii_lowercase().as_str() {
+        "hex" => hex(bytes),
+        "base64" => bytes.chunks(BASE64_LINE_BYTES).map(base64_line).collect(),
+        "escape" => bytes.iter().map(escape).collect(),
+        other => return Err(invalid_parameter(format!("unrecognized encoding: \"{other}\""))),
+    };
+    text(&encoded)
+}
+
+fn decode(args: &[Value]) -> SqlResult<Value> {
+    let encoded = args.text(0)?;
+    let parse = |literal: &str| cast(&Value::text(literal), Type::Bytes, Dialect::Postgres);
+    match args.text(1)?.to_ascii_lowercase().as_str() {
+        "hex" => parse(&format!("\\x{encoded}")),
+        "base64" => {
+            let bytes = STANDARD.decode(encoded.replace([' ', '\t', '\n', '\r'], ""));
+            bytea(&bytes.map_err(|_| invalid_parameter("invalid base64 sequence"))?)
+        }
+        "escape" if encoded.starts_with("\\x") => Err(SqlError::new(
+            SqlState::InvalidTextRepresentation,
+            "invalid input syntax for type bytea",
+        )),
+        "escape" => parse(encoded),
+        other => Err(invalid_parameter(format!("unrecognized encoding: \"{other}\""))),
+    }
+}
+
+fn convert(args: &[Value]) -> SqlResult<&str> {
+    match args.text(1)?.to_ascii_lowercase().as_str() {
+        "utf8" | "utf-8" | "unicode" => valid_text(args.bytes(0)?),
+        other => Err(unsupported(format_args!("encoding \"{other}\""))),
+    }
+}

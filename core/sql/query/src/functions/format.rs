@@ -1,0 +1,141 @@
+//! `format`, quoting and other functions that take values of any type.
+
+use super::Param::Any;
+use super::args::Args;
+use super::{Builtin, INT, TEXT, check_length, count, invalid_parameter, text};
+use alloc::format;
+use alloc::string::String;
+use shardlab_sql_syntax::is_postgres_keyword;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
+
+pub(super) static BUILTINS: &[Builtin] = &[
+    Builtin::scalar("format", &[TEXT], TEXT, format),
+    Builtin::scalar("format", &[TEXT, Any], TEXT, format).variadic().non_strict(),
+    Builtin::scalar("concat_ws", &[TEXT, Any], TEXT, concat_ws).variadic().non_strict(),
+    Builtin::scalar("quote_ident", &[TEXT], TEXT, |args| text(&quote_ident(args.text(0)?))),
+    Builtin::scalar("quote_literal", &[Any], TEXT, quote_as_text),
+    Builtin::scalar("quote_nullable", &[Any], TEXT, quote_as_text).non_strict(),
+    Builtin::scalar("num_nulls", &[Any], INT, count_nulls::<true>).variadic().non_strict(),
+    Builtin::scalar("num_nonnulls", &[Any], INT, count_nulls::<false>).variadic().non_strict(),
+];
+
+fn count_nulls<const IS_NULL: bool>(args: &[Value]) -> SqlResult<Value> {
+    count(args.iter().filter(|it| it.is_null() == IS_NULL).count())
+}
+
+fn concat_ws(args: &[Value]) -> SqlResult<Value> {
+    let Value::Text(separator) = &args[0] else { return Ok(Value::Null) };
+    let mut result = String::new();
+    for (pos, value) in args[1..].iter().filter(|it| !it.is_null()).enumerate() {
+        result += if pos == 0 { "" } else { separator };
+        result += &value.to_text(Dialect::Postgres);
+        check_length(result.len())?;
+    }
+    text(&result)
+}
+
+/// The SQL function must return exactly PostgreSQL's text, so it cannot be `quote_identifier`.
+fn quote_ident(name: &str) -> String {
+    let is_plain = name.starts_with(|it: char| !it.is_ascii_digit())
+        && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+    if is_plain && !is_postgres_keyword(name) {
+        name.into()
+    } else {
+        format!("\"{}\"", name.replace('"', "\"\""))
+    }
+}
+
+fn quote_nullable(value: &Value) -> String {
+    let escaped = value.to_text(Dialect::Postgres).replace('\'', "''").replace('\\', "\\\\");
+    let prefix = if escaped.contains('\\') { "E" } else { "" };
+    if value.is_null() { "NULL".into() } else { format!("{prefix}'{escaped}'") }
+}
+
+fn quote_as_text(args: &[Value]) -> SqlResult<Value> {
+    text(&quote_nullable(&cast(&args[0], Type::Text, Dialect::Postgres)?))
+}
+
+fn format(args: &[Value]) -> SqlResult<Value> {
+    let Value::Text(template) = &args[0] else { return Ok(Value::Null) };
+    let mut formatter = Formatter { rest: template, args, last_used: 0 };
+    let mut result = String::new();
+    while let Some((literal, rest)) = formatter.rest.split_once('%') {
+        formatter.rest = rest;
+        result += literal;
+        result += &formatter.expand_specifier()?;
+        check_length(result.len())?;
+    }
+    text(&(result + formatter.rest))
+}
+
+struct Formatter<'a> {
+    /// The unread part of the template, which is `args[0]`.
+    rest: &'a str,
+    args: &'a [Value],
+    last_used: usize,
+}
+
+impl<'a> Formatter<'a> {
+    fn eat(&mut self, ch: char) -> bool {
+        self.rest.strip_prefix(ch).map(|rest| self.rest = rest).is_some()
+    }
+
+    /// Consumes a number if `suffix` follows it.
+    fn eat_number(&mut self, suffix: &str) -> SqlResult<Option<i32>> {
+        let (digits, rest) =
+            self.rest.split_at(self.rest.bytes().take_while(u8::is_ascii_digit).count());
+        let Some(rest) = rest.strip_prefix(suffix).filter(|_| !digits.is_empty()) else {
+            return Ok(None);
+        };
+        self.rest = rest;
+        digits
+            .parse()
+            .map(Some)
+            .map_err(|_| SqlError::new(SqlState::NumericValueOutOfRange, "number is out of range"))
+    }
+
+    fn argument(&mut self, position: Option<i32>) -> SqlResult<&'a Value> {
+        if position == Some(0) {
+            return Err(invalid_parameter("format() arguments are numbered from 1"));
+        }
+        self.last_used = position.map_or(self.last_used + 1, |it| it as usize);
+        self.args
+            .get(self.last_used)
+            .ok_or_else(|| invalid_parameter("too few arguments for format()"))
+    }
+
+    fn width(&mut self) -> SqlResult<i64> {
+        if !self.eat('*') {
+            return Ok(self.eat_number("")?.unwrap_or(0).into());
+        }
+        let position = self.eat_number("$")?;
+        let width = cast(self.argument(position)?, Type::Text, Dialect::Postgres)?;
+        Ok([cast(&width, Type::Integer, Dialect::Postgres)?].int(0).unwrap_or(0))
+    }
+
+    /// Expands `[position$][-][width]type`.
+    fn expand_specifier(&mut self) -> SqlResult<String> {
+        if self.eat('%') {
+            return Ok("%".into());
+        }
+        let position = self.eat_number("$")?;
+        let is_left_aligned = self.eat('-');
+        while self.eat('-') {}
+        let width = self.width()?;
+        let value = self.argument(position)?;
+        let field = match ['s', 'L', 'I'].into_iter().find(|it| self.eat(*it)) {
+            Some('s') => value.to_text(Dialect::Postgres),
+            Some('L') => quote_nullable(value),
+            Some(_) if value.is_null() => {
+                let message = "null values cannot be formatted as an SQL identifier";
+                return Err(SqlError::new(SqlState::NullValueNotAllowed, message));
+            }
+            Some(_) => quote_ident(&value.to_text(Dialect::Postgres)),
+            None => return Err(invalid_parameter("unrecognized format() type specifier")),
+        };
+        let missing = (width.unsigned_abs() as usize).saturating_sub(field.chars().count());
+        check_length(missing)?;
+        let padding = " ".repeat(missing);
+        Ok(if is_left_aligned || width < 0 { field + &padding } else { padding + &field })
+    }
+}

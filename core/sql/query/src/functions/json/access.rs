@@ -1,0 +1,189 @@
+//! Reads parts of a `json` or `jsonb` document. A part has the type of its document.
+
+use super::{JSON, JSONB, invalid};
+use crate::functions::args::mismatch;
+use crate::functions::{Builtin, INT, TEXT, TEXT_ARRAY};
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_value::json::{Json, RawNode, check_depth, parse_index, resolve_index};
+use shardlab_sql_value::{Dialect, SqlResult, Value};
+
+pub(crate) static BUILTINS: &[Builtin] = &[
+    Builtin::scalar("->", &[JSONB, TEXT], JSONB, child),
+    Builtin::scalar("->", &[JSONB, INT], JSONB, child),
+    Builtin::scalar("->>", &[JSONB, TEXT], TEXT, child_text),
+    Builtin::scalar("->>", &[JSONB, INT], TEXT, child_text),
+    Builtin::scalar("#>", &[JSONB, TEXT_ARRAY], JSONB, path),
+    Builtin::scalar("#>>", &[JSONB, TEXT_ARRAY], TEXT, path_text),
+    Builtin::scalar("jsonb_extract_path", &[JSONB, TEXT], JSONB, path).variadic(),
+    Builtin::scalar("jsonb_extract_path_text", &[JSONB, TEXT], TEXT, path_text).variadic(),
+    Builtin::scalar("jsonb_typeof", &[JSONB], TEXT, |args| type_name(&args[0]).map(Value::text)),
+    Builtin::scalar("jsonb_array_length", &[JSONB], INT, array_length),
+    Builtin::set("jsonb_each", &[JSONB], &[("key", TEXT), ("value", JSONB)], each),
+    Builtin::set("jsonb_each_text", &[JSONB], &[("key", TEXT), ("value", TEXT)], each_text),
+    Builtin::set("jsonb_object_keys", &[JSONB], &[("jsonb_object_keys", TEXT)], object_keys),
+    Builtin::set("jsonb_array_elements", &[JSONB], &[("value", JSONB)], array_elements),
+    Builtin::set("jsonb_array_elements_text", &[JSONB], &[("value", TEXT)], array_elements_text),
+    Builtin::scalar("->", &[JSON, TEXT], JSON, child),
+    Builtin::scalar("->", &[JSON, INT], JSON, child),
+    Builtin::scalar("->>", &[JSON, TEXT], TEXT, child_text),
+    Builtin::scalar("->>", &[JSON, INT], TEXT, child_text),
+    Builtin::scalar("#>", &[JSON, TEXT_ARRAY], JSON, path),
+    Builtin::scalar("#>>", &[JSON, TEXT_ARRAY], TEXT, path_text),
+    Builtin::scalar("json_extract_path", &[JSON, TEXT], JSON, path).variadic(),
+    Builtin::scalar("json_extract_path_text", &[JSON, TEXT], TEXT, path_text).variadic(),
+    Builtin::scalar("json_typeof", &[JSON], TEXT, |args| type_name(&args[0]).map(Value::text)),
+    Builtin::scalar("json_array_length", &[JSON], INT, array_length),
+    Builtin::set("json_each", &[JSON], &[("key", TEXT), ("value", JSON)], each),
+    Builtin::set("json_each_text", &[JSON], &[("key", TEXT), ("value", TEXT)], each_text),
+    Builtin::set("json_object_keys", &[JSON], &[("json_object_keys", TEXT)], object_keys),
+    Builtin::set("json_array_elements", &[JSON], &[("value", JSON)], array_elements),
+    Builtin::set("json_array_elements_text", &[JSON], &[("value", TEXT)], array_elements_text),
+];
+
+type Rows = SqlResult<Vec<Vec<Value>>>;
+
+enum Node<'v> {
+    Tree(&'v Json),
+    Raw(RawNode<'v>),
+}
+
+impl<'v> Node<'v> {
+    fn of(document: &'v Value) -> SqlResult<Self> {
+        match document {
+            Value::Jsonb(json) => Ok(Self::Tree(json)),
+            Value::Json(text) => RawNode::parse(text).map(Self::Raw),
+            _ => Err(mismatch(0, "json")),
+        }
+    }
+
+    fn field(&self, key: &str) -> Option<Value> {
+        match self {
+            Self::Tree(json) => json.field(key).map(tree),
+            Self::Raw(RawNode::Object(members)) => {
+                members.iter().rfind(|it| it.0 == key).map(|it| raw(it.1))
+            }
+            Self::Raw(_) => None,
+        }
+    }
+
+    fn element(&self, index: i64) -> Option<Value> {
+        match self {
+            Self::Tree(Json::Array(items)) => {
+                Some(tree(&items[resolve_index(index, items.len())?]))
+            }
+            Self::Raw(RawNode::Array(items)) => {
+                Some(raw(items[resolve_index(index, items.len())?]))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn tree(json: &Json) -> Value {
+    Value::Jsonb(json.clone().into())
+}
+
+fn raw(text: &str) -> Value {
+    Value::Json(text.into())
+}
+
+pub(super) fn type_name(document: &Value) -> SqlResult<&'static str> {
+    Ok(match Node::of(document)? {
+        Node::Tree(json) => json.type_name(),
+        Node::Raw(node) => node.type_name(),
+    })
+}
+
+/// Unquotes a string, and turns a JSON null into NULL.
+pub(super) fn as_text(document: &Value) -> SqlResult<Value> {
+    if document.is_null() {
+        return Ok(Value::Null);
+    }
+    Ok(match Node::of(document)? {
+        Node::Tree(Json::Null) | Node::Raw(RawNode::Null) => Value::Null,
+        Node::Tree(Json::String(text)) => Value::Text(text.clone()),
+        Node::Raw(RawNode::String(text)) => Value::text(&text),
+        _ => Value::text(&document.to_text(Dialect::Postgres)),
+    })
+}
+
+pub(super) fn child(args: &[Value]) -> SqlResult<Value> {
+    let child = match (Node::of(&args[0])?, &args[1]) {
+        (node, Value::Text(key)) => node.field(key),
+        // PostgreSQL stores a scalar as an array of one element, which shows here.
+        (Node::Tree(json), Value::Integer(0 | -1)) if json.is_scalar() => Some(tree(json)),
+        (node, Value::Integer(index)) => node.element(*index),
+        _ => None,
+    };
+    Ok(child.unwrap_or(Value::Null))
+}
+
+fn child_text(args: &[Value]) -> SqlResult<Value> {
+    as_text(&child(args)?)
+}
+
+/// The steps are either an array or the remaining arguments.
+fn path(args: &[Value]) -> SqlResult<Value> {
+    let steps = args.get(1).and_then(Value::as_array).map_or(&args[1..], |it| &it.elements);
+    let mut document =
+        if let Value::Json(text) = &args[0] { raw(text.trim()) } else { args[0].clone() };
+    for (depth, step) in steps.iter().enumerate() {
+        check_depth(depth)?;
+        let Value::Text(step) = step else { return Ok(Value::Null) };
+        let node = Node::of(&document)?;
+        let Some(child) = node.field(step).or_else(|| node.element(parse_index(step)?)) else {
+            return Ok(Value::Null);
+        };
+        document = child;
+    }
+    Ok(document)
+}
+
+fn path_text(args: &[Value]) -> SqlResult<Value> {
+    as_text(&path(args)?)
+}
+
+pub(super) fn elements(document: &Value) -> SqlResult<Vec<Value>> {
+    match Node::of(document)? {
+        Node::Tree(Json::Array(items)) => Ok(items.iter().map(tree).collect()),
+        Node::Raw(RawNode::Array(items)) => Ok(items.into_iter().map(raw).collect()),
+        _ => Err(invalid("expected a JSON array")),
+    }
+}
+
+fn members(document: &Value) -> SqlResult<Vec<(Value, Value)>> {
+    match Node::of(document)? {
+        Node::Tree(Json::Object(members)) => {
+            Ok(members.iter().map(|(key, it)| (Value::Text(key.clone()), tree(it))).collect())
+        }
+        Node::Raw(RawNode::Object(members)) => {
+            Ok(members.iter().map(|(key, it)| (Value::text(key), raw(it))).collect())
+        }
+        _ => Err(invalid("expected a JSON object")),
+    }
+}
+
+fn array_length(args: &[Value]) -> SqlResult<Value> {
+    Ok(Value::Integer(elements(&args[0])?.len() as i64))
+}
+
+fn each(args: &[Value]) -> Rows {
+    Ok(members(&args[0])?.into_iter().map(|(key, value)| vec![key, value]).collect())
+}
+
+fn each_text(args: &[Value]) -> Rows {
+    members(&args[0])?.into_iter().map(|(key, value)| Ok(vec![key, as_text(&value)?])).collect()
+}
+
+fn object_keys(args: &[Value]) -> Rows {
+    Ok(members(&args[0])?.into_iter().map(|(key, _)| vec![key]).collect())
+}
+
+fn array_elements(args: &[Value]) -> Rows {
+    Ok(elements(&args[0])?.into_iter().map(|it| vec![it]).collect())
+}
+
+fn array_elements_text(args: &[Value]) -> Rows {
+    elements(&args[0])?.iter().map(|it| Ok(vec![as_text(it)?])).collect()
+}

@@ -1,0 +1,156 @@
+//! The searches and modifications that only `jsonb` has.
+
+use super::{JSONB, flag_arg, invalid, list_arg};
+use crate::functions::args::{Args, mismatch};
+use crate::functions::{BOOL, Builtin, INT, Param, TEXT, TEXT_ARRAY};
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_sql_value::json::{Edit, Json, check_size};
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
+
+pub(crate) static BUILTINS: &[Builtin] = &[
+    Builtin::scalar("@>", &[JSONB, JSONB], BOOL, |args| contains(args, 0, 1)),
+    Builtin::scalar("jsonb_contains", &[JSONB, JSONB], BOOL, |args| contains(args, 0, 1)),
+    Builtin::scalar("<@", &[JSONB, JSONB], BOOL, |args| contains(args, 1, 0)),
+    Builtin::scalar("jsonb_contained", &[JSONB, JSONB], BOOL, |args| contains(args, 1, 0)),
+    Builtin::scalar("?", &[JSONB, TEXT], BOOL, has_any),
+    Builtin::scalar("jsonb_exists", &[JSONB, TEXT], BOOL, has_any),
+    Builtin::scalar("?|", &[JSONB, TEXT_ARRAY], BOOL, has_any),
+    Builtin::scalar("jsonb_exists_any", &[JSONB, TEXT_ARRAY], BOOL, has_any),
+    Builtin::scalar("?&", &[JSONB, TEXT_ARRAY], BOOL, has_all),
+    Builtin::scalar("jsonb_exists_all", &[JSONB, TEXT_ARRAY], BOOL, has_all),
+    Builtin::scalar("||", &[JSONB, JSONB], JSONB, concat),
+    Builtin::scalar("jsonb_concat", &[JSONB, JSONB], JSONB, concat),
+    Builtin::scalar("-", &[JSONB, TEXT], JSONB, delete_keys),
+    Builtin::scalar("jsonb_delete", &[JSONB, TEXT], JSONB, delete_keys),
+    Builtin::scalar("-", &[JSONB, INT], JSONB, delete_element),
+    Builtin::scalar("jsonb_delete", &[JSONB, INT], JSONB, delete_element),
+    Builtin::scalar("-", &[JSONB, TEXT_ARRAY], JSONB, delete_keys),
+    Builtin::scalar("#-", &[JSONB, TEXT_ARRAY], JSONB, |args| edit(args, Edit::Delete)),
+    Builtin::scalar("jsonb_delete_path", &[JSONB, TEXT_ARRAY], JSONB, |args| {
+        edit(args, Edit::Delete)
+    }),
+    Builtin::scalar("jsonb_set", &[JSONB, TEXT_ARRAY, JSONB], JSONB, set),
+    Builtin::scalar("jsonb_set", &[JSONB, TEXT_ARRAY, JSONB, BOOL], JSONB, set),
+    Builtin::scalar("jsonb_insert", &[JSONB, TEXT_ARRAY, JSONB], JSONB, insert),
+    Builtin::scalar("jsonb_insert", &[JSONB, TEXT_ARRAY, JSONB, BOOL], JSONB, insert),
+    Builtin::scalar("jsonb_set_lax", &[JSONB, TEXT_ARRAY, JSONB], JSONB, set_lax).non_strict(),
+    Builtin::scalar("jsonb_set_lax", &[JSONB, TEXT_ARRAY, JSONB, BOOL], JSONB, set_lax)
+        .non_strict(),
+    Builtin::scalar("jsonb_set_lax", &[JSONB, TEXT_ARRAY, JSONB, BOOL, TEXT], JSONB, set_lax)
+        .non_strict(),
+    Builtin::scalar("jsonb_pretty", &[JSONB], TEXT, pretty),
+];
+
+fn document(args: &[Value], pos: usize) -> SqlResult<&Json> {
+    if let Value::Jsonb(json) = &args[pos] { Ok(json) } else { Err(mismatch(pos, "jsonb")) }
+}
+
+/// A single key, or the keys in an array that are not NULL.
+fn keys(value: &Value) -> BTreeSet<&str> {
+    let keys = value.as_array().map_or(core::slice::from_ref(value), |it| &it.elements);
+    keys.iter()
+        .filter_map(|it| if let Value::Text(key) = it { Some(&**key) } else { None })
+        .collect()
+}
+
+fn contains(args: &[Value], outer: usize, inner: usize) -> SqlResult<Value> {
+    document(args, outer)?.contains(document(args, inner)?).map(Value::Boolean)
+}
+
+fn has_any(args: &[Value]) -> SqlResult<Value> {
+    Ok(Value::Boolean(!keys(&args[1]).is_disjoint(&document(args, 0)?.keys())))
+}
+
+fn has_all(args: &[Value]) -> SqlResult<Value> {
+    Ok(Value::Boolean(keys(&args[1]).is_subset(&document(args, 0)?.keys())))
+}
+
+fn concat(args: &[Value]) -> SqlResult<Value> {
+    let result = match (document(args, 0)?, document(args, 1)?) {
+        (Json::Object(left), Json::Object(right)) => Json::object([&**left, &**right].concat()),
+        (left, right) => Json::Array([left.as_elements(), right.as_elements()].concat().into()),
+    };
+    result.into_value()
+}
+
+fn delete_keys(args: &[Value]) -> SqlResult<Value> {
+    let keys = keys(&args[1]);
+    let keeps = |key: &str| !keys.contains(key);
+    let result = match document(args, 0)? {
+        Json::Object(members) => {
+            Json::Object(members.iter().filter(|it| keeps(&it.0)).cloned().collect())
+        }
+        Json::Array(items) => {
+            Json::Array(items.iter().filter(|it| it.as_str().is_none_or(keeps)).cloned().collect())
+        }
+        _ => return Err(invalid("cannot delete from scalar")),
+    };
+    result.into_value()
+}
+
+fn delete_element(args: &[Value]) -> SqlResult<Value> {
+    let array @ Json::Array(_) = document(args, 0)? else {
+        return Err(invalid("cannot delete from a non-array using integer index"));
+    };
+    Edit::Delete.apply(array, &[Value::text(&args[1].to_text(Dialect::Postgres))])?.into_value()
+}
+
+fn edit(args: &[Value], edit: Edit<'_>) -> SqlResult<Value> {
+    let (json, path) = (document(args, 0)?, list_arg(args, 1)?);
+    match edit {
+        _ if json.is_scalar() => Err(invalid("cannot change a path in a scalar")),
+        Edit::Delete | Edit::Replace(_) if json.as_elements().is_empty() => Ok(args[0].clone()),
+        _ => edit.apply(json, path)?.into_value(),
+    }
+}
+
+fn set(args: &[Value]) -> SqlResult<Value> {
+    let value = if args[2].is_null() { &Json::Null } else { document(args, 2)? };
+    edit(args, if flag_arg(args, 3, true) { Edit::Set(value) } else { Edit::Replace(value) })
+}
+
+fn set_lax(args: &[Value]) -> SqlResult<Value> {
+    if [0, 1, 3].iter().any(|pos| args.get(*pos).is_some_and(Value::is_null)) {
+        return Ok(Value::Null);
+    }
+    match if args.len() > 4 { args.text(4).ok() } else { Some("use_json_null") } {
+        Some(treatment) if treatment == "use_json_null" || !args[2].is_null() => set(args),
+        Some("delete_key") => edit(args, Edit::Delete),
+        Some("return_target") => Ok(args[0].clone()),
+        Some("raise_exception") => {
+            Err(SqlError::new(SqlState::NullValueNotAllowed, "JSON value must not be null"))
+        }
+        _ => Err(invalid("invalid null_value_treatment")),
+    }
+}
+
+fn insert(args: &[Value]) -> SqlResult<Value> {
+    edit(args, Edit::Insert { value: document(args, 2)?, after: flag_arg(args, 3, false) })
+}
+
+fn pretty(args: &[Value]) -> SqlResult<Value> {
+    let json = document(args, 0)?;
+    // Indentation adds up to one header's size per node and level.
+    check_size(json.size_bytes() * json.depth() as u64)?;
+    Ok(Value::text(&format!("{json:#}")))
+}
+
+/// Subscript assignment, which only the binder calls. Takes a document, a value and the subscripts.
+pub(crate) static ASSIGN: Builtin =
+    Builtin::scalar("jsonb_assign", &[JSONB, JSONB, Param::Any], JSONB, assign)
+        .variadic()
+        .non_strict();
+
+fn assign(args: &[Value]) -> SqlResult<Value> {
+    let path = args[2..].iter().map(|it| cast(it, Type::Text, Dialect::Postgres));
+    let path = path.collect::<SqlResult<Vec<_>>>()?;
+    let json = match args {
+        [Value::Null, _, Value::Integer(_), ..] => &Json::Array([].into()),
+        [Value::Null, ..] => &Json::Object([].into()),
+        _ => document(args, 0)?,
+    };
+    let value = if args[1].is_null() { &Json::Null } else { document(args, 1)? };
+    Edit::Assign(value).apply(json, &path)?.into_value()
+}

@@ -1,0 +1,232 @@
+//! `to_char` for numbers, in the C locale.
+
+use super::args::Args;
+use super::{BIGINT, Builtin, FLOAT8, INT, NUMERIC, Param, TEXT, text};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::limits::MAX_NUMERIC_DIGITS;
+use shardlab_sql_value::{Dialect, RoundingMode, SqlError, SqlResult, SqlState, Type, Value, cast};
+
+pub(super) static BUILTINS: &[Builtin] = &[
+    Builtin::scalar("to_char", &[INT, TEXT], TEXT, format_exact),
+    Builtin::scalar("to_char", &[BIGINT, TEXT], TEXT, format_exact),
+    Builtin::scalar("to_char", &[NUMERIC, TEXT], TEXT, format_exact),
+    Builtin::scalar("to_char", &[FLOAT8, TEXT], TEXT, |args| format_float(args, f64::DIGITS)),
+    Builtin::scalar("to_char", &[Param::Of(Type::Float4), TEXT], TEXT, |args| {
+        format_float(args, f32::DIGITS)
+    }),
+];
+
+const PATTERNS: [&str; 20] = [
+    "9", "0", ".", ",", "D", "G", "L", "FM", "MI", "PL", "PR", "SG", "SP", "S", "B", "C", "EEEE",
+    "RN", "TH", "V",
+];
+
+enum Item {
+    Pattern(&'static str),
+    Literal(char),
+}
+
+#[derive(Default)]
+struct Template {
+    items: Vec<Item>,
+    integer_digits: usize,
+    fraction_digits: usize,
+    has_point: bool,
+    /// FM: omit padding and trailing zeros.
+    is_compact: bool,
+    /// The first integer position that shows a leading zero.
+    first_zero: Option<usize>,
+    /// The number of digit positions up to and including the last `0`.
+    zeros_end: usize,
+    /// The sign pattern, or the empty string.
+    sign: &'static str,
+    digits_before_sign: usize,
+}
+
+impl Template {
+    fn parse(source: &str) -> SqlResult<Self> {
+        let (mut template, mut chars, mut is_quoted) = (Self::default(), source.chars(), false);
+        loop {
+            let rest = chars.as_str();
+            let is_next = |it: &&str| rest.starts_with(it) || rest.starts_with(&it.to_lowercase());
+            if !is_quoted && let Some(pattern) = PATTERNS.into_iter().find(is_next) {
+                template.add_pattern(pattern)?;
+                chars = rest[pattern.len()..].chars();
+                continue;
+            }
+            match chars.next() {
+                None => return Ok(template),
+                Some('"') => is_quoted = !is_quoted,
+                Some('\\') if is_quoted || rest.starts_with("\\\"") => {
+                    template.items.push(Item::Literal(chars.next().unwrap_or('\\')));
+                }
+                Some(ch) => template.items.push(Item::Literal(ch)),
+            }
+        }
+    }
+
+    fn add_pattern(&mut self, pattern: &'static str) -> SqlResult<()> {
+        let error = |message| Err(SqlError::new(SqlState::SyntaxError, message));
+        match pattern {
+            "9" | "0" if self.sign == "PR" => return error("digits must be ahead of \"PR\""),
+            "9" | "0" if self.has_point => self.fraction_digits += 1,
+            "9" | "0" => self.integer_digits += 1,
+            "." | "D" if self.has_point => return error("multiple decimal points"),
+            "." | "D" => self.has_point = true,
+            "FM" => self.is_compact = true,
+            "S" | "MI" | "PL" | "SG" | "PR" if self.sign.is_empty() => {
+                (self.sign, self.digits_before_sign) = (pattern, self.integer_digits);
+            }
+            "," | "G" | "L" => {}
+            _ => return Err(unsupported(format_args!("\"{pattern}\" in this to_char format"))),
+        }
+        if self.integer_digits.max(self.fraction_digits) > MAX_NUMERIC_DIGITS {
+            return Err(unsupported(format_args!("to_char with over {MAX_NUMERIC_DIGITS} digits")));
+        }
+        if pattern == "0" {
+            self.zeros_end = self.integer_digits + self.fraction_digits;
+            self.first_zero = self.first_zero.or((!self.has_point).then(|| self.zeros_end - 1));
+        }
+        self.items.push(Item::Pattern(pattern));
+        Ok(())
+    }
+}
+
+fn format_exact(args: &[Value]) -> SqlResult<Value> {
+    let template = Template::parse(args.text(1)?)?;
+    let number =
+        args.decimal(0)?.rounded(template.fraction_digits as i64, RoundingMode::Nearest)?;
+    Writer::new(&template, &number.to_string()).write()
+}
+
+fn format_float(args: &[Value], precision: u32) -> SqlResult<Value> {
+    let mut template = Template::parse(args.text(1)?)?;
+    let number = [cast(&args[0], Type::Real, Dialect::Postgres)?].float(0)?;
+    if !number.is_finite() {
+        return Err(unsupported("to_char of NaN or infinity"));
+    }
+    let available = (precision as usize).saturating_sub(format!("{:.0}", number.abs()).len());
+    template.fraction_digits = template.fraction_digits.min(available);
+    Writer::new(&template, &format!("{number:.*}", template.fraction_digits)).write()
+}
+
+/// A *position* is a digit or the decimal point of the template.
+struct Writer<'t> {
+    template: &'t Template,
+    is_negative: bool,
+    /// The magnitude, with its decimal point.
+    digits: Vec<u8>,
+    /// The number of positions before the first digit.
+    padding: usize,
+    /// With FM, the index in `digits` after which zeros are omitted.
+    last_shown: Option<usize>,
+    needs_leading_sign: bool,
+    follows_digit: bool,
+    position: usize,
+    output: String,
+}
+
+impl<'t> Writer<'t> {
+    fn new(template: &'t Template, number: &str) -> Self {
+        let mut digits = number.trim_start_matches('-').to_string();
+        let integer_digits = digits.find('.').unwrap_or(digits.len());
+        if integer_digits > template.integer_digits {
+            digits =
+                "#".repeat(template.integer_digits) + "." + &"#".repeat(template.fraction_digits);
+        }
+        let padding = template.integer_digits.saturating_sub(integer_digits);
+        let last_shown =
+            (template.is_compact && template.has_point && digits.contains('.')).then(|| {
+                let last_nonzero = digits.trim_end_matches('0').len() - 1;
+                template.zeros_end.saturating_sub(padding).clamp(last_nonzero, digits.len() - 1)
+            });
+        let needs_leading_sign = match template.sign {
+            "S" => template.digits_before_sign < template.integer_digits,
+            sign => !matches!(sign, "MI" | "SG"),
+        };
+        Self {
+            template,
+            is_negative: number.starts_with('-'),
+            digits: digits.into_bytes(),
+            padding,
+            last_shown,
+            needs_leading_sign,
+            follows_digit: false,
+            position: 0,
+            output: String::new(),
+        }
+    }
+
+    fn write(mut self) -> SqlResult<Value> {
+        for item in &self.template.items {
+            match item {
+                Item::Literal(ch) => self.output.push(*ch),
+                Item::Pattern("FM" | "S" | "PR") => {}
+                Item::Pattern("L") => self.output.push(' '),
+                Item::Pattern("," | "G") => self.write_or_pad(self.follows_digit, ','),
+                Item::Pattern("MI") => self.write_or_pad(self.is_negative, '-'),
+                Item::Pattern("PL") => self.write_or_pad(!self.is_negative, '+'),
+                Item::Pattern("SG") => self.write_sign(),
+                Item::Pattern(pattern) => {
+                    self.write_position(pattern);
+                    self.position += 1;
+                    self.write_trailing_sign();
+                }
+            }
+        }
+        // As in PostgreSQL, the result ends at the first position for which no digit is left.
+        text(self.output.split('\0').next().unwrap_or_default())
+    }
+
+    fn write_or_pad(&mut self, is_shown: bool, ch: char) {
+        self.output.extend(if is_shown {
+            Some(ch)
+        } else {
+            (!self.template.is_compact).then_some(' ')
+        });
+    }
+
+    fn write_sign(&mut self) {
+        self.output.push(if self.is_negative { '-' } else { '+' });
+    }
+
+    fn write_position(&mut self, pattern: &str) {
+        let template = self.template;
+        let index = self.position.checked_sub(self.padding);
+        let digit = index.map_or(b'0', |it| self.digits.get(it).copied().unwrap_or(0));
+        // The zero of `0.5` is dropped, unless FM leaves no other digit.
+        let is_lone_zero = index == Some(0)
+            && digit == b'0'
+            && template.first_zero.is_none()
+            && template.fraction_digits > 0;
+        let is_shown = match index {
+            None => template.first_zero.is_some_and(|it| it <= self.position),
+            Some(_) if is_lone_zero => self.last_shown == Some(1),
+            Some(index) => pattern == "0" || self.last_shown.is_none_or(|last| index <= last),
+        };
+        if is_shown && core::mem::take(&mut self.needs_leading_sign) {
+            match template.sign {
+                "S" => self.write_sign(),
+                "PR" => self.write_or_pad(self.is_negative, '<'),
+                _ => self.write_or_pad(self.is_negative, '-'),
+            }
+        }
+        self.write_or_pad(is_shown, digit.into());
+        self.follows_digit = is_shown && !is_lone_zero && digit != b'.';
+    }
+
+    fn write_trailing_sign(&mut self) {
+        let template = self.template;
+        let end =
+            template.integer_digits + template.fraction_digits + usize::from(template.has_point);
+        match template.sign {
+            _ if self.position != end => {}
+            "PR" => self.write_or_pad(self.is_negative, '>'),
+            "S" if template.digits_before_sign == template.integer_digits => self.write_sign(),
+            _ => {}
+        }
+    }
+}

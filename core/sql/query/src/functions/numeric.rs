@@ -1,0 +1,203 @@
+//! Mathematical functions on integers and NUMERIC.
+
+use super::args::Args;
+use super::{BIGINT, Builtin, INT, NUMERIC, Param};
+use crate::plan::Function;
+use core::cmp::Ordering;
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{
+    Decimal, Dialect, RoundingMode, SqlError, SqlResult, SqlState, Type, Value, cast,
+};
+
+const SMALLINT: Param = Param::Of(Type::SmallInt);
+
+pub(super) static BUILTINS: &[Builtin] = &[
+    Builtin::shared("round", &[NUMERIC], NUMERIC, Function::Round),
+    Builtin::shared("round", &[NUMERIC, INT], NUMERIC, Function::Round),
+    Builtin::shared("trunc", &[NUMERIC], NUMERIC, Function::Trunc),
+    Builtin::shared("trunc", &[NUMERIC, INT], NUMERIC, Function::Trunc),
+    Builtin::shared("floor", &[NUMERIC], NUMERIC, Function::Floor),
+    Builtin::shared("ceil", &[NUMERIC], NUMERIC, Function::Ceil),
+    Builtin::shared("sign", &[NUMERIC], NUMERIC, Function::Sign),
+    Builtin::shared("mod", &[SMALLINT, SMALLINT], SMALLINT, Function::Mod),
+    Builtin::shared("mod", &[INT, INT], INT, Function::Mod),
+    Builtin::shared("mod", &[BIGINT, BIGINT], BIGINT, Function::Mod),
+    Builtin::shared("mod", &[NUMERIC, NUMERIC], NUMERIC, Function::Mod),
+    Builtin::scalar("#", &[SMALLINT, SMALLINT], SMALLINT, xor),
+    Builtin::scalar("#", &[INT, INT], INT, xor),
+    Builtin::scalar("#", &[BIGINT, BIGINT], BIGINT, xor),
+    Builtin::scalar("<<", &[SMALLINT, INT], SMALLINT, |args| {
+        shift(args, |it, by| ((it << (by % 32)) as i16).into())
+    }),
+    Builtin::scalar("<<", &[INT, INT], INT, |args| {
+        shift(args, |it, by| ((it << (by % 32)) as i32).into())
+    }),
+    Builtin::scalar("<<", &[BIGINT, INT], BIGINT, |args| shift(args, i64::wrapping_shl)),
+    Builtin::scalar(">>", &[SMALLINT, INT], SMALLINT, |args| shift(args, |it, by| it >> (by % 32))),
+    Builtin::scalar(">>", &[INT, INT], INT, |args| shift(args, |it, by| it >> (by % 32))),
+    Builtin::scalar(">>", &[BIGINT, INT], BIGINT, |args| shift(args, i64::wrapping_shr)),
+    Builtin::scalar("sqrt", &[NUMERIC], NUMERIC, sqrt),
+    Builtin::scalar("exp", &[NUMERIC], NUMERIC, |args| args.decimal(0)?.exp().map(Value::Numeric)),
+    Builtin::scalar("ln", &[NUMERIC], NUMERIC, |args| positive(args, 0)?.ln().map(Value::Numeric)),
+    Builtin::scalar("log10", &[NUMERIC], NUMERIC, log),
+    Builtin::scalar("log", &[NUMERIC], NUMERIC, log),
+    Builtin::scalar("log", &[NUMERIC, NUMERIC], NUMERIC, log),
+    Builtin::scalar("power", &[NUMERIC, NUMERIC], NUMERIC, power),
+    Builtin::scalar("^", &[NUMERIC, NUMERIC], NUMERIC, power),
+    Builtin::scalar("div", &[NUMERIC, NUMERIC], NUMERIC, div),
+    Builtin::scalar("gcd", &[INT, INT], INT, |args| narrow(&gcd(args)?, Type::Integer)),
+    Builtin::scalar("gcd", &[BIGINT, BIGINT], BIGINT, |args| narrow(&gcd(args)?, Type::BigInt)),
+    Builtin::scalar("gcd", &[NUMERIC, NUMERIC], NUMERIC, gcd),
+    Builtin::scalar("lcm", &[INT, INT], INT, |args| narrow(&lcm(args)?, Type::Integer)),
+    Builtin::scalar("lcm", &[BIGINT, BIGINT], BIGINT, |args| narrow(&lcm(args)?, Type::BigInt)),
+    Builtin::scalar("lcm", &[NUMERIC, NUMERIC], NUMERIC, lcm),
+    Builtin::scalar("factorial", &[BIGINT], NUMERIC, factorial),
+    Builtin::scalar("scale", &[NUMERIC], INT, |args| super::count(args.decimal(0)?.scale())),
+    Builtin::scalar("min_scale", &[NUMERIC], INT, |args| {
+        super::count(args.decimal(0)?.min_scale())
+    }),
+    Builtin::scalar("trim_scale", &[NUMERIC], NUMERIC, trim_scale),
+    Builtin::scalar("width_bucket", &[NUMERIC, NUMERIC, NUMERIC, INT], INT, width_bucket),
+];
+
+fn narrow(number: &Value, data_type: Type) -> SqlResult<Value> {
+    cast(number, data_type, Dialect::Postgres)
+}
+
+fn division_by_zero() -> SqlError {
+    SqlError::new(SqlState::DivisionByZero, "division by zero")
+}
+
+fn xor(args: &[Value]) -> SqlResult<Value> {
+    Ok(Value::Integer(args.int(0)? ^ args.int(1)?))
+}
+
+/// PostgreSQL uses the processor's shifts, which reduce the distance modulo the word size.
+fn shift(args: &[Value], apply: fn(i64, u32) -> i64) -> SqlResult<Value> {
+    Ok(Value::Integer(apply(args.int(0)?, args.int(1)? as u32)))
+}
+
+/// NaN counts as positive.
+fn sign(number: &Value) -> Ordering {
+    number.cmp(&Value::Integer(0))
+}
+
+pub(super) fn check_sqrt_domain(number: &Value) -> SqlResult<()> {
+    if sign(number).is_lt() {
+        let message = "cannot take square root of a negative number";
+        return Err(SqlError::new(SqlState::InvalidArgumentForPowerFunction, message));
+    }
+    Ok(())
+}
+
+pub(super) fn check_log_domain(number: &Value) -> SqlResult<()> {
+    let message = match sign(number) {
+        Ordering::Less => "cannot take logarithm of a negative number",
+        Ordering::Equal => "cannot take logarithm of zero",
+        Ordering::Greater => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::InvalidArgumentForLogarithm, message))
+}
+
+pub(super) fn check_power_domain(args: &[Value], is_fractional_power: bool) -> SqlResult<()> {
+    let message = match sign(&args[0]) {
+        Ordering::Equal if sign(&args[1]).is_lt() => "zero raised to a negative power is undefined",
+        Ordering::Less if is_fractional_power => {
+            "a negative number raised to a non-integer power yields a complex result"
+        }
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::InvalidArgumentForPowerFunction, message))
+}
+
+fn sqrt(args: &[Value]) -> SqlResult<Value> {
+    check_sqrt_domain(&args[0])?;
+    args.decimal(0)?.sqrt().map(Value::Numeric)
+}
+
+fn positive(args: &[Value], pos: usize) -> SqlResult<Decimal> {
+    check_log_domain(&args[pos])?;
+    args.decimal(pos)
+}
+
+fn log(args: &[Value]) -> SqlResult<Value> {
+    let base = if args.len() == 2 { positive(args, 0)? } else { Decimal::from(10) };
+    let number = positive(args, args.len() - 1)?;
+    if base == Decimal::from(1) {
+        Err(division_by_zero())
+    } else {
+        number.log(&base).map(Value::Numeric)
+    }
+}
+
+fn power(args: &[Value]) -> SqlResult<Value> {
+    let exponent = args.decimal(1)?;
+    check_power_domain(args, exponent.min_scale() > 0)?;
+    args.decimal(0)?.power(&exponent).map(Value::Numeric)
+}
+
+fn div(args: &[Value]) -> SqlResult<Value> {
+    let divisor = Some(args.decimal(1)?).filter(|it| !it.is_zero()).ok_or_else(division_by_zero)?;
+    args.decimal(0)?.div_trunc(&divisor).map(Value::Numeric)
+}
+
+fn gcd(args: &[Value]) -> SqlResult<Value> {
+    args.decimal(0)?.gcd(&args.decimal(1)?).map(Value::Numeric)
+}
+
+fn lcm(args: &[Value]) -> SqlResult<Value> {
+    let (left, right) = (args.decimal(0)?, args.decimal(1)?);
+    let divisor = left.gcd(&right)?;
+    if divisor.is_zero() {
+        return Ok(Value::Numeric(divisor));
+    }
+    let multiple = Decimal::binary_op(BinaryOp::Multiply, &left.div_trunc(&divisor)?, &right)?;
+    multiple.abs().rounded(divisor.scale() as i64, RoundingMode::Nearest).map(Value::Numeric)
+}
+
+fn factorial(args: &[Value]) -> SqlResult<Value> {
+    if args.int(0)? < 0 {
+        let message = "factorial of a negative number is undefined";
+        return Err(SqlError::new(SqlState::NumericValueOutOfRange, message));
+    }
+    let multiply =
+        |product, factor: i64| Decimal::binary_op(BinaryOp::Multiply, &product, &factor.into());
+    (2..=args.int(0)?).try_fold(Decimal::from(1), multiply).map(Value::Numeric)
+}
+
+fn trim_scale(args: &[Value]) -> SqlResult<Value> {
+    let number = args.decimal(0)?;
+    number.rounded(number.min_scale() as i64, RoundingMode::Nearest).map(Value::Numeric)
+}
+
+/// Takes either NUMERIC or DOUBLE PRECISION arguments.
+pub(super) fn width_bucket(args: &[Value]) -> SqlResult<Value> {
+    let (operand, first, last, count) = (&args[0], &args[1], &args[2], args.int(3)?);
+    let error =
+        |message| Err(SqlError::new(SqlState::InvalidArgumentForWidthBucketFunction, message));
+    let is_infinite = |it: &Value| matches!(it, Value::Real(it) if it.is_infinite());
+    let direction = first.cmp(last);
+    let bucket = if count <= 0 {
+        return error("count must be greater than zero");
+    } else if args.contains(&Value::Real(f64::NAN)) {
+        return error("operand, lower bound, and upper bound cannot be NaN");
+    } else if is_infinite(first) || is_infinite(last) {
+        return error("lower and upper bounds must be finite");
+    } else if direction.is_eq() {
+        return error("lower bound cannot equal upper bound");
+    } else if operand.cmp(first) == direction {
+        Value::Integer(0)
+    } else if operand.cmp(last) != direction {
+        Value::Integer(count + 1)
+    } else {
+        let apply = |op, left: &Value, right: &Value| {
+            shardlab_sql_value::binary_op(op, left, right, Dialect::Postgres)
+        };
+        let offset =
+            apply(BinaryOp::Multiply, &apply(BinaryOp::Subtract, operand, first)?, &args[3])?;
+        let position = apply(BinaryOp::Divide, &offset, &apply(BinaryOp::Subtract, last, first)?)?;
+        let position = apply(BinaryOp::Add, &position, &Value::Integer(1))?;
+        shardlab_sql_value::rounded(&position, None, RoundingMode::Floor, Dialect::Postgres)?
+    };
+    narrow(&bucket, Type::Integer)
+}

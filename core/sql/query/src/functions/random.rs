@@ -1,0 +1,26 @@
+//! Volatile functions.
+//!
+//! Only a query's stages at the gateway have a random number generator. Evaluation fails anywhere
+//! else, so a call is never folded into a constant, and the replicas of a shard cannot disagree.
+
+use super::binary::hex;
+use super::{Body, Builtin, FLOAT8, Param};
+use shardlab_base::Rng;
+use shardlab_sql_value::{Dialect, SqlResult, Type, Value, cast};
+
+pub(super) static BUILTINS: &[Builtin] = &[
+    Builtin::new("random", &[], FLOAT8, Body::Volatile(random)),
+    Builtin::new("uuid_generate_v4", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
+    Builtin::new("gen_random_uuid", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
+];
+
+fn random(rng: &mut Rng) -> SqlResult<Value> {
+    Ok(Value::Real(libm::scalbn((rng.next_u64() >> 12) as f64, -52)))
+}
+
+fn uuid(rng: &mut Rng) -> SqlResult<Value> {
+    let mut bytes = [rng.next_u64(), rng.next_u64()].map(u64::to_le_bytes).concat();
+    // The version and variant of RFC 9562.
+    (bytes[6], bytes[8]) = ((bytes[6] & 0x0f) | 0x40, (bytes[8] & 0x3f) | 0x80);
+    cast(&Value::text(&hex(&bytes)), Type::Uuid, Dialect::Postgres)
+}

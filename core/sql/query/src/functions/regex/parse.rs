@@ -1,0 +1,190 @@
+//! Parses PostgreSQL's advanced regular expressions.
+
+use super::automaton::too_complex;
+use super::tree::{Node, Preference, Quantifier};
+use super::{Flags, Regex};
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use core::mem::take;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::limits::{MAX_REGEX_BYTES, MAX_REGEX_PARTS};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+const WORD_BOUNDARIES: [(&str, &str); 6] = [
+    (r"\y", r"\b"),
+    (r"\Y", r"\B"),
+    (r"\m", r"\b{start}"),
+    (r"\M", r"\b{end}"),
+    ("[[:<:]]", r"\b{start}"),
+    ("[[:>:]]", r"\b{end}"),
+];
+
+pub(super) struct Parser<'p> {
+    pub(super) rest: &'p str,
+    pub(super) flags: Flags,
+    pub(super) depends_on_locale: bool,
+    group_count: usize,
+    part_count: usize,
+}
+
+pub(super) fn invalid(reason: &str) -> SqlError {
+    SqlError::new(
+        SqlState::InvalidRegularExpression,
+        format!("invalid regular expression: {reason}"),
+    )
+}
+
+pub(super) fn parse(pattern: &str, flags: Flags) -> SqlResult<Regex> {
+    if pattern.len() > MAX_REGEX_BYTES {
+        return Err(too_complex());
+    }
+    let mut parser =
+        Parser { rest: pattern, flags, depends_on_locale: false, group_count: 0, part_count: 0 };
+    parser.parse_options()?;
+    let root = match parser.flags.is_literal {
+        true => Node::leaf(take(&mut parser.rest).chars().map(|it| parser.literal(it)).collect()),
+        false => parser.parse_alternatives()?,
+    };
+    if !parser.rest.is_empty() {
+        return Err(invalid("parentheses () not balanced"));
+    }
+    Ok(Regex { root, group_count: parser.group_count, depends_on_locale: parser.depends_on_locale })
+}
+
+impl Parser<'_> {
+    pub(super) fn eat(&mut self, prefix: &str) -> bool {
+        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
+    }
+
+    pub(super) fn next_char(&mut self) -> Option<char> {
+        self.rest.chars().next().inspect(|ch| self.rest = &self.rest[ch.len_utf8()..])
+    }
+
+    fn parse_options(&mut self) -> SqlResult<()> {
+        if self.flags.is_literal || self.eat("***=") {
+            self.flags.is_literal = true;
+            return Ok(());
+        }
+        self.eat("***:");
+        if let Some(options) =
+            self.rest.strip_prefix("(?").filter(|it| it.starts_with(char::is_alphabetic))
+        {
+            let error = || invalid("invalid embedded option");
+            let (letters, rest) = options.split_once(')').ok_or_else(error)?;
+            self.rest = rest;
+            for letter in letters.chars() {
+                self.flags = self.flags.with(letter)?.ok_or_else(error)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn skip_comments(&mut self) {
+        loop {
+            if self.flags.is_expanded {
+                self.rest = self.rest.trim_ascii_start();
+            }
+            let terminator = if self.eat("(?#") {
+                ')'
+            } else if self.flags.is_expanded && self.eat("#") {
+                '\n'
+            } else {
+                return;
+            };
+            self.rest = self.rest.split_once(terminator).map_or("", |(_, rest)| rest);
+        }
+    }
+
+    /// Bounds the depth of the tree and of the parser's recursion.
+    fn count_part(&mut self) -> SqlResult<()> {
+        self.part_count += 1;
+        if self.part_count > MAX_REGEX_PARTS { Err(too_complex()) } else { Ok(()) }
+    }
+
+    fn parse_alternatives(&mut self) -> SqlResult<Node> {
+        let mut branches = vec![self.parse_branch()?];
+        while self.eat("|") {
+            branches.push(self.parse_branch()?);
+        }
+        Ok(if branches.len() == 1 { branches.remove(0) } else { Node::any_of(branches) })
+    }
+
+    fn parse_branch(&mut self) -> SqlResult<Node> {
+        let (mut parts, mut merged): (Vec<Node>, _) = (Vec::new(), Node::default());
+        loop {
+            self.skip_comments();
+            if self.rest.is_empty() || self.rest.starts_with(['|', ')']) {
+                return Ok(parts.into_iter().rfold(merged, |rest, part| part.followed_by(rest)));
+            }
+            let piece = self.parse_piece()?;
+            if merged.merges_with(&piece) {
+                merged = merged.followed_by(piece);
+            } else {
+                self.count_part()?;
+                parts.extend([take(&mut merged), piece]);
+            }
+        }
+    }
+
+    /// Parses a constraint, or an atom with its quantifier.
+    fn parse_piece(&mut self) -> SqlResult<Node> {
+        let (start, end) = if self.flags.anchors_lines { ("(?m:^)", "(?m:$)") } else { ("^", "$") };
+        let anchors = [("^", start), ("$", end), (r"\A", "^"), (r"\Z", "$")];
+        if let Some((_, source)) = anchors.into_iter().find(|(it, _)| self.eat(it)) {
+            return Ok(Node::leaf(source.into()));
+        }
+        if let Some((_, source)) = WORD_BOUNDARIES.into_iter().find(|(it, _)| self.eat(it)) {
+            self.depends_on_locale = true;
+            return Ok(Node::leaf(format!("(?-u:{source})")));
+        }
+        if self.parse_quantifier()?.is_some() {
+            return Err(invalid("quantifier operand invalid"));
+        }
+        let atom =
+            if self.eat("(") { self.parse_group()? } else { Node::leaf(self.parse_class()?) };
+        self.skip_comments();
+        Ok(match self.parse_quantifier()? {
+            Some(quantifier) => atom.repeated(quantifier),
+            None => atom,
+        })
+    }
+
+    fn parse_group(&mut self) -> SqlResult<Node> {
+        if ["?=", "?!", "?<=", "?<!"].iter().any(|it| self.eat(it)) {
+            return Err(unsupported("lookahead or lookbehind in a regular expression"));
+        }
+        self.count_part()?;
+        let is_capturing = !self.eat("?:");
+        self.group_count += usize::from(is_capturing);
+        let (group, inner) = (self.group_count, self.parse_alternatives()?);
+        if !self.eat(")") {
+            return Err(invalid("parentheses () not balanced"));
+        }
+        Ok(if is_capturing { inner.captured(group) } else { inner })
+    }
+
+    fn parse_quantifier(&mut self) -> SqlResult<Option<Quantifier>> {
+        let (bounds, rest) = match self.rest.as_bytes() {
+            [b'*', ..] => ("0,", &self.rest[1..]),
+            [b'+', ..] => ("1,", &self.rest[1..]),
+            [b'?', ..] => ("0,1", &self.rest[1..]),
+            [b'{', b'0'..=b'9', ..] => {
+                self.rest[1..].split_once('}').ok_or_else(|| invalid("braces {} not balanced"))?
+            }
+            [b'{', next, ..] if self.flags.is_expanded && next.is_ascii_whitespace() => {
+                return Err(unsupported("white space in a regular expression bound"));
+            }
+            _ => return Ok(None),
+        };
+        self.rest = rest;
+        let parse_count = |digits: &str, min| {
+            let count = digits.parse().ok().filter(|it| (min..=255).contains(it));
+            count.ok_or_else(|| invalid("invalid repetition count(s)"))
+        };
+        let (min, max) = bounds.split_once(',').unwrap_or((bounds, bounds));
+        let min: usize = parse_count(min, 0)?;
+        let max = if max.is_empty() { None } else { Some(parse_count(max, min)?) };
+        let preference = if self.eat("?") { Preference::Shortest } else { Preference::Longest };
+        Ok(Some(Quantifier { min, max, preference: bounds.contains(',').then_some(preference) }))
+    }
+}

@@ -1,0 +1,51 @@
+//! Translates SIMILAR TO patterns into regular expressions.
+
+use crate::functions::args::Args;
+use crate::functions::text;
+use alloc::string::String;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+/// Takes the pattern and an optional escape character.
+pub(super) fn similar_to_escape(args: &[Value]) -> SqlResult<Value> {
+    let escape = args.text(1).unwrap_or("\\");
+    if escape.chars().count() > 1 {
+        return Err(SqlError::new(SqlState::InvalidEscapeSequence, "invalid escape string"));
+    }
+    // Escaped double quotes enclose the part that SUBSTRING returns.
+    let mut separators = ["){1,1}?(", "){1,1}(?:"].into_iter();
+    let (mut regex, mut chars) = (String::from("^(?:"), args.text(0)?.chars());
+    let (mut bracket_depth, mut bracket_start) = (0, 0);
+    while let Some(ch) = chars.next() {
+        match ch {
+            _ if escape.starts_with(ch) => match chars.next() {
+                Some('"') if bracket_depth == 0 => {
+                    regex += separators.next().ok_or_else(too_many_separators)?;
+                }
+                Some(next) => regex.extend(['\\', next]),
+                None => {}
+            },
+            '\\' => regex += "\\\\",
+            '[' => {
+                bracket_start = if bracket_depth == 0 { regex.len() } else { bracket_start };
+                bracket_depth += 1;
+                regex.push(ch);
+            }
+            _ if bracket_depth > 0 => {
+                bracket_depth -=
+                    usize::from(ch == ']' && !matches!(&regex[bracket_start..], "[" | "[^"));
+                regex.push(ch);
+            }
+            '%' => regex += ".*",
+            '_' => regex += ".",
+            '(' => regex += "(?:",
+            '.' | '^' | '$' => regex.extend(['\\', ch]),
+            _ => regex.push(ch),
+        }
+    }
+    text(&(regex + ")$"))
+}
+
+fn too_many_separators() -> SqlError {
+    let message = "SQL regular expression may not contain more than two escape-double-quotes";
+    SqlError::new(SqlState::InvalidUseOfEscapeCharacter, message)
+}

@@ -1,0 +1,56 @@
+//! `generate_series`.
+
+use super::{BIGINT, Body, Builtin, INT, NUMERIC, Param, ValueStream};
+use alloc::boxed::Box;
+use core::iter::successors;
+use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::{
+    Dialect, Interval, SqlError, SqlResult, SqlState, Type, Value, binary_op,
+};
+
+const TIMESTAMP: Param = Param::Of(Type::Timestamp);
+const TIMESTAMPTZ: Param = Param::Of(Type::TimestampTz);
+const INTERVAL: Param = Param::Of(Type::Interval);
+
+const fn series(params: &'static [Param]) -> Builtin {
+    Builtin::new("generate_series", params, params[0], Body::Stream(generate_series))
+}
+
+pub(super) static BUILTINS: &[Builtin] = &[
+    series(&[INT, INT]),
+    series(&[INT, INT, INT]),
+    series(&[BIGINT, BIGINT]),
+    series(&[BIGINT, BIGINT, BIGINT]),
+    series(&[NUMERIC, NUMERIC]),
+    series(&[NUMERIC, NUMERIC, NUMERIC]),
+    series(&[TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL]),
+    series(&[TIMESTAMP, TIMESTAMP, INTERVAL]),
+];
+
+fn generate_series(args: &[Value]) -> SqlResult<ValueStream> {
+    let (start, stop) = (args[0].clone(), args[1].clone());
+    let step = args.get(2).cloned().unwrap_or(Value::Integer(1));
+    let zero =
+        if step.is_temporal() { Value::Interval(Interval::default()) } else { Value::Integer(0) };
+    let direction = step.cmp(&zero);
+    if direction.is_eq() {
+        return Err(SqlError::new(SqlState::InvalidParameterValue, "step size cannot equal zero"));
+    }
+    if let (Value::Integer(start), Value::Integer(stop), Value::Integer(step)) =
+        (&start, &stop, &step)
+    {
+        return Ok(integer_series((*start).into(), (*stop).into(), (*step).into()));
+    }
+    let values = successors(Some(Ok(start)), move |previous: &SqlResult<Value>| {
+        Some(binary_op(BinaryOp::Add, previous.as_ref().ok()?, &step, Dialect::Postgres))
+    });
+    Ok(Box::new(
+        values.take_while(move |it| !it.as_ref().is_ok_and(|it| it.cmp(&stop) == direction)),
+    ))
+}
+
+/// The stream reports its length, which row estimates use.
+fn integer_series(start: i128, stop: i128, step: i128) -> ValueStream {
+    let count = ((stop - start + step) / step).max(0);
+    Box::new((0..count).map(move |i| Ok(Value::Integer((start + i * step) as i64))))
+}

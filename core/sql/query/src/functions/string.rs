@@ -1,0 +1,166 @@
+//! String functions. Positions count characters from 1.
+
+use super::args::Args;
+use super::{BIGINT, BOOL, Builtin, INT, TEXT, check_length, count, invalid_parameter, text};
+use crate::plan::Function;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use shardlab_sql_value::{
+    SqlError, SqlResult, SqlState, Type, Value, check_integer_range, checked_like,
+};
+
+pub(super) static BUILTINS: &[Builtin] = &[
+    Builtin::shared("length", &[TEXT], INT, Function::Length),
+    Builtin::shared("char_length", &[TEXT], INT, Function::Length),
+    Builtin::shared("lower", &[TEXT], TEXT, Function::Lower),
+    Builtin::shared("upper", &[TEXT], TEXT, Function::Upper),
+    Builtin::shared("substr", &[TEXT, INT], TEXT, Function::Substr),
+    Builtin::shared("substr", &[TEXT, INT, INT], TEXT, Function::Substr),
+    Builtin::shared("substring", &[TEXT, INT], TEXT, Function::Substr),
+    Builtin::shared("substring", &[TEXT, INT, INT], TEXT, Function::Substr),
+    Builtin::shared("btrim", &[TEXT], TEXT, Function::Trim),
+    Builtin::shared("btrim", &[TEXT, TEXT], TEXT, Function::Trim),
+    Builtin::shared("ltrim", &[TEXT], TEXT, Function::TrimLeft),
+    Builtin::shared("ltrim", &[TEXT, TEXT], TEXT, Function::TrimLeft),
+    Builtin::shared("rtrim", &[TEXT], TEXT, Function::TrimRight),
+    Builtin::shared("rtrim", &[TEXT, TEXT], TEXT, Function::TrimRight),
+    Builtin::shared("replace", &[TEXT, TEXT, TEXT], TEXT, Function::Replace),
+    Builtin::shared("strpos", &[TEXT, TEXT], INT, Function::Position),
+    Builtin::shared("position", &[TEXT, TEXT], INT, Function::Position),
+    Builtin::scalar("ascii", &[TEXT], INT, |args| {
+        count(args.text(0)?.chars().next().unwrap_or('\0') as usize)
+    }),
+    Builtin::scalar("chr", &[INT], TEXT, chr),
+    Builtin::scalar("initcap", &[TEXT], TEXT, initcap),
+    Builtin::scalar("left", &[TEXT, INT], TEXT, |args| text(split(args.text(0)?, args.int(1)?).0)),
+    Builtin::scalar("right", &[TEXT, INT], TEXT, right),
+    Builtin::scalar("lpad", &[TEXT, INT], TEXT, lpad),
+    Builtin::scalar("lpad", &[TEXT, INT, TEXT], TEXT, lpad),
+    Builtin::scalar("rpad", &[TEXT, INT], TEXT, rpad),
+    Builtin::scalar("rpad", &[TEXT, INT, TEXT], TEXT, rpad),
+    Builtin::scalar("overlay", &[TEXT, TEXT, INT], TEXT, overlay),
+    Builtin::scalar("overlay", &[TEXT, TEXT, INT, INT], TEXT, overlay),
+    Builtin::scalar("repeat", &[TEXT, INT], TEXT, repeat),
+    Builtin::scalar("reverse", &[TEXT], TEXT, |args| {
+        text(&args.text(0)?.chars().rev().collect::<String>())
+    }),
+    Builtin::scalar("split_part", &[TEXT, TEXT, INT], TEXT, split_part),
+    Builtin::scalar("starts_with", &[TEXT, TEXT], BOOL, |args| {
+        Ok(Value::Boolean(args.text(0)?.starts_with(args.text(1)?)))
+    }),
+    Builtin::scalar("translate", &[TEXT, TEXT, TEXT], TEXT, translate),
+    Builtin::scalar("to_hex", &[INT], TEXT, |args| text(&format!("{:x}", args.int(0)? as i32))),
+    Builtin::scalar("to_hex", &[BIGINT], TEXT, |args| text(&format!("{:x}", args.int(0)?))),
+    Builtin::scalar("~~", &[TEXT, TEXT], BOOL, like_operator::<false, false>),
+    Builtin::scalar("~~*", &[TEXT, TEXT], BOOL, like_operator::<false, true>),
+    Builtin::scalar("!~~", &[TEXT, TEXT], BOOL, like_operator::<true, false>),
+    Builtin::scalar("!~~*", &[TEXT, TEXT], BOOL, like_operator::<true, true>),
+];
+
+/// Maps one character to one, like `towupper`: `ß` stays as it is.
+pub(crate) fn to_upper(ch: char) -> char {
+    let mut upper = ch.to_uppercase();
+    upper.next().filter(|_| upper.len() == 0).unwrap_or(ch)
+}
+
+pub(crate) fn to_lower(ch: char) -> char {
+    ch.to_lowercase().next().unwrap_or(ch)
+}
+
+/// Splits after `count` characters, or before the last `-count` if it is negative.
+fn split(string: &str, count: i64) -> (&str, &str) {
+    let count = if count < 0 { (string.chars().count() as i64 + count).max(0) } else { count };
+    string.split_at(string.char_indices().nth(count as usize).map_or(string.len(), |(pos, _)| pos))
+}
+
+fn right(args: &[Value]) -> SqlResult<Value> {
+    text(if args.int(1)? == 0 { "" } else { split(args.text(0)?, -args.int(1)?).1 })
+}
+
+fn like_operator<const NEGATED: bool, const IGNORE_CASE: bool>(args: &[Value]) -> SqlResult<Value> {
+    Ok(Value::Boolean(
+        checked_like(args.text(0)?, args.text(1)?, Some('\\'), IGNORE_CASE)? != NEGATED,
+    ))
+}
+
+fn chr(args: &[Value]) -> SqlResult<Value> {
+    let code = u32::try_from(args.int(0)?)
+        .map_err(|_| invalid_parameter("character number must be positive"))?;
+    let ch = char::from_u32(code).filter(|_| code != 0).ok_or_else(|| {
+        let message = format!("requested character not valid for encoding: {code}");
+        SqlError::new(SqlState::ProgramLimitExceeded, message)
+    })?;
+    text(&String::from(ch))
+}
+
+fn initcap(args: &[Value]) -> SqlResult<Value> {
+    let (mut result, mut in_word) = (String::new(), false);
+    for ch in args.text(0)?.chars() {
+        result.push(if in_word { to_lower(ch) } else { to_upper(ch) });
+        in_word = ch.is_alphanumeric();
+    }
+    text(&result)
+}
+
+/// The string truncated to the requested width, and the padding that it lacks.
+fn padding(args: &[Value]) -> SqlResult<(&str, String)> {
+    let width = args.int(1)?.max(0);
+    check_length(width as usize)?;
+    let (kept, _) = split(args.text(0)?, width);
+    let fill = args.text(2).unwrap_or(" ").chars().cycle();
+    Ok((kept, fill.take(width as usize - kept.chars().count()).collect()))
+}
+
+fn lpad(args: &[Value]) -> SqlResult<Value> {
+    padding(args).and_then(|(kept, padding)| text(&(padding + kept)))
+}
+
+fn rpad(args: &[Value]) -> SqlResult<Value> {
+    padding(args).and_then(|(kept, padding)| text(&[kept, &padding].concat()))
+}
+
+pub(super) fn negative_length_error() -> SqlError {
+    SqlError::new(SqlState::SubstringError, "negative substring length not allowed")
+}
+
+/// The zero-based start and end of the part that OVERLAY replaces.
+pub(super) fn overlay_bounds(args: &[Value], default_length: usize) -> SqlResult<(i64, i64)> {
+    let start = Some(args.int(2)?).filter(|it| *it > 0).ok_or_else(negative_length_error)?;
+    let end = start + args.int(3).unwrap_or(default_length as i64);
+    check_integer_range(Value::Integer(end), Type::Integer)?;
+    Ok((start - 1, end.max(1) - 1))
+}
+
+fn overlay(args: &[Value]) -> SqlResult<Value> {
+    let (string, replacement) = (args.text(0)?, args.text(1)?);
+    let (start, end) = overlay_bounds(args, replacement.chars().count())?;
+    text(&[split(string, start).0, replacement, split(string, end).1].concat())
+}
+
+fn repeat(args: &[Value]) -> SqlResult<Value> {
+    let (string, times) = (args.text(0)?, args.int(1)?.max(0) as usize);
+    check_length(string.len().saturating_mul(times))?;
+    text(&string.repeat(times))
+}
+
+fn split_part(args: &[Value]) -> SqlResult<Value> {
+    let (string, delimiter, field) = (args.text(0)?, args.text(1)?, args.int(2)?);
+    let index = match field {
+        0 => return Err(invalid_parameter("field position must not be zero")),
+        _ if delimiter.is_empty() => return text(if field.abs() == 1 { string } else { "" }),
+        1.. => field - 1,
+        _ => string.split(delimiter).count() as i64 + field,
+    };
+    text(usize::try_from(index).ok().and_then(|it| string.split(delimiter).nth(it)).unwrap_or(""))
+}
+
+fn translate(args: &[Value]) -> SqlResult<Value> {
+    let (mut mapping, mut replacements) = (BTreeMap::new(), args.text(2)?.chars());
+    for ch in args.text(1)?.chars() {
+        mapping.entry(ch).or_insert(replacements.next());
+    }
+    let translated =
+        args.text(0)?.chars().filter_map(|ch| mapping.get(&ch).copied().unwrap_or(Some(ch)));
+    text(&translated.collect::<String>())
+}

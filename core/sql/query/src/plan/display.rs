@@ -1,0 +1,118 @@
+//! Expression formatting for EXPLAIN.
+
+use super::{ColumnInfo, Expr, PlanExpr};
+use crate::functions::is_operator;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_sql_value::Value;
+
+const MAX_CHARS: usize = 160;
+
+/// Formats `expr` as SQL, truncated to `MAX_CHARS`.
+#[must_use]
+pub fn format_expr(expr: &PlanExpr, columns: &[ColumnInfo]) -> String {
+    let mut text = String::new();
+    write(expr, columns, &mut text);
+    if text.chars().count() > MAX_CHARS {
+        text = text.chars().take(MAX_CHARS).collect::<String>() + "…";
+    }
+    text
+}
+
+fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
+    // Skip output that would be truncated. A character takes at most four bytes in UTF-8.
+    if text.len() > 4 * MAX_CHARS {
+        return;
+    }
+    let format_operand = |child: &PlanExpr| {
+        let mut inner = String::new();
+        write(child, columns, &mut inner);
+        let is_simple =
+            matches!(child, Expr::Literal(_) | Expr::Column(_) | Expr::Call(..) | Expr::Cast(..));
+        if is_simple { inner } else { format!("({inner})") }
+    };
+    let join = |exprs: &[PlanExpr], separator: &str| {
+        let exprs: Vec<String> = exprs.iter().take(MAX_CHARS).map(format_operand).collect();
+        exprs.join(separator)
+    };
+    let not_prefix = |negated: bool| if negated { "NOT " } else { "" };
+    *text += &match expr {
+        Expr::Literal(Value::Null) => "NULL".to_string(),
+        Expr::Literal(Value::Text(string)) => format!("'{}'", string.replace('\'', "''")),
+        Expr::Literal(value) => value.to_text(shardlab_sql_value::Dialect::Postgres),
+        Expr::Column(id) => {
+            let info = columns.get(*id as usize);
+            info.map_or_else(|| format!("#{id}"), |info| info.name.clone())
+        }
+        Expr::Chain { first, rest } => {
+            let rest = rest.iter().take(MAX_CHARS);
+            let rest = rest.map(|(op, it)| format!(" {} {}", op.symbol(), format_operand(it)));
+            format_operand(first) + &rest.collect::<String>()
+        }
+        Expr::Compare(op, operands) => {
+            format!(
+                "{} {} {}",
+                format_operand(&operands.0),
+                op.symbol(),
+                format_operand(&operands.1)
+            )
+        }
+        Expr::And(exprs) => join(exprs, " AND "),
+        Expr::Or(exprs) => join(exprs, " OR "),
+        Expr::Not(inner) => format!("NOT {}", format_operand(inner)),
+        Expr::Negate(inner) => format!("-{}", format_operand(inner)),
+        Expr::BitNot(inner) => format!("~{}", format_operand(inner)),
+        Expr::IsNull { operand: inner, negated } => {
+            format!("{} IS {}NULL", format_operand(inner), not_prefix(*negated))
+        }
+        Expr::IsTruth { operand: inner, truth, negated } => {
+            let truth = if *truth { "TRUE" } else { "FALSE" };
+            format!("{} IS {}{truth}", format_operand(inner), not_prefix(*negated))
+        }
+        Expr::IsDistinct { operands, negated } => {
+            format!(
+                "{} IS {}DISTINCT FROM {}",
+                format_operand(&operands.0),
+                not_prefix(*negated),
+                format_operand(&operands.1)
+            )
+        }
+        Expr::Between { operands, negated } => {
+            format!(
+                "{} {}BETWEEN {} AND {}",
+                format_operand(&operands.0),
+                not_prefix(*negated),
+                format_operand(&operands.1),
+                format_operand(&operands.2)
+            )
+        }
+        Expr::In { operand: inner, list, negated } => {
+            format!("{} {}IN ({})", format_operand(inner), not_prefix(*negated), join(list, ", "))
+        }
+        Expr::InKeys(operands, keys) => {
+            format!("({}) IN ({} keys)", join(operands, ", "), keys.len())
+        }
+        Expr::InSubquery { operand: inner, negated, .. } => {
+            format!("{} {}IN (SubPlan)", format_operand(inner), not_prefix(*negated))
+        }
+        Expr::Like(operands, options) => {
+            format!(
+                "{} {}LIKE {}",
+                format_operand(&operands.0),
+                not_prefix(options.negated),
+                format_operand(&operands.1)
+            )
+        }
+        Expr::Case { .. } => "CASE".to_string(),
+        Expr::Cast(inner, data_type) => format!("{}::{}", format_operand(inner), data_type.name()),
+        Expr::Convert(inner, target) => format!("{}::{}", format_operand(inner), target.name()),
+        Expr::Coerce(inner, _) => format_operand(inner),
+        Expr::Call(function, args) if args.len() == 2 && is_operator(function.name()) => {
+            format!("({})", join(args, &format!(" {} ", function.name())))
+        }
+        Expr::Call(function, args) => format!("{}({})", function.name(), join(args, ", ")),
+        Expr::ScalarSubquery(_) => "(SubPlan)".to_string(),
+        Expr::Exists(_) => "EXISTS (SubPlan)".to_string(),
+    };
+}

@@ -1,0 +1,274 @@
+//! Expression trees after name resolution (binding), shared by logical and physical plans.
+
+use super::Function;
+use crate::executor::KeyInterner;
+use crate::functions::Builtin;
+use crate::types::DeclaredType;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::LikeOptions;
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
+use shardlab_sql_value::{SqlResult, Type, Value};
+
+/// An expression, generic over column references `C` and subqueries `Q`.
+///
+/// Expressions are equal only if one can replace the other, so `2` differs from `2.0`.
+#[derive(Clone, Debug)]
+pub enum Expr<C, Q> {
+    Literal(Value),
+    Column(C),
+    /// Left-associative operators of equal precedence, such as `a + b - c`, stored flat.
+    Chain {
+        first: Box<Self>,
+        rest: Vec<(BinaryOp, Self)>,
+    },
+    Compare(Comparison, Box<(Self, Self)>),
+    And(Vec<Self>),
+    Or(Vec<Self>),
+    Not(Box<Self>),
+    Negate(Box<Self>),
+    BitNot(Box<Self>),
+    IsNull {
+        operand: Box<Self>,
+        negated: bool,
+    },
+    /// `IS [NOT] TRUE` or `IS [NOT] FALSE`.
+    IsTruth {
+        operand: Box<Self>,
+        truth: bool,
+        negated: bool,
+    },
+    IsDistinct {
+        operands: Box<(Self, Self)>,
+        negated: bool,
+    },
+    /// The operands are the tested value, the lower bound and the upper bound.
+    Between {
+        operands: Box<(Self, Self, Self)>,
+        negated: bool,
+    },
+    In {
+        operand: Box<Self>,
+        list: Vec<Self>,
+        negated: bool,
+    },
+    /// Whether the operands form one of the keys, which contain no NULL. NULL if any operand is.
+    InKeys(Vec<Self>, Rc<KeyInterner>),
+    /// If `query` has several columns, `operand` is a call that packs as many values into a record.
+    InSubquery {
+        operand: Box<Self>,
+        query: Q,
+        negated: bool,
+    },
+    /// `[NOT]` LIKE: text, pattern, escape.
+    Like(Box<(Self, Self, Option<Self>)>, LikeOptions),
+    /// CASE. Each arm is a (WHEN, THEN) pair.
+    Case {
+        operand: Option<Box<Self>>,
+        arms: Vec<(Self, Self)>,
+        otherwise: Option<Box<Self>>,
+    },
+    Cast(Box<Self>, Type),
+    /// A cast to an enum, a domain or a date/time type with a precision.
+    Convert(Box<Self>, Rc<DeclaredType>),
+    /// In the SQLite dialect, applies type affinity before a comparison. In the PostgreSQL dialect,
+    /// checks that each intermediate result of an integer `Chain` fits the type.
+    Coerce(Box<Self>, Type),
+    Call(Function, Vec<Self>),
+    ScalarSubquery(Q),
+    Exists(Q),
+}
+
+/// Maps the columns and subqueries of an expression.
+pub trait ExprRewriter<C, Q, C2, Q2> {
+    fn column(&mut self, column: &C) -> SqlResult<Expr<C2, Q2>>;
+    fn query(&mut self, query: &Q) -> SqlResult<Q2>;
+    /// Called before descending; `Some` replaces the whole subtree.
+    fn replace_subtree(&mut self, _expr: &Expr<C, Q>) -> Option<Expr<C2, Q2>> {
+        None
+    }
+}
+
+impl<C, Q> Expr<C, Q> {
+    pub fn rewrite<C2, Q2>(
+        &self,
+        rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
+    ) -> SqlResult<Expr<C2, Q2>> {
+        if let Some(replacement) = rewriter.replace_subtree(self) {
+            return Ok(replacement);
+        }
+        let rewrite_pair = |(left, right): &(Self, Self),
+                            rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>|
+         -> SqlResult<_> {
+            Ok((left.rewrite(rewriter)?, right.rewrite(rewriter)?))
+        };
+        let rewrite_boxed = |expr: &Self, rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| {
+            expr.rewrite(rewriter).map(Box::new)
+        };
+        Ok(match self {
+            Self::Literal(value) => Expr::Literal(value.clone()),
+            Self::Column(column) => return rewriter.column(column),
+            Self::Chain { first, rest } => {
+                let first = rewrite_boxed(first, rewriter)?;
+                let rest = rest.iter().map(|(op, it)| Ok((*op, it.rewrite(rewriter)?)));
+                Expr::Chain { first, rest: rest.collect::<SqlResult<_>>()? }
+            }
+            Self::Compare(op, operands) => {
+                Expr::Compare(*op, rewrite_pair(operands, rewriter)?.into())
+            }
+            Self::And(exprs) => Expr::And(rewrite_all(exprs, rewriter)?),
+            Self::Or(exprs) => Expr::Or(rewrite_all(exprs, rewriter)?),
+            Self::Not(operand) => Expr::Not(rewrite_boxed(operand, rewriter)?),
+            Self::Negate(operand) => Expr::Negate(rewrite_boxed(operand, rewriter)?),
+            Self::BitNot(operand) => Expr::BitNot(rewrite_boxed(operand, rewriter)?),
+            Self::IsNull { operand, negated } => {
+                Expr::IsNull { operand: rewrite_boxed(operand, rewriter)?, negated: *negated }
+            }
+            Self::IsTruth { operand, truth, negated } => Expr::IsTruth {
+                operand: rewrite_boxed(operand, rewriter)?,
+                truth: *truth,
+                negated: *negated,
+            },
+            Self::IsDistinct { operands, negated } => Expr::IsDistinct {
+                operands: rewrite_pair(operands, rewriter)?.into(),
+                negated: *negated,
+            },
+            Self::Between { operands, negated } => {
+                let (value, low, high) = &**operands;
+                let operands =
+                    (value.rewrite(rewriter)?, low.rewrite(rewriter)?, high.rewrite(rewriter)?);
+                Expr::Between { operands: operands.into(), negated: *negated }
+            }
+            Self::In { operand, list, negated } => Expr::In {
+                operand: rewrite_boxed(operand, rewriter)?,
+                list: rewrite_all(list, rewriter)?,
+                negated: *negated,
+            },
+            Self::InKeys(operands, keys) => {
+                Expr::InKeys(rewrite_all(operands, rewriter)?, Rc::clone(keys))
+            }
+            Self::InSubquery { operand, query, negated } => Expr::InSubquery {
+                operand: rewrite_boxed(operand, rewriter)?,
+                query: rewriter.query(query)?,
+                negated: *negated,
+            },
+            Self::Like(operands, options) => {
+                let (text, pattern, escape) = &**operands;
+                let escape = escape.as_ref().map(|it| it.rewrite(rewriter)).transpose()?;
+                Expr::Like(
+                    (text.rewrite(rewriter)?, pattern.rewrite(rewriter)?, escape).into(),
+                    *options,
+                )
+            }
+            Self::Case { operand, arms, otherwise } => {
+                let operand = operand.as_ref().map(|it| rewrite_boxed(it, rewriter)).transpose()?;
+                let arms =
+                    arms.iter().map(|arm| rewrite_pair(arm, rewriter)).collect::<SqlResult<_>>()?;
+                let otherwise =
+                    otherwise.as_ref().map(|it| rewrite_boxed(it, rewriter)).transpose()?;
+                Expr::Case { operand, arms, otherwise }
+            }
+            Self::Convert(operand, target) => {
+                Expr::Convert(rewrite_boxed(operand, rewriter)?, Rc::clone(target))
+            }
+            Self::Cast(operand, data_type) => {
+                Expr::Cast(rewrite_boxed(operand, rewriter)?, *data_type)
+            }
+            Self::Coerce(operand, data_type) => {
+                Expr::Coerce(rewrite_boxed(operand, rewriter)?, *data_type)
+            }
+            Self::Call(function, args) => Expr::Call(*function, rewrite_all(args, rewriter)?),
+            Self::ScalarSubquery(query) => Expr::ScalarSubquery(rewriter.query(query)?),
+            Self::Exists(query) => Expr::Exists(rewriter.query(query)?),
+        })
+    }
+
+    /// Visits direct children in source order, without entering subqueries.
+    pub fn for_each_child<'e>(&'e self, visit: &mut dyn FnMut(&'e Self)) {
+        match self {
+            Self::Literal(_) | Self::Column(_) | Self::ScalarSubquery(_) | Self::Exists(_) => {}
+            Self::Chain { first, rest } => {
+                visit(first);
+                rest.iter().for_each(|(_, it)| visit(it));
+            }
+            Self::Compare(_, operands) | Self::IsDistinct { operands, .. } => {
+                visit(&operands.0);
+                visit(&operands.1);
+            }
+            Self::And(exprs) | Self::Or(exprs) | Self::Call(_, exprs) => {
+                exprs.iter().for_each(visit);
+            }
+            Self::Not(operand) | Self::Negate(operand) | Self::BitNot(operand) => visit(operand),
+            Self::IsNull { operand, .. } | Self::IsTruth { operand, .. } => visit(operand),
+            Self::Cast(operand, _)
+            | Self::Convert(operand, _)
+            | Self::Coerce(operand, _)
+            | Self::InSubquery { operand, .. } => visit(operand),
+            Self::Between { operands, .. } => {
+                visit(&operands.0);
+                visit(&operands.1);
+                visit(&operands.2);
+            }
+            Self::InKeys(operands, _) => operands.iter().for_each(visit),
+            Self::In { operand, list, .. } => {
+                visit(operand);
+                list.iter().for_each(visit);
+            }
+            Self::Like(operands, _) => {
+                visit(&operands.0);
+                visit(&operands.1);
+                operands.2.iter().for_each(visit);
+            }
+            Self::Case { operand, arms, otherwise } => {
+                operand.iter().for_each(|it| visit(it));
+                for (when, then) in arms {
+                    visit(when);
+                    visit(then);
+                }
+                otherwise.iter().for_each(|it| visit(it));
+            }
+        }
+    }
+
+    /// The subquery of this node itself, ignoring children.
+    pub fn subquery(&self) -> Option<&Q> {
+        match self {
+            Self::InSubquery { query, .. } | Self::ScalarSubquery(query) | Self::Exists(query) => {
+                Some(query)
+            }
+            _ => None,
+        }
+    }
+
+    /// Matches the comparison of a column with a literal, in either order.
+    pub fn as_column_comparison(&self) -> Option<(&C, Comparison, &Value)> {
+        let Self::Compare(op, operands) = self else { return None };
+        match &**operands {
+            (Self::Column(column), Self::Literal(value)) => Some((column, *op, value)),
+            (Self::Literal(value), Self::Column(column)) => Some((column, op.commuted(), value)),
+            _ => None,
+        }
+    }
+
+    /// The function and arguments, if this calls a set-returning function.
+    pub(crate) fn as_set_call(&self) -> Option<(&'static Builtin, &[Self])> {
+        match self {
+            Self::Call(Function::Builtin(builtin), args) if builtin.returns_set() => {
+                Some((builtin, args))
+            }
+            _ => None,
+        }
+    }
+
+    pub fn literal(&self) -> Option<&Value> {
+        if let Self::Literal(value) = self { Some(value) } else { None }
+    }
+}
+
+fn rewrite_all<C, Q, C2, Q2>(
+    exprs: &[Expr<C, Q>],
+    rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
+) -> SqlResult<Vec<Expr<C2, Q2>>> {
+    exprs.iter().map(|it| it.rewrite(rewriter)).collect()
+}

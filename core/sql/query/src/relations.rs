@@ -1,0 +1,66 @@
+//! The namespace that tables, partitions, views, indexes, sequences and change feeds share.
+
+use crate::catalog::{Catalog, Column, Table};
+use crate::plan::Expr;
+use crate::sequence::{Sequence, for_each_call};
+use alloc::{format, rc::Rc, string::String, vec::Vec};
+use shardlab_sql_syntax::relation_name;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+impl Catalog {
+    /// A table, or the root of a partition with `target_partition` set.
+    #[must_use]
+    pub fn table(&self, name: &str) -> Option<Rc<Table>> {
+        self.tables.get(name).cloned().or_else(|| {
+            let root =
+                self.tables.values().find(|it| it.partitions.partitions.contains_key(name))?;
+            Some(Rc::new(Table { target_partition: Some(name.into()), ..(**root).clone() }))
+        })
+    }
+
+    pub fn relation_kind(&self, name: &str) -> Option<&'static str> {
+        let kinds = [
+            ("table", self.table(name).is_some()),
+            ("view", self.views.contains_key(name)),
+            ("index", self.index(name).is_some()),
+            ("sequence", self.sequences.contains_key(name)),
+            ("changefeed", self.feeds.contains_key(name)),
+        ];
+        kinds.into_iter().find_map(|(kind, exists)| exists.then_some(kind))
+    }
+
+    /// The error for a relation that is missing or of another kind.
+    pub fn not_a(&self, kind: &str, name: &str) -> SqlError {
+        match self.relation_kind(name) {
+            Some(_) => {
+                SqlError::new(SqlState::WrongObjectType, format!("\"{name}\" is not a {kind}"))
+            }
+            None => SqlError::new(
+                SqlState::UndefinedTable,
+                format!("relation \"{name}\" does not exist"),
+            ),
+        }
+    }
+
+    pub fn sequence(&self, name: &str) -> SqlResult<&Rc<Sequence>> {
+        self.sequences.get(name).ok_or_else(|| self.not_a("sequence", name))
+    }
+
+    pub(crate) fn owned_sequence(&self, table: &Table, column: &str) -> Option<String> {
+        let owner = Some((table.created_at, column.into()));
+        self.sequences.iter().find(|(_, it)| it.owner == owner).map(|(name, _)| name.clone())
+    }
+}
+
+impl Column {
+    /// The sequence that each call in the default names.
+    pub fn sequences(&self) -> Vec<String> {
+        let mut names = Vec::new();
+        for_each_call(&self.default.expr, &mut |args| {
+            if let Some(Expr::Literal(Value::Text(name))) = args.first() {
+                names.extend(relation_name(name));
+            }
+        });
+        names
+    }
+}

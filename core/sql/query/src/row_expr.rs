@@ -1,0 +1,38 @@
+//! Evaluates expressions on single rows outside any statement, for checkers that predict the
+//! effect of a schema change.
+
+use crate::Settings;
+use crate::bind::Binder;
+use crate::catalog::{Catalog, Table};
+use crate::executor::{Executor, PhysicalExpr};
+use shardlab_sql_syntax::ast::Expr;
+use shardlab_sql_value::{Dialect, SqlResult, Value};
+
+impl Catalog {
+    /// Compiles an immutable expression over the columns of `table`, for [`Table::column_value`].
+    pub fn compile_row_expr(&self, table: &Table, expr: &Expr) -> SqlResult<PhysicalExpr> {
+        Ok(Binder::new(self, &Settings::default()).bind_row_expr(table, expr)?.0)
+    }
+}
+
+impl Table {
+    /// Evaluates `expr` on `row`, and converts the result as an assignment to a column would.
+    pub fn column_value(
+        &self,
+        position: usize,
+        expr: &PhysicalExpr,
+        row: &[Value],
+    ) -> SqlResult<Value> {
+        let meter = Settings::default().meter();
+        let value = Executor::scalar(Dialect::Postgres, &meter).evaluate(expr, row)?;
+        self.coerce_value(position, &value, Dialect::Postgres)
+    }
+
+    /// Whether `row` belongs to the declarative partition `name` or to one of its descendants.
+    #[must_use]
+    pub fn is_in_partition(&self, row: &[Value], name: &str) -> bool {
+        let meter = Settings::default().meter();
+        let leaf = self.partitions.route(row, &Executor::scalar(Dialect::Postgres, &meter));
+        leaf.is_ok_and(|leaf| self.partitions.is_within(leaf, name))
+    }
+}

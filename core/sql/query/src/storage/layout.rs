@@ -1,0 +1,115 @@
+//! The logical shards of a cluster: those it started with, and those split off since.
+//!
+//! A split is a function of the shard key alone, so co-located tables stay co-located.
+
+use super::ShardingRule;
+use super::sharding::hash_key;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::mix;
+use shardlab_sql_value::Value;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Layout {
+    pub initial_shards: usize,
+    /// Split `i` created shard `initial_shards + i`.
+    pub splits: Vec<Split>,
+}
+
+/// Selects the keys that move to a new shard. A split with a `rule` applies only to the tables
+/// that have that rule, and compares the first column of their shard key.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Split {
+    /// An equal share of every shard, as in jump consistent hashing. Isolated tenants stay.
+    Rebalance,
+    /// Half of this shard, by hash.
+    Half(usize),
+    /// The keys of `shard` from `value` on.
+    At { rule: ShardingRule, shard: usize, value: Value },
+    /// The keys that equal `value`.
+    Tenant { rule: ShardingRule, value: Value },
+}
+
+/// A table's declared rule, followed by the cluster's splits.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SplitRule {
+    pub declared: ShardingRule,
+    pub layout: Layout,
+}
+
+impl Layout {
+    #[must_use]
+    pub fn shard_count(&self) -> usize {
+        self.initial_shards + self.splits.len()
+    }
+
+    /// Combines the declared part of `rule` with this layout's splits.
+    pub fn apply(&self, rule: &ShardingRule) -> ShardingRule {
+        let declared = rule.declared().clone();
+        if self.splits.is_empty() || !declared.has_key() {
+            return declared;
+        }
+        ShardingRule::Split(Rc::new(SplitRule { declared, layout: self.clone() }))
+    }
+}
+
+impl SplitRule {
+    /// The splits that apply to this rule, each with the shard that it created.
+    fn splits(&self) -> impl Iterator<Item = (usize, &Split)> {
+        (self.layout.initial_shards..).zip(&self.layout.splits).filter(|(_, split)| match split {
+            Split::Rebalance | Split::Half(_) => true,
+            Split::At { rule, .. } | Split::Tenant { rule, .. } => *rule == self.declared,
+        })
+    }
+
+    pub(super) fn shard(&self, key: &[Value]) -> usize {
+        let mut shard = self.declared.shard(key, self.layout.initial_shards);
+        let (hash, mut shared_shards, mut is_isolated) =
+            (hash_key(key), self.layout.initial_shards as u64, false);
+        for (new_shard, split) in self.splits() {
+            let is_tenant = matches!(split, Split::Tenant { .. });
+            shared_shards += u64::from(!is_tenant);
+            let draw = mix(hash ^ mix(new_shard as u64));
+            let moves = match split {
+                Split::Rebalance => !is_isolated && draw.is_multiple_of(shared_shards),
+                Split::Half(source) => shard == *source && draw.is_multiple_of(2),
+                Split::At { shard: source, value, .. } => {
+                    shard == *source && key.first() >= Some(value)
+                }
+                Split::Tenant { value, .. } => key.first() == Some(value),
+            };
+            if moves {
+                (shard, is_isolated) = (new_shard, is_isolated || is_tenant);
+            }
+        }
+        shard
+    }
+
+    /// The shards that now hold the keys of the initial `shards` whose first column is within the
+    /// inclusive bounds.
+    pub(crate) fn successors(
+        &self,
+        mut shards: Vec<usize>,
+        low: Option<&Value>,
+        high: Option<&Value>,
+    ) -> Vec<usize> {
+        let reaches = |value| high.is_none_or(|high| high >= value);
+        for (new_shard, split) in self.splits() {
+            let gains_keys = match split {
+                Split::Rebalance => !shards.is_empty(),
+                Split::Half(source) => shards.contains(source),
+                Split::At { shard, value, .. } => shards.contains(shard) && reaches(value),
+                Split::Tenant { value, .. } => low <= Some(value) && reaches(value),
+            };
+            match split {
+                Split::At { shard, value, .. } if low >= Some(value) => {
+                    shards.retain(|it| it != shard);
+                }
+                Split::Tenant { value, .. } if low == Some(value) && high == low => shards.clear(),
+                _ => {}
+            }
+            shards.extend(gains_keys.then_some(new_shard));
+        }
+        shards
+    }
+}

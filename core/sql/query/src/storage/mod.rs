@@ -1,0 +1,19 @@
+//! The description of stored rows that planning and execution need: which shard holds a row, how
+//! a scan reaches it, and the chunks in which a scan returns it.
+//!
+//! The store itself, with its versions and locks, belongs to the database above this crate.
+
+mod access_path;
+pub mod chunk;
+mod layout;
+mod row_source;
+mod sharding;
+mod vendor_hash;
+
+pub use access_path::{AccessPath, IndexRange, ScanRole};
+pub use chunk::Chunk;
+pub use layout::{Layout, Split, SplitRule};
+pub use row_source::{RowSource, RowVisitor, TableScan, row_id};
+pub use sharding::{Sharding, ShardingRule, Subpartitioning};
+pub(crate) use vendor_hash::partition_hash;
+pub use vendor_hash::{VendorHash, mongodb_hash};

@@ -1,0 +1,248 @@
+//! Row placement by hash, consistent hashing (Karger et al., 1997), range or list.
+
+use super::{SplitRule, VendorHash};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use core::ops::Range;
+use shardlab_base::hash::{StableHasher, mix};
+use shardlab_sql_value::{Type, Value};
+
+/// A table's shard key and placement rule.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Sharding {
+    /// Positions of the shard key columns; a placeholder if the rule has no key.
+    pub columns: Vec<usize>,
+    pub rule: ShardingRule,
+}
+
+/// Maps a key to a shard. Tables with equal rules are co-located.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ShardingRule {
+    Hash,
+    /// The hash function of another database, such as Citus, and the key types that it is given.
+    Vendor(VendorHash, Rc<[Type]>),
+    /// Consistent hashing: sorted tokens, each with its shard.
+    Ring(Rc<[(u64, u64)]>),
+    /// Sorted split points, each the inclusive start of a range. NULL sorts first. A split point
+    /// may be a key prefix.
+    /// Ranges are assigned to shards round-robin.
+    Range(Vec<Vec<Value>>),
+    /// List `i` holds the values of shard `i`, modulo the shard count. Unlisted values count as one
+    /// more list at the end.
+    List(Vec<Vec<Value>>),
+    /// In two steps: a partition, then a shard of that partition.
+    Subpartitioned(Rc<Subpartitioning>),
+    /// Another rule, after shards were added to the cluster.
+    Split(Rc<SplitRule>),
+    /// Every shard has all rows.
+    Reference,
+    /// The first shard has all rows.
+    Unsharded,
+}
+
+/// Two-level placement: the leading key columns select a contiguous group of shards, and the rest
+/// select one within it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Subpartitioning {
+    /// Chooses the partition.
+    pub outer: ShardingRule,
+    /// Number of key columns used by `outer`.
+    pub outer_column_count: usize,
+    /// Chooses the shard within the partition.
+    pub inner: ShardingRule,
+    /// Target number of shards per partition.
+    pub shards_per_partition: usize,
+}
+
+impl Subpartitioning {
+    #[must_use]
+    pub fn partition_count(&self, shards: usize) -> usize {
+        (shards / self.shards_per_partition.max(1)).max(1)
+    }
+
+    /// The shards of a partition. Leftover shards make some partitions larger.
+    #[must_use]
+    pub fn partition_shards(&self, partition: usize, shards: usize) -> Range<usize> {
+        partition * shards / self.partition_count(shards)
+            ..(partition + 1) * shards / self.partition_count(shards)
+    }
+}
+
+impl Sharding {
+    #[must_use]
+    pub fn by_column(column: usize, rule: ShardingRule) -> Self {
+        Self { columns: alloc::vec![column], rule }
+    }
+
+    /// The shard of a row.
+    #[must_use]
+    pub fn shard(&self, row: &[Value], shards: usize) -> usize {
+        let value = |position: &usize| row.get(*position).cloned().unwrap_or(Value::Null);
+        match &*self.columns {
+            [position] => self.rule.shard(&[value(position)], shards),
+            columns => self.rule.shard(&columns.iter().map(value).collect::<Vec<_>>(), shards),
+        }
+    }
+
+    /// Given the query planner's ID for each table column, returns the IDs of the shard key
+    /// columns.
+    #[must_use]
+    pub fn key_column_ids(&self, ids: &[u32]) -> Vec<u32> {
+        self.columns.iter().map(|position| ids[*position]).collect()
+    }
+}
+
+pub(super) fn hash_key(key: &[Value]) -> u64 {
+    let mut hasher = StableHasher::default();
+    key.iter().for_each(|value| value.hash(&mut hasher));
+    hasher.finish()
+}
+
+const VNODES_PER_SHARD: u64 = 128;
+
+impl ShardingRule {
+    /// Whether a row's shard depends on its values.
+    #[must_use]
+    pub fn has_key(&self) -> bool {
+        !matches!(self, Self::Reference | Self::Unsharded)
+    }
+
+    /// The rule as written in SHARD BY, without later splits.
+    #[must_use]
+    pub fn declared(&self) -> &Self {
+        if let Self::Split(split) = self { &split.declared } else { self }
+    }
+
+    /// Builds a ring. Adding a shard moves keys only to the new shard.
+    #[must_use]
+    pub fn ring(shards: usize) -> Self {
+        // A token is a hash of its virtual node's number, so it is independent of the shard count.
+        let tokens = (0..shards as u64 * VNODES_PER_SHARD)
+            .map(|vnode| (mix(!vnode), vnode / VNODES_PER_SHARD));
+        let mut tokens: Vec<(u64, u64)> = tokens.collect();
+        tokens.sort();
+        Self::Ring(tokens.into())
+    }
+
+    /// The shard of a key; 0 for a reference table.
+    #[must_use]
+    pub fn shard(&self, key: &[Value], shards: usize) -> usize {
+        let value = key.first().unwrap_or(&Value::Null);
+        let shards = shards.max(1);
+        match self {
+            Self::Hash => {
+                // Multiply and shift maps the 64-bit hash uniformly onto `0..shards`.
+                let bucket = (u128::from(hash_key(key)) * shards as u128) >> 64;
+                bucket as usize
+            }
+            Self::Vendor(vendor, key_types) => vendor.shard(key_types, key, shards as u64) as usize,
+            Self::Ring(tokens) => {
+                let hash = hash_key(key);
+                let next = tokens.get(tokens.partition_point(|(token, _)| *token < hash));
+                next.or(tokens.first()).map_or(0, |(_, shard)| *shard as usize % shards)
+            }
+            Self::Range(bounds) => bounds.partition_point(|bound| **bound <= *key) % shards,
+            Self::Subpartitioned(levels) => {
+                let (outer, inner) = key.split_at(levels.outer_column_count.min(key.len()));
+                let partition_shards = levels.partition_shards(
+                    levels.outer.shard(outer, levels.partition_count(shards)),
+                    shards,
+                );
+                partition_shards.start + levels.inner.shard(inner, partition_shards.len())
+            }
+            Self::List(lists) => {
+                lists.iter().position(|it| it.contains(value)).unwrap_or(lists.len()) % shards
+            }
+            Self::Split(split) => split.shard(key),
+            Self::Reference | Self::Unsharded => 0,
+        }
+    }
+
+    /// Returns the shards that may hold keys between two prefixes: all of them unless the rule is
+    /// `Range`. `high_exclusive` omits keys that start with `high`.
+    #[must_use]
+    pub fn shards_in_range(
+        &self,
+        low: &[Value],
+        high: &[Value],
+        high_exclusive: bool,
+        shards: usize,
+    ) -> Vec<usize> {
+        if let Self::Split(split) = self {
+            let initial = split.declared.shards_in_range(
+                low,
+                high,
+                high_exclusive,
+                split.layout.initial_shards,
+            );
+            return split.successors(initial, low.first(), high.first());
+        }
+        let Self::Range(bounds) = self else { return (0..shards).collect() };
+        let first = bounds.partition_point(|bound| **bound <= *low);
+        let last = bounds
+            .partition_point(|bound| **bound < *high || !high_exclusive && bound.starts_with(high));
+        if first > last {
+            return Vec::new();
+        }
+        let mut is_selected = alloc::vec![false; shards];
+        (first..=last).take(shards).for_each(|range| is_selected[range % shards] = true);
+        (0..shards).filter(|shard| is_selected[*shard]).collect()
+    }
+
+    /// The SHARD BY keyword.
+    #[must_use]
+    pub fn keyword(&self) -> &'static str {
+        match self {
+            Self::Hash | Self::Vendor(..) => "HASH",
+            Self::Ring(_) => "RING",
+            Self::Range(_) => "RANGE",
+            Self::List(_) => "LIST",
+            Self::Subpartitioned(levels) => levels.outer.keyword(),
+            Self::Split(split) => split.declared.keyword(),
+            Self::Reference => "REFERENCE",
+            Self::Unsharded => "NONE",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ShardingRule;
+    use alloc::vec;
+    use shardlab_sql_value::Value;
+
+    #[test]
+    fn range_pruning_matches_point_routing() {
+        let bounds = [10, 20, 30, 40].map(|it| vec![Value::Integer(it)]).to_vec();
+        let rule = ShardingRule::Range(bounds);
+        for shards in 1..7 {
+            for low in 0..50 {
+                for high in low..50 {
+                    let found = rule.shards_in_range(
+                        &[Value::Integer(low)],
+                        &[Value::Integer(high)],
+                        /* high_exclusive */ false,
+                        shards,
+                    );
+                    let expected = (low..=high).map(|it| rule.shard(&[Value::Integer(it)], shards));
+                    let mut expected: vec::Vec<usize> = expected.collect();
+                    expected.sort_unstable();
+                    expected.dedup();
+                    assert_eq!(found, expected, "{low}..{high} on {shards}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn equal_values_hash_to_same_shard() {
+        for number in -500..500 {
+            let (integer, real) = (Value::Integer(number), Value::Real(number as f64));
+            assert_eq!(
+                ShardingRule::Hash.shard(&[integer], /* shards */ 7),
+                ShardingRule::Hash.shard(&[real], /* shards */ 7)
+            );
+        }
+    }
+}

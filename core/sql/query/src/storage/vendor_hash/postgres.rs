@@ -1,0 +1,106 @@
+//! PostgreSQL's hash functions, which Citus also uses.
+
+use super::uuid_bytes;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use shardlab_sql_value::{Decimal, Type, Value};
+
+/// The seed with which PostgreSQL hashes partition keys.
+const PARTITION_SEED: u64 = 0x7a5b_2236_7996_dcfd;
+/// Added by PostgreSQL's `hash_combine64`, even for a single key column.
+const HASH_COMBINE_CONSTANT: u64 = 0x49a0_f4dd_15e5_a8e3;
+
+/// The hash by which PostgreSQL assigns a row to a partition. NULL keys are skipped.
+pub(crate) fn partition_hash<'v>(keys: impl Iterator<Item = (&'v Value, Type)>) -> u64 {
+    keys.filter(|(key, _)| !key.is_null()).fold(0, |hash: u64, (key, key_type)| {
+        hash ^ [HASH_COMBINE_CONSTANT, hash << 54, hash >> 7]
+            .into_iter()
+            .fold(self::hash(key, key_type, PARTITION_SEED), u64::wrapping_add)
+    })
+}
+
+/// PostgreSQL's 64-bit hash of a value. With the seed 0, its low half is the 32-bit hash.
+pub(super) fn hash(key: &Value, key_type: Type, seed: u64) -> u64 {
+    match key {
+        Value::Integer(number)
+        | Value::Timestamp(number)
+        | Value::TimestampTz(number)
+        | Value::Time(number) => hash_integer(*number, seed),
+        Value::Boolean(truth) => hash_integer(i64::from(*truth), seed),
+        Value::Date(day) => hash_integer(i64::from(*day), seed),
+        Value::Interval(interval) => hash_integer(interval.total_micros() as i64, seed),
+        Value::Float4(number) => hash_float(f64::from(*number), seed),
+        Value::Real(number) => hash_float(*number, seed),
+        Value::Numeric(number) => hash_numeric(number, seed),
+        Value::Text(text) if key_type == Type::Uuid => lookup3(&uuid_bytes(text), seed),
+        Value::Text(text) => lookup3(text.as_bytes(), seed),
+        Value::Padded(text) => hash(&Value::unpadded(text), key_type, seed),
+        Value::Bytes(bytes) => lookup3(bytes, seed),
+        _ => 0,
+    }
+}
+
+/// As in `hashint8`, folds to 32 bits so that equal integers of any width hash alike.
+fn hash_integer(number: i64, seed: u64) -> u64 {
+    let folded = number ^ (number >> 32) ^ (number >> 63);
+    lookup3(&(folded as u32).to_le_bytes(), seed)
+}
+
+fn hash_float(number: f64, seed: u64) -> u64 {
+    const CANONICAL_NAN: u64 = 0x7ff8 << 48;
+    if number == 0.0 {
+        return seed;
+    }
+    let bits = if number.is_nan() { CANONICAL_NAN } else { number.to_bits() };
+    lookup3(&bits.to_le_bytes(), seed)
+}
+
+/// Hashes the significant base-10,000 digits and the exponent of the first. Ignores the sign.
+fn hash_numeric(number: &Decimal, seed: u64) -> u64 {
+    let text = number.abs().to_string();
+    let (integer, fraction) = text.split_once('.').unwrap_or((&text, ""));
+    let parse = |group: &[u8]| group.iter().fold(0, |sum, it| sum * 10 + u16::from(it - b'0'));
+    let pad = |group: &[u8]| parse(group) * 10_u16.pow(4 - group.len() as u32);
+    let mut digits: Vec<u16> = integer.as_bytes().rchunks(4).rev().map(parse).collect();
+    digits.extend(fraction.as_bytes().chunks(4).map(pad));
+    let Some(first) = digits.iter().position(|it| *it != 0) else { return seed.wrapping_sub(1) };
+    let last = digits.iter().rposition(|it| *it != 0).unwrap_or(first);
+    let bytes: Vec<u8> = digits[first..=last].iter().flat_map(|it| it.to_le_bytes()).collect();
+    let exponent = integer.len().div_ceil(4) as i64 - 1 - first as i64;
+    lookup3(&bytes, seed) ^ exponent as u64
+}
+
+/// Bob Jenkins's lookup3 (2006), in PostgreSQL's variant for little-endian machines.
+fn lookup3(bytes: &[u8], seed: u64) -> u64 {
+    let add = |state: &mut [u32; 3], words: [u32; 3]| {
+        state.iter_mut().zip(words).for_each(|(it, word)| *it = it.wrapping_add(word));
+    };
+    let words = |block: &[u8]| {
+        let mut words = [0; 3];
+        for (offset, byte) in block.iter().enumerate() {
+            words[offset / 4] |= u32::from(*byte) << (offset % 4 * 8);
+        }
+        words
+    };
+    // All constants are those of `hash_bytes_extended` in PostgreSQL's hashfn.c.
+    let mut state = [(bytes.len() as u32).wrapping_add(0x9e37_79b9 + 3_923_095); 3];
+    let seed_block = (seed != 0).then_some([(seed >> 32) as u32, seed as u32, 0]);
+    let blocks = bytes.chunks_exact(12);
+    let tail = words(blocks.remainder());
+    for block in seed_block.into_iter().chain(blocks.map(words)) {
+        add(&mut state, block);
+        // The `mix` macro.
+        for (round, rotation) in [4, 6, 8, 16, 19, 4].into_iter().enumerate() {
+            let (a, b, c) = (round % 3, (round + 1) % 3, (round + 2) % 3);
+            state[a] = state[a].wrapping_sub(state[c]) ^ state[c].rotate_left(rotation);
+            state[c] = state[c].wrapping_add(state[b]);
+        }
+    }
+    // PostgreSQL leaves the lowest byte of the last word free, then applies the `final` macro.
+    add(&mut state, [tail[0], tail[1], tail[2] << 8]);
+    for (round, rotation) in [14, 11, 25, 16, 4, 14, 24].into_iter().enumerate() {
+        let (b, c) = ((round + 1) % 3, (round + 2) % 3);
+        state[c] = (state[c] ^ state[b]).wrapping_sub(state[b].rotate_left(rotation));
+    }
+    u64::from(state[1]) << 32 | u64::from(state[2])
+}

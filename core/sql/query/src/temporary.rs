@@ -1,0 +1,47 @@
+//! Which session may see a temporary table, view or sequence.
+//!
+//! All relations share one catalog. A temporary one is identified by the transaction that created
+//! it, and is visible only to the session that ran that transaction.
+
+use crate::catalog::Catalog;
+use alloc::format;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::error::HIDDEN_RELATION_HINT;
+use shardlab_sql_value::logical_time::Timestamp;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+impl Catalog {
+    /// The transaction that created the relation, if that is temporary.
+    #[must_use]
+    pub fn temporary_id(&self, name: &str) -> Option<Timestamp> {
+        if let Some(table) = self.table(name).or_else(|| self.table_of_index(name).cloned()) {
+            return table.is_temporary.then_some(table.created_at);
+        }
+        if let Some(view) = self.views.get(name) {
+            return view.temporary_id;
+        }
+        let sequence = self.sequences.get(name)?;
+        let belongs_to = |(owner, _): &(Timestamp, _)| {
+            self.tables.values().any(|table| table.is_temporary && table.created_at == *owner)
+        };
+        match &sequence.owner {
+            Some(owner) if belongs_to(owner) => Some(owner.0),
+            _ => sequence.is_temporary.then_some(sequence.id.0),
+        }
+    }
+
+    /// Fails if `name` is a temporary relation that none of the transactions in `own` created.
+    pub fn check_owned(&self, name: &str, own: &[Timestamp]) -> SqlResult<()> {
+        if self.temporary_id(name).is_none_or(|id| own.contains(&id)) {
+            return Ok(());
+        }
+        Err(SqlError::new(SqlState::UndefinedTable, format!("relation \"{name}\" does not exist"))
+            .hint(HIDDEN_RELATION_HINT))
+    }
+
+    /// Fails if the statement being planned names a temporary relation of another session.
+    pub(crate) fn check_visible(&self, name: &Ident) -> SqlResult<()> {
+        let Some(own) = &self.own_temporaries else { return Ok(()) };
+        self.check_owned(&name.text, own).map_err(|error| error.with_span(name.span))
+    }
+}

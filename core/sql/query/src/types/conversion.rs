@@ -1,0 +1,110 @@
+//! Converts values to declared types: enum labels, domain constraints, lengths and precisions.
+
+use super::{DeclaredType, Domain, Refinement, UserType, UserTypeKind};
+use crate::Settings;
+use crate::executor::Executor;
+use alloc::format;
+use shardlab_sql_value::{
+    CastContext, Dialect, ElementType, SqlError, SqlResult, SqlState, Type, Value, cast,
+    check_length,
+};
+
+impl DeclaredType {
+    /// An explicit cast.
+    pub fn cast(&self, value: &Value, dialect: Dialect) -> SqlResult<Value> {
+        match &self.refinement {
+            Refinement::None => cast(value, self.data_type, dialect),
+            refinement => refinement.convert(value, self.data_type, CastContext::Explicit),
+        }
+    }
+}
+
+impl Refinement {
+    /// Converts `value` to `target`, the type that `self` refines.
+    pub fn convert(&self, value: &Value, target: Type, context: CastContext) -> SqlResult<Value> {
+        match (self, target.element()) {
+            (Self::User(user_type), _) | (Self::UserArray(user_type), None) => {
+                user_type.convert(value, context)
+            }
+            (_, Some(element)) => {
+                map_elements(value, element, |it| self.convert(it, element, context))
+            }
+            (Self::Precision(digits), None) => {
+                Ok(round_seconds(cast(value, target, Dialect::Postgres)?, *digits))
+            }
+            (Self::None, None) => {
+                if context == CastContext::Assignment {
+                    check_length(value, target)?;
+                }
+                cast(value, target, Dialect::Postgres)
+            }
+        }
+    }
+}
+
+impl UserType {
+    fn convert(&self, value: &Value, context: CastContext) -> SqlResult<Value> {
+        match (&self.kind, value) {
+            (UserTypeKind::Enum(labels), Value::Text(label)) => {
+                labels.find(label).cloned().map(Value::Enum).ok_or_else(|| {
+                    let message =
+                        format!("invalid input value for enum {}: \"{label}\"", self.name);
+                    SqlError::new(SqlState::InvalidTextRepresentation, message)
+                })
+            }
+            (UserTypeKind::Enum(_), _) => cast(value, self.data_type(), Dialect::Postgres),
+            (UserTypeKind::Domain(domain), _) => {
+                let value =
+                    domain.base.refinement.convert(value, domain.base.data_type, context)?;
+                check_constraints(domain, &self.name, &value)?;
+                Ok(value)
+            }
+        }
+    }
+}
+
+fn check_constraints(domain: &Domain, name: &str, value: &Value) -> SqlResult<()> {
+    if domain.not_null && value.is_null() {
+        return Err(SqlError::new(
+            SqlState::NotNullViolation,
+            format!("domain {name} does not allow null values"),
+        ));
+    }
+    let meter = Settings::default().meter();
+    let executor = Executor::scalar(Dialect::Postgres, &meter);
+    for (constraint, condition) in &domain.checks {
+        if executor.evaluate_predicate(condition, core::slice::from_ref(value))? == Some(false) {
+            let message =
+                format!("value for domain {name} violates check constraint \"{constraint}\"");
+            return Err(SqlError::new(SqlState::CheckViolation, message));
+        }
+    }
+    Ok(())
+}
+
+/// Converts the elements of an array or of an array literal.
+fn map_elements(
+    value: &Value,
+    element: Type,
+    convert: impl FnMut(&Value) -> SqlResult<Value>,
+) -> SqlResult<Value> {
+    let array = match value {
+        Value::Array(_) => value.clone(),
+        _ => cast(value, Type::Array(ElementType::Text), Dialect::Postgres)?,
+    };
+    array.as_array().map_or(Ok(Value::Null), |it| it.try_map(element, convert).map(Value::from))
+}
+
+/// Rounds half away from zero.
+fn round_seconds(mut value: Value, digits: u8) -> Value {
+    let micros = match &mut value {
+        Value::Timestamp(micros) | Value::TimestampTz(micros) | Value::Time(micros) => micros,
+        Value::Interval(interval) => &mut interval.micros,
+        _ => return value,
+    };
+    let unit = 1_000_000 / 10_i64.pow(digits.into());
+    if let Some(shifted) = micros.checked_add(micros.signum() * (unit / 2)) {
+        *micros = shifted / unit * unit;
+    }
+    value
+}

@@ -1,0 +1,184 @@
+//! The known variables and the values that each accepts.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::nearest;
+use shardlab_sql_syntax::statement::IsolationLevel;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
+
+pub(super) struct Definition {
+    pub(super) name: &'static str,
+    pub(super) default: &'static str,
+    domain: Domain,
+}
+
+enum Domain {
+    Text,
+    Boolean,
+    Duration,
+    /// A number with an optional unit, which only tunes PostgreSQL's planner or executor.
+    Quantity,
+    OneOf(&'static [&'static str]),
+    /// Only the default, or one of these other spellings of it.
+    Fixed(&'static [&'static str]),
+    /// Any list that includes `public`, the only schema.
+    SearchPath,
+    ReadOnly,
+}
+
+const fn define(name: &'static str, default: &'static str, domain: Domain) -> Definition {
+    Definition { name, default, domain }
+}
+
+pub(super) static DEFINITIONS: &[Definition] = &[
+    define("application_name", "", Domain::Text),
+    define("search_path", "\"$user\", public", Domain::SearchPath),
+    define("client_encoding", "UTF8", Domain::Fixed(&["utf-8", "unicode", "'utf-8'"])),
+    define("DateStyle", "ISO, MDY", Domain::Fixed(&["iso", "iso,mdy", "mdy", "iso, us"])),
+    define("TimeZone", "UTC", Domain::OneOf(&["UTC", "Etc/UTC", "GMT", "Etc/GMT", "+00:00"])),
+    define("extra_float_digits", "1", Domain::OneOf(&["1", "2", "3"])),
+    define("client_min_messages", "notice", Domain::OneOf(&["log", "notice", "warning", "error"])),
+    define(
+        "default_transaction_isolation",
+        "read committed",
+        Domain::OneOf(&["read uncommitted", "read committed", "repeatable read", "serializable"]),
+    ),
+    define(
+        "plan_cache_mode",
+        "auto",
+        Domain::OneOf(&["auto", "force_custom_plan", "force_generic_plan"]),
+    ),
+    define(
+        "synchronous_commit",
+        "on",
+        Domain::OneOf(&["on", "off", "local", "remote_write", "remote_apply"]),
+    ),
+    define("standard_conforming_strings", "on", Domain::Fixed(&["true"])),
+    define("default_transaction_read_only", "off", Domain::Fixed(&["false"])),
+    define("lc_numeric", "C", Domain::Fixed(&["posix"])),
+    define("default_with_oids", "off", Domain::Fixed(&["false"])),
+    define("IntervalStyle", "postgres", Domain::Fixed(&[])),
+    define("bytea_output", "hex", Domain::Fixed(&[])),
+    define("default_table_access_method", "heap", Domain::Fixed(&[])),
+    define("default_tablespace", "", Domain::Fixed(&[])),
+    define("default_transaction_deferrable", "off", Domain::Fixed(&[])),
+    define("role", "none", Domain::Fixed(&[])),
+    define("session_replication_role", "origin", Domain::Fixed(&[])),
+    define("xmloption", "content", Domain::Fixed(&[])),
+    define("statement_timeout", "0", Domain::Duration),
+    define("lock_timeout", "0", Domain::Duration),
+    define("idle_in_transaction_session_timeout", "0", Domain::Duration),
+    define("deadlock_timeout", "1s", Domain::Duration),
+    define("check_function_bodies", "on", Domain::Boolean),
+    define("escape_string_warning", "on", Domain::Boolean),
+    define("jit", "on", Domain::Boolean),
+    define("row_security", "on", Domain::Boolean),
+    define("enable_bitmapscan", "on", Domain::Boolean),
+    define("enable_hashagg", "on", Domain::Boolean),
+    define("enable_hashjoin", "on", Domain::Boolean),
+    define("enable_incremental_sort", "on", Domain::Boolean),
+    define("enable_indexonlyscan", "on", Domain::Boolean),
+    define("enable_indexscan", "on", Domain::Boolean),
+    define("enable_material", "on", Domain::Boolean),
+    define("enable_memoize", "on", Domain::Boolean),
+    define("enable_mergejoin", "on", Domain::Boolean),
+    define("enable_nestloop", "on", Domain::Boolean),
+    define("enable_seqscan", "on", Domain::Boolean),
+    define("enable_sort", "on", Domain::Boolean),
+    define("hash_mem_multiplier", "2", Domain::Quantity),
+    define("work_mem", "4MB", Domain::Quantity),
+    define("maintenance_work_mem", "64MB", Domain::Quantity),
+    define("from_collapse_limit", "8", Domain::Quantity),
+    define("join_collapse_limit", "8", Domain::Quantity),
+    define("jit_above_cost", "100000", Domain::Quantity),
+    define("max_parallel_workers_per_gather", "2", Domain::Quantity),
+    define("min_parallel_table_scan_size", "8MB", Domain::Quantity),
+    define("parallel_setup_cost", "1000", Domain::Quantity),
+    define("parallel_tuple_cost", "0.1", Domain::Quantity),
+    define("random_page_cost", "4", Domain::Quantity),
+    define("integer_datetimes", "on", Domain::ReadOnly),
+    define("is_superuser", "on", Domain::ReadOnly),
+    define("lc_collate", "C", Domain::ReadOnly),
+    define("max_identifier_length", "63", Domain::ReadOnly),
+    define("server_encoding", "UTF8", Domain::ReadOnly),
+    define("server_version_num", "150000", Domain::ReadOnly),
+    define("session_authorization", "postgres", Domain::ReadOnly),
+    define("transaction_read_only", "off", Domain::ReadOnly),
+    define("server_version", "15.0 (Shardlab)", Domain::ReadOnly),
+];
+
+pub(super) const ISOLATION_LEVELS: [IsolationLevel; 3] =
+    [IsolationLevel::ReadCommitted, IsolationLevel::RepeatableRead, IsolationLevel::Serializable];
+
+const MILLIS_PER_UNIT: [(&str, u64); 6] =
+    [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1), ("", 1)];
+
+pub(super) fn find(name: &str) -> SqlResult<&'static Definition> {
+    DEFINITIONS.iter().find(|it| it.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
+        if name.contains('.') {
+            let message = format!("unrecognized configuration parameter \"{name}\"");
+            return SqlError::new(SqlState::UndefinedObject, message);
+        }
+        let names = DEFINITIONS.iter().map(|it| it.name).chain(crate::variables::OPTION_NAMES);
+        let message = format!("configuration parameter \"{name}\" is not supported");
+        SqlError::new(SqlState::FeatureNotSupported, message).with_suggestion(nearest(name, names))
+    })
+}
+
+impl Definition {
+    /// Validates `value` and returns it as SHOW would.
+    pub(super) fn canonical_value(&self, value: &str) -> SqlResult<String> {
+        let Self { name, default, domain } = self;
+        let is_value = |it: &&&str| it.eq_ignore_ascii_case(value);
+        let canonical = match domain {
+            Domain::Text => Some(value.into()),
+            Domain::Boolean => cast(&Value::text(value), Type::Boolean, Dialect::Postgres)
+                .ok()
+                .map(|it| if it == Value::Boolean(true) { "on" } else { "off" }.into()),
+            Domain::Duration => parse_millis(value).map(format_millis),
+            Domain::Quantity => split_unit(value).map(|_| value.into()),
+            Domain::OneOf(values) => values.iter().find(is_value).map(|it| (*it).into()),
+            Domain::Fixed(spellings) => {
+                spellings.iter().chain([default]).find(is_value).map(|_| (*default).into())
+            }
+            Domain::SearchPath => search_path(value),
+            Domain::ReadOnly => None,
+        };
+        canonical.ok_or_else(|| match domain {
+            Domain::Boolean | Domain::Duration | Domain::Quantity => {
+                let message = format!("invalid value for parameter \"{name}\": \"{value}\"");
+                SqlError::new(SqlState::InvalidParameterValue, message)
+            }
+            _ => {
+                let message = format!("setting {name} to \"{value}\" is not supported");
+                SqlError::new(SqlState::FeatureNotSupported, message)
+                    .hint(format!("keep the default, {default}"))
+            }
+        })
+    }
+}
+
+fn search_path(value: &str) -> Option<String> {
+    let schemas = value.split(',').map(|it| it.trim().trim_matches('"'));
+    let schemas: Vec<&str> =
+        schemas.map(|it| if it == "$user" { "\"$user\"" } else { it }).collect();
+    schemas.contains(&"public").then(|| schemas.join(", "))
+}
+
+fn split_unit(value: &str) -> Option<(f64, &str)> {
+    let (number, unit) = value.split_at(value.find(char::is_alphabetic).unwrap_or(value.len()));
+    Some((number.trim().parse().ok().filter(|it| *it >= 0.0)?, unit.trim()))
+}
+
+pub(super) fn parse_millis(value: &str) -> Option<u64> {
+    let (number, unit) = split_unit(value)?;
+    let (_, factor) = MILLIS_PER_UNIT.into_iter().find(|it| it.0 == unit)?;
+    let millis = libm::rint(number * factor as f64);
+    (millis <= f64::from(i32::MAX)).then_some(millis as u64)
+}
+
+fn format_millis(millis: u64) -> String {
+    let unit = MILLIS_PER_UNIT.into_iter().find(|it| millis > 0 && millis.is_multiple_of(it.1));
+    unit.map_or_else(|| "0".into(), |(unit, factor)| format!("{}{unit}", millis / factor))
+}

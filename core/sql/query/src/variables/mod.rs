@@ -1,0 +1,117 @@
+//! A session's configuration parameters, called variables here to tell them from `$1`.
+//!
+//! SET refuses any value under which PostgreSQL would return different results than this engine.
+
+mod definitions;
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use definitions::{DEFINITIONS, ISOLATION_LEVELS, find, parse_millis};
+use shardlab_sql_syntax::statement::IsolationLevel;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
+
+/// The keys are names in lower case.
+#[derive(Clone, Debug, Default)]
+pub struct Variables {
+    /// The values that RESET restores, where they differ from the built-in defaults.
+    defaults: BTreeMap<String, String>,
+    session: BTreeMap<String, String>,
+    /// Values that last until the end of the transaction.
+    local: BTreeMap<String, String>,
+    database: Option<String>,
+    pub(crate) backend_pid: u32,
+}
+
+impl Variables {
+    /// The variables of a client that connects with these names and settings.
+    pub fn for_client(
+        backend_pid: u32,
+        user: &str,
+        database: &str,
+        settings: &[(&str, &str)],
+    ) -> SqlResult<Self> {
+        let mut variables =
+            Self { database: Some(database.into()), backend_pid, ..Self::default() };
+        for (name, value) in settings {
+            variables.set(name, Some(value), /* is_local */ false)?;
+        }
+        variables.defaults = core::mem::take(&mut variables.session);
+        variables.defaults.insert("session_authorization".into(), user.into());
+        Ok(variables)
+    }
+
+    pub fn get(&self, name: &str) -> SqlResult<&str> {
+        let name = name.to_lowercase();
+        match [&self.local, &self.session, &self.defaults].iter().find_map(|it| it.get(&name)) {
+            Some(value) => Ok(value),
+            None if name == "transaction_isolation" => self.get("default_transaction_isolation"),
+            None => find(&name).map(|it| it.default),
+        }
+    }
+
+    /// The value of a variable such as `lock_timeout`; `None` if the timeout is disabled.
+    #[must_use]
+    pub fn timeout_millis(&self, name: &str) -> Option<u64> {
+        parse_millis(self.get(name).ok()?).filter(|it| *it > 0)
+    }
+
+    pub(crate) fn database(&self) -> &str {
+        self.database.as_deref().unwrap_or("postgres")
+    }
+
+    pub fn default_isolation(&self) -> Option<IsolationLevel> {
+        let name = "default_transaction_isolation";
+        let value = self.session.get(name).or_else(|| self.defaults.get(name))?;
+        ISOLATION_LEVELS.into_iter().find(|it| it.name() == value)
+    }
+
+    /// Without a value, restores the default.
+    pub fn set(&mut self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<()> {
+        let name = name.to_lowercase();
+        if name.contains('.') && !self.defaults.contains_key(&name) {
+            if self.defaults.len() >= limits::MAX_SESSION_OBJECTS {
+                let message = format!("session has {} variables", self.defaults.len());
+                return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+            }
+            self.defaults.insert(name.clone(), String::new());
+        }
+        let value = match (value, self.defaults.get(&name)) {
+            (Some(value), _) if name.contains('.') => value.into(),
+            (Some(value), _) => find(&name)?.canonical_value(value)?,
+            (None, Some(default)) => default.clone(),
+            (None, None) => find(&name)?.default.into(),
+        };
+        self.local.remove(&name);
+        if is_local { &mut self.local } else { &mut self.session }.insert(name, value);
+        Ok(())
+    }
+
+    /// Publishes a mode of the current transaction.
+    pub fn set_transaction_mode(&mut self, name: &str, value: &str) {
+        self.local.insert(name.into(), value.into());
+    }
+
+    /// Restores earlier values. As in PostgreSQL, custom variables remain defined.
+    pub fn restore(&mut self, saved: &Self) {
+        self.session.clone_from(&saved.session);
+        self.local.clone_from(&saved.local);
+    }
+
+    pub fn has_local_values(&self) -> bool {
+        !self.local.is_empty()
+    }
+
+    pub fn end_transaction(&mut self) {
+        self.local.clear();
+    }
+}
+
+/// The name as PostgreSQL capitalizes it, such as `TimeZone`.
+pub fn display_name(name: &str) -> &str {
+    DEFINITIONS.iter().map(|it| it.name).find(|it| it.eq_ignore_ascii_case(name)).unwrap_or(name)
+}
+
+/// The session variables that control the gateway instead of the meaning of SQL.
+pub const OPTION_NAMES: [&str; 5] =
+    ["scatter", "join_strategy", "semi_join", "eager_aggregate", "follower_reads"];

@@ -1,0 +1,190 @@
+//! ALTER TABLE, and the forms that it shares with ALTER INDEX, VIEW and SEQUENCE.
+
+use crate::Parser;
+use crate::ast::Ident;
+use crate::lexer::TokenKind;
+use crate::schema::{
+    AlterTable, AlterTableAction as Action, ColumnAction, DropOptions, SequenceOptions,
+};
+use crate::statement::{CreateTable, Statement};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+const UNSUPPORTED_ACTIONS: [&str; 14] = [
+    "all in tablespace",
+    "alter constraint",
+    "depends on",
+    "disable",
+    "enable",
+    "force row level security",
+    "inherit",
+    "no force",
+    "no inherit",
+    "not of",
+    "of",
+    "set access method",
+    "set schema",
+    "set tablespace",
+];
+
+impl Parser<'_> {
+    pub(crate) fn parse_alter_table(&mut self) -> SqlResult<Statement> {
+        self.expect_keyword("alter")?;
+        self.refuse_other_objects("ALTER")?;
+        let (is_sequence, is_index) = (self.at_keyword("sequence"), self.at_keyword("index"));
+        if !self.eat_any_phrase(&["index", "view", "sequence"]) {
+            self.expect_keyword("table")?;
+        }
+        let if_exists = self.eat_keywords(&["if", "exists"]);
+        let is_only = self.eat_keyword("only");
+        let name = self.parse_table_name()?;
+        if is_sequence && !["rename", "owner", "set"].iter().any(|it| self.at_keyword(it)) {
+            return self
+                .parse_sequence_definition(name, /* is_new */ false, if_exists)
+                .map(Statement::DefineSequence);
+        }
+        if ["shard", "split", "isolate"].iter().any(|it| self.at_keyword(it)) {
+            return self.parse_table_resharding(name).map(Statement::Reshard);
+        }
+        let actions = self.parse_comma_separated(|parser| {
+            // The index of a partitioned table already covers all partitions.
+            if is_index && parser.eat_keywords(&["attach", "partition"]) {
+                return parser.parse_table_name().map(|_| Action::NoOp);
+            }
+            parser.parse_alter_action(&name)
+        })?;
+        Ok(Statement::AlterTable(AlterTable { name, if_exists, is_only, actions }))
+    }
+
+    fn parse_alter_action(&mut self, table: &Ident) -> SqlResult<Action> {
+        self.refuse_clauses("ALTER TABLE", &UNSUPPORTED_ACTIONS)?;
+        if let Some(action) = self.parse_partition_action()? {
+            Ok(action)
+        } else if let Some(reserves) = self.eat_choice(&[("add", false), ("reserve", true)]) {
+            self.parse_add_element(table, reserves)
+        } else if self.eat_keywords(&["drop", "constraint"]) {
+            self.parse_drop_element("a constraint", Action::DropConstraint)
+        } else if self.eat_any_phrase(&["drop column", "drop"]) {
+            self.parse_drop_element("a column", Action::DropColumn)
+        } else if self.eat_any_phrase(&["alter column", "alter"]) {
+            self.parse_alter_column()
+        } else if self.eat_keywords(&["validate", "constraint"]) {
+            self.parse_ident("a constraint").map(Action::ValidateConstraint)
+        } else if self.eat_keywords(&["rename", "to"]) {
+            self.parse_ident("a relation").map(Action::Rename)
+        } else if self.eat_keywords(&["rename", "constraint"]) {
+            self.parse_rename("a constraint", Action::RenameConstraint)
+        } else if self.eat_any_phrase(&["rename column", "rename"]) {
+            self.parse_rename("a column", Action::RenameColumn)
+        } else {
+            self.parse_storage_action().map(|()| Action::NoOp)
+        }
+    }
+
+    fn parse_storage_action(&mut self) -> SqlResult<()> {
+        if self.eat_any_phrase(&[
+            "set logged",
+            "set unlogged",
+            "set without cluster",
+            "set without oids",
+            "replica identity default",
+            "replica identity full",
+            "replica identity nothing",
+        ]) {
+            Ok(())
+        } else if self.eat_any_phrase(&[
+            "owner to",
+            "cluster on",
+            "replica identity using index",
+            "set storage",
+            "set compression",
+        ]) {
+            self.parse_ident("an object").map(drop)
+        } else if self.eat_keywords(&["set", "statistics"]) {
+            self.parse_signed_integer().map(drop)
+        } else if self.eat_any_phrase(&["set", "reset"]) {
+            self.skip_options()
+        } else {
+            Err(self.unexpected("ADD, ALTER, DROP, RENAME, SHARD BY, SPLIT AT or ISOLATE TENANT"))
+        }
+    }
+
+    fn parse_add_element(&mut self, table: &Ident, reserves: bool) -> SqlResult<Action> {
+        self.eat_keyword("column");
+        let if_not_exists = self.parse_if_not_exists()?;
+        let mut element = CreateTable { if_not_exists, ..CreateTable::named(table.clone()) };
+        self.refuse_clauses("ADD", &["like"])?;
+        self.parse_table_element(&mut element)?;
+        if reserves && element.plain_column().is_none() {
+            let message = "RESERVE takes a column without a default or constraints";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, self.prev_span(), message));
+        }
+        Ok(if reserves { Action::Reserve(element.into()) } else { Action::Add(element.into()) })
+    }
+
+    fn parse_drop_element(
+        &mut self,
+        description: &str,
+        action: fn(Ident, DropOptions) -> Action,
+    ) -> SqlResult<Action> {
+        let if_exists = self.eat_keywords(&["if", "exists"]);
+        Ok(action(
+            self.parse_ident(description)?,
+            DropOptions { if_exists, cascade: self.parse_cascade() },
+        ))
+    }
+
+    fn parse_rename(
+        &mut self,
+        description: &str,
+        action: fn(Ident, Ident) -> Action,
+    ) -> SqlResult<Action> {
+        let old = self.parse_ident(description)?;
+        self.expect_keyword("to")?;
+        Ok(action(old, self.parse_ident(description)?))
+    }
+
+    fn parse_alter_column(&mut self) -> SqlResult<Action> {
+        let column = self.parse_ident("a column")?;
+        self.refuse_clauses("ALTER COLUMN", &["drop expression"])?;
+        let action = if let Some(not_null) =
+            self.eat_choice(&[("set not null", true), ("drop not null", false)])
+        {
+            ColumnAction::SetNotNull(not_null)
+        } else if self.eat_keywords(&["drop", "default"]) {
+            ColumnAction::SetDefault(None)
+        } else if self.eat_any_phrase(&["set default", "add generated"]) {
+            self.pos -= 1;
+            ColumnAction::SetDefault(Some(self.parse_column_default()?))
+        } else if self.eat_keywords(&["drop", "identity"]) {
+            ColumnAction::DropIdentity { if_exists: self.eat_keywords(&["if", "exists"]) }
+        } else if self.eat_any_phrase(&["type", "set data type"]) {
+            let data_type = self.parse_data_type()?;
+            self.skip_bytewise_collation()?;
+            ColumnAction::SetType(
+                data_type,
+                self.eat_keyword("using").then(|| self.parse_expr()).transpose()?,
+            )
+        } else if self.peek_nth(1).kind == TokenKind::Symbol("(")
+            || ["statistics", "storage", "compression"].iter().any(|it| self.is_keyword_at(1, it))
+        {
+            return self.parse_storage_action().map(|()| Action::NoOp);
+        } else {
+            self.parse_alter_identity()?
+        };
+        Ok(Action::AlterColumn(column, action))
+    }
+
+    fn parse_alter_identity(&mut self) -> SqlResult<ColumnAction> {
+        let (mut identity, mut options) = (None, SequenceOptions::default());
+        loop {
+            if self.eat_keyword("set") && self.at_keyword("generated") {
+                identity = Some(self.parse_identity_kind()?);
+            } else if !self.parse_sequence_option(&mut options)? {
+                return Err(self.unexpected("TYPE, DEFAULT, NOT NULL or a sequence option"));
+            }
+            if !self.at_keyword("set") && !self.at_keyword("restart") {
+                return Ok(ColumnAction::AlterIdentity(identity, options.into()));
+            }
+        }
+    }
+}

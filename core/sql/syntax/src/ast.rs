@@ -1,0 +1,464 @@
+//! Syntax tree for expressions and queries.
+//!
+//! A run of operators of equal precedence, including AND and OR, is one node, so `1+1+1…` is wide
+//! rather than deep. The parser bounds each expression's height, which lets later passes recurse
+//! safely.
+
+pub use crate::ClockFunction;
+use crate::TypeName;
+use crate::statement::Statement;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_value::Type;
+use shardlab_sql_value::Value;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
+
+/// An identifier, folded to lower case unless quoted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ident {
+    pub text: String,
+    pub span: Span,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Expr {
+    pub kind: ExprKind,
+    pub span: Span,
+    /// Height of this subtree, at most `MAX_EXPR_DEPTH`.
+    pub height: u16,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ExprKind {
+    Literal(Value),
+    Parameter(alloc::rc::Rc<Parameter>),
+    Column {
+        table: Option<Ident>,
+        name: Ident,
+    },
+    /// Left-associative operators of equal precedence: `a + b - c` is `a` and `[(+, b), (-, c)]`.
+    Chain(Box<Expr>, Vec<(BinaryOp, Expr)>),
+    And(Vec<Expr>),
+    Or(Vec<Expr>),
+    Not(Box<Expr>),
+    Negate(Box<Expr>),
+    BitNot(Box<Expr>),
+    /// `IS [NOT] NULL`.
+    IsNull {
+        operand: Box<Expr>,
+        negated: bool,
+    },
+    /// `IS [NOT] TRUE` or `IS [NOT] FALSE`.
+    IsTruth {
+        operand: Box<Expr>,
+        truth: bool,
+        negated: bool,
+    },
+    /// `IS [NOT] DISTINCT FROM`.
+    IsDistinct {
+        operands: Box<(Expr, Expr)>,
+        negated: bool,
+    },
+    /// `operands` are the tested value, the lower bound and the upper bound.
+    Between {
+        operands: Box<(Expr, Expr, Expr)>,
+        negated: bool,
+    },
+    InList {
+        operand: Box<Expr>,
+        list: Vec<Expr>,
+        negated: bool,
+    },
+    /// `(operands) IN (keys)` in a generated statement. The keys are concatenated and have no NULL.
+    InKeys(Vec<Expr>, alloc::rc::Rc<[Value]>),
+    InSubquery {
+        operand: Box<Expr>,
+        query: Box<Query>,
+        negated: bool,
+    },
+    /// `[NOT] LIKE`. The operands are the tested text, the pattern and the ESCAPE character.
+    Like(Box<(Expr, Expr, Option<Expr>)>, LikeOptions),
+    /// `arms` are the (WHEN, THEN) pairs.
+    Case {
+        operand: Option<Box<Expr>>,
+        arms: Vec<(Expr, Expr)>,
+        else_result: Option<Box<Expr>>,
+    },
+    Cast(Box<Expr>, TypeName),
+    Call(Box<FunctionCall>),
+    Clock(ClockFunction),
+    /// A scalar subquery.
+    Subquery(Box<Query>),
+    Exists(Box<Query>),
+    /// One value of `SET (a, b) = (query)`, where the query must have `width` columns.
+    SubqueryColumn {
+        query: Rc<Query>,
+        position: usize,
+        width: usize,
+    },
+    Composite(Box<CompositeExpr>),
+    /// A row constructor.
+    Row(Vec<Expr>),
+    /// The DEFAULT keyword in VALUES or SET.
+    Default,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LikeOptions {
+    pub negated: bool,
+    /// ILIKE, or SQLite's LIKE.
+    pub case_insensitive: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct FunctionCall {
+    pub name: Ident,
+    pub arguments: Vec<Expr>,
+    /// True for `count(*)`.
+    pub star: bool,
+    pub distinct: bool,
+    /// FILTER (WHERE …).
+    pub filter: Option<Expr>,
+    pub over: Option<WindowSpec>,
+    /// The order of an aggregate's input.
+    pub order_by: Vec<OrderByExpr>,
+    /// Whether `order_by` comes from WITHIN GROUP, and so also supplies the aggregated argument.
+    pub within_group: bool,
+}
+
+impl FunctionCall {
+    #[must_use]
+    pub fn new(name: Ident, arguments: Vec<Expr>) -> Self {
+        Self {
+            name,
+            arguments,
+            star: false,
+            distinct: false,
+            filter: None,
+            over: None,
+            order_by: Vec::new(),
+            within_group: false,
+        }
+    }
+}
+
+/// An expression on arrays or records.
+#[derive(Clone, Debug, PartialEq)]
+pub enum CompositeExpr {
+    Array(Vec<Expr>),
+    ArraySubquery(Box<Query>),
+    Subscript(Expr, Vec<Subscript>),
+    /// The new value of `column` in `SET column[…] = value`.
+    Assign {
+        column: Ident,
+        /// The result of earlier assignments to the same column.
+        previous: Option<Expr>,
+        subscripts: Vec<Subscript>,
+        value: Expr,
+    },
+    /// ANY or ALL. `right` is an array or a subquery.
+    Quantified {
+        left: Expr,
+        operator: QuantifiedOperator,
+        all: bool,
+        right: Expr,
+    },
+    /// `(record).field`, or `(record).*` if there is no name.
+    Field(Expr, Option<Ident>),
+    /// `table.*` within an expression.
+    WholeRow(Ident),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Subscript {
+    Index(Expr),
+    Slice(Option<Expr>, Option<Expr>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QuantifiedOperator {
+    Compare(Comparison),
+    Like(LikeOptions),
+    Builtin(&'static str),
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct WindowSpec {
+    /// The referenced named window, and whether it is used as is (`OVER w`) rather than copied and
+    /// possibly extended (`OVER (w ORDER BY x)`).
+    pub base: Option<(Ident, bool)>,
+    pub partition_by: Vec<Expr>,
+    pub order_by: Vec<OrderByExpr>,
+    pub frame: Option<Frame>,
+}
+
+/// A window frame clause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Frame {
+    pub span: Span,
+    pub unit: FrameUnit,
+    pub start: FrameBound<Expr>,
+    pub end: FrameBound<Expr>,
+    pub exclusion: FrameExclusion,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameUnit {
+    Rows,
+    /// Offsets are differences in the ORDER BY value.
+    Range,
+    /// Offsets count peer groups.
+    Groups,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum FrameBound<T> {
+    UnboundedPreceding,
+    Preceding(T),
+    CurrentRow,
+    Following(T),
+    UnboundedFollowing,
+}
+
+/// The EXCLUDE clause of a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameExclusion {
+    NoOthers,
+    CurrentRow,
+    /// The current row and its peers.
+    Group,
+    /// The peers of the current row, but not the row itself.
+    Ties,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Query {
+    pub with: Vec<Cte>,
+    pub first: QueryTerm,
+    /// The set operators that follow `first`, each with its right operand, in source order.
+    pub set_operations: Vec<(SetOperator, QueryTerm)>,
+    pub order_by: Vec<OrderByExpr>,
+    pub limit: Option<Expr>,
+    pub offset: Option<Expr>,
+    pub locks: Vec<LockingClause>,
+    /// Whether this query, or a CTE or subquery in it, has a locking clause.
+    pub takes_locks: bool,
+}
+
+impl Query {
+    #[must_use]
+    pub fn has_writing_cte(&self) -> bool {
+        self.with.iter().any(|cte| matches!(cte.body, CteBody::Write(_)))
+    }
+
+    /// Whether the query neither writes nor locks rows.
+    #[must_use]
+    pub fn is_read_only(&self) -> bool {
+        !self.takes_locks && !self.has_writing_cte()
+    }
+}
+
+impl From<Select> for Query {
+    fn from(select: Select) -> Self {
+        Self {
+            with: Vec::new(),
+            first: QueryTerm::Select(select.into()),
+            set_operations: Vec::new(),
+            order_by: Vec::new(),
+            limit: None,
+            offset: None,
+            locks: Vec::new(),
+            takes_locks: false,
+        }
+    }
+}
+
+impl Select {
+    /// `SELECT items FROM table AS alias`
+    #[must_use]
+    pub fn from_table(items: Vec<SelectItem>, table: Ident, alias: Option<Ident>) -> Self {
+        let (span, kind) = (table.span, TableRefKind::Named(table));
+        let first = TableRef { kind, alias, column_aliases: Vec::new(), lateral: false, span };
+        Self {
+            items,
+            from: alloc::vec![TableWithJoins { first, joins: Vec::new() }],
+            span,
+            ..Self::default()
+        }
+    }
+}
+
+/// FOR UPDATE, FOR SHARE and their variants. Locks last until the transaction ends.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LockingClause {
+    pub span: Span,
+    pub strength: LockMode,
+    /// The OF list; empty means all tables.
+    pub tables: Vec<Ident>,
+    pub wait_policy: LockWaitPolicy,
+}
+
+pub use crate::parameter::Parameter;
+pub use shardlab_mvcc::LockMode;
+
+/// Behaviour when a row is locked by another transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LockWaitPolicy {
+    #[default]
+    Wait,
+    NoWait,
+    SkipLocked,
+}
+
+/// A common table expression.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Cte {
+    pub name: Ident,
+    /// The `(a, b)` of `WITH name (a, b) AS …`; may be empty.
+    pub column_aliases: Vec<Ident>,
+    pub body: CteBody,
+    /// Declared under WITH RECURSIVE.
+    pub recursive: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum CteBody {
+    Query(Rc<Query>),
+    /// INSERT, UPDATE or DELETE. Occurs only in the WITH clause of a top-level statement.
+    Write(Rc<Statement>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SetOperator {
+    pub kind: SetKind,
+    /// ALL: keep duplicates.
+    pub all: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SetKind {
+    Union,
+    Except,
+    Intersect,
+}
+
+/// An operand of UNION, EXCEPT or INTERSECT.
+#[derive(Clone, Debug, PartialEq)]
+pub enum QueryTerm {
+    Select(Box<Select>),
+    Values(Vec<Vec<Expr>>, Span),
+    /// A query in parentheses.
+    Query(Box<Query>),
+}
+
+/// A SELECT without ORDER BY and LIMIT, which belong to `Query`.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Select {
+    pub distinct: bool,
+    pub distinct_on: Vec<Expr>,
+    pub items: Vec<SelectItem>,
+    pub from: Vec<TableWithJoins>,
+    /// WHERE.
+    pub filter: Option<Expr>,
+    pub group_by: Vec<Expr>,
+    /// Each set lists positions in `group_by`. Empty for a plain GROUP BY.
+    pub grouping_sets: Vec<Vec<usize>>,
+    pub having: Option<Expr>,
+    /// The WINDOW clause.
+    pub windows: Vec<(Ident, WindowSpec)>,
+    pub span: Span,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum SelectItem {
+    /// `*` or `table.*`.
+    Star(Option<Ident>, Span),
+    /// An expression and its alias.
+    Expr(Expr, Option<Ident>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct TableWithJoins {
+    pub first: TableRef,
+    pub joins: Vec<Join>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Join {
+    pub kind: JoinKind,
+    pub source: TableRef,
+    pub on: JoinConstraint,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinKind {
+    Inner,
+    Left,
+    Right,
+    Full,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum JoinConstraint {
+    Cross,
+    On(Expr),
+    Using(Vec<Ident>),
+    Natural,
+}
+
+/// An item of the FROM clause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TableRef {
+    pub kind: TableRefKind,
+    pub alias: Option<Ident>,
+    /// The `(a, b)` of `AS alias (a, b)`; may be empty.
+    pub column_aliases: Vec<Ident>,
+    pub lateral: bool,
+    pub span: Span,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum TableRefKind {
+    /// A table, view or CTE.
+    Named(Ident),
+    Subquery(Box<Query>),
+    NestedJoin(Box<TableWithJoins>),
+    /// A function call, or the calls of ROWS FROM.
+    Functions {
+        calls: Vec<Expr>,
+        with_ordinality: bool,
+    },
+    JsonRecords(Box<JsonRecords>),
+}
+
+/// `json_to_record(document) AS alias (name type, …)` or one of its variants.
+#[derive(Clone, Debug, PartialEq)]
+pub struct JsonRecords {
+    pub document: Expr,
+    pub document_type: shardlab_sql_value::Type,
+    pub is_set: bool,
+    pub alias: Ident,
+    pub columns: Vec<(Ident, TypeName)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct OrderByExpr {
+    pub expr: Expr,
+    pub descending: bool,
+    /// `None` selects the dialect's default.
+    pub nulls_first: Option<bool>,
+}
+
+impl Expr {
+    /// Gives the expression a type if it is a parameter that has neither a type nor a value.
+    pub fn infer_parameter(&self, data_type: Type) {
+        if let ExprKind::Parameter(parameter) = &self.kind
+            && parameter.value.is_none()
+        {
+            parameter.infer(data_type);
+        }
+    }
+}

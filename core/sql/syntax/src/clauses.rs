@@ -1,0 +1,128 @@
+//! Small clauses that DDL statements share, and the refusal of those that are not supported.
+//!
+//! A *phrase* is a sequence of keywords, separated by spaces.
+
+use crate::Parser;
+use crate::ast::Ident;
+use crate::lexer::TokenKind;
+use alloc::{format, vec::Vec};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// The objects of PostgreSQL's CREATE, ALTER and DROP statements.
+const OBJECT_TYPES: &str = "access method,aggregate,cast,collation,constraint trigger,conversion,\
+    database,default conversion,default privileges,domain,event trigger,extension,\
+    foreign data wrapper,foreign table,function,group,language,large object,materialized view,\
+    operator,owned,policy,procedural language,procedure,publication,recursive view,role,routine,\
+    rule,schema,server,statistics,subscription,system,tablespace,text search,transform,trigger,\
+    trusted,type,user";
+
+const UNSUPPORTED_STATEMENTS: &str = "call,cluster,do,grant,\
+    import foreign schema,listen,load,lock,merge,notify,reassign owned,\
+    refresh materialized view,revoke,security label,unlisten";
+
+impl Parser<'_> {
+    fn at_phrase(&self, phrase: &str) -> bool {
+        phrase.split(' ').enumerate().all(|(offset, word)| self.is_keyword_at(offset, word))
+    }
+
+    pub(crate) fn eat_choice<T: Copy>(&mut self, choices: &[(&str, T)]) -> Option<T> {
+        let (phrase, value) = choices.iter().find(|(phrase, _)| self.at_phrase(phrase))?;
+        self.pos += phrase.split(' ').count();
+        Some(*value)
+    }
+
+    pub(crate) fn eat_any_phrase(&mut self, phrases: &[&str]) -> bool {
+        phrases.iter().any(|phrase| self.eat_choice(&[(phrase, ())]).is_some())
+    }
+
+    pub(crate) fn refusal(&self, feature: &str) -> SqlError {
+        unsupported(feature).with_span(self.peek().span)
+    }
+
+    fn refuse<'p>(
+        &self,
+        prefix: &str,
+        mut phrases: impl Iterator<Item = &'p str>,
+    ) -> SqlResult<()> {
+        let found = phrases.find(|it| self.at_phrase(it));
+        found.map_or(Ok(()), |it| Err(self.refusal(&format!("{prefix}{}", it.to_uppercase()))))
+    }
+
+    /// Fails if one of `phrases` is next.
+    pub(crate) fn refuse_clauses(&self, context: &str, phrases: &[&str]) -> SqlResult<()> {
+        self.refuse(&format!("{context} ... "), phrases.iter().copied())
+    }
+
+    pub(crate) fn refuse_other_objects(&self, verb: &str) -> SqlResult<()> {
+        self.refuse(&format!("{verb} "), OBJECT_TYPES.split(','))
+    }
+
+    pub(crate) fn refuse_other_statements(&self) -> SqlResult<()> {
+        self.refuse("", UNSUPPORTED_STATEMENTS.split(','))
+    }
+
+    /// Skips the qualifier `schema.`, if it is next.
+    pub(crate) fn skip_schema(&mut self, schema: &str) {
+        let is_quoted = matches!(&self.peek().kind, TokenKind::QuotedIdent(it) if it == schema);
+        if (is_quoted || self.at_keyword(schema)) && self.peek_nth(1).kind == TokenKind::Symbol(".")
+        {
+            self.pos += 2;
+        }
+    }
+
+    /// Parses `table.column`.
+    pub(crate) fn parse_qualified_column(&mut self) -> SqlResult<(Ident, Ident)> {
+        self.skip_schema("public");
+        let table = self.parse_ident("a table")?;
+        self.expect_symbol(".")?;
+        Ok((table, self.parse_ident("a column")?))
+    }
+
+    pub(crate) fn parse_optional_columns(&mut self) -> SqlResult<Vec<Ident>> {
+        if self.at_symbol("(") { self.parse_ident_list("a column") } else { Ok(Vec::new()) }
+    }
+
+    /// Skips a parenthesized list of options that do not affect results, such as `fillfactor`.
+    pub(crate) fn skip_options(&mut self) -> SqlResult<()> {
+        self.expect_symbol("(")?;
+        while !matches!(self.peek().kind, TokenKind::Eof | TokenKind::Symbol(")" | ";")) {
+            self.pos += 1;
+        }
+        self.expect_symbol(")")
+    }
+
+    pub(crate) fn skip_bytewise_collation(&mut self) -> SqlResult<()> {
+        if !self.eat_keyword("collate") {
+            return Ok(());
+        }
+        self.skip_schema("pg_catalog");
+        match self.parse_ident("a collation")?.text.as_str() {
+            "C" | "POSIX" | "default" | "ucs_basic" | "binary" => Ok(()),
+            name => Err(self.refusal(&format!("collation \"{name}\""))),
+        }
+    }
+
+    /// Returns whether the relation is temporary. UNLOGGED permits data loss but does not require it.
+    pub(crate) fn parse_persistence(&mut self) -> bool {
+        self.eat_any_phrase(&["global", "local", "unlogged"]);
+        self.eat_any_phrase(&["temp", "temporary"])
+    }
+
+    pub(crate) fn parse_cascade(&mut self) -> bool {
+        !self.eat_keyword("restrict") && self.eat_keyword("cascade")
+    }
+
+    pub(crate) fn parse_signed_integer(&mut self) -> SqlResult<i64> {
+        let sign = if !self.eat_symbol("+") && self.eat_symbol("-") { "-" } else { "" };
+        if self.peek().kind != TokenKind::Number {
+            return Err(self.unexpected("an integer"));
+        }
+        let text = format!("{sign}{}", self.source_text(self.peek().span));
+        self.pos += 1;
+        text.parse().map_err(|_| {
+            let message = format!("value \"{text}\" is out of range for type bigint");
+            SqlError::at(SqlState::NumericValueOutOfRange, self.prev_span(), message)
+        })
+    }
+}

@@ -1,0 +1,338 @@
+//! CREATE TABLE and SELECT INTO, with their columns and constraints.
+
+use crate::Parser;
+use crate::ast::{Expr, Ident};
+use crate::lexer::TokenKind;
+use crate::schema::{
+    ColumnDefault, Deferral, Identity, LikeClause, SequenceOptions, UniqueConstraint,
+};
+use crate::statement::{ColumnDef, CreateTable, ForeignKey, ReferentialAction, Statement};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
+
+const SERIAL_TYPES: [(&str, Type); 6] = [
+    ("smallserial", Type::SmallInt),
+    ("serial2", Type::SmallInt),
+    ("serial", Type::Integer),
+    ("serial4", Type::Integer),
+    ("bigserial", Type::BigInt),
+    ("serial8", Type::BigInt),
+];
+
+const LIKE_OPTIONS: [&str; 9] = [
+    "comments",
+    "compression",
+    "constraints",
+    "defaults",
+    "generated",
+    "identity",
+    "indexes",
+    "statistics",
+    "storage",
+];
+
+impl Parser<'_> {
+    pub(crate) fn parse_create_table(&mut self, is_temporary: bool) -> SqlResult<Statement> {
+        let if_not_exists = self.parse_if_not_exists()?;
+        let name = self.parse_table_name()?;
+        let mut table = CreateTable { if_not_exists, is_temporary, ..CreateTable::named(name) };
+        self.refuse_clauses("CREATE TABLE", &["of"])?;
+        let is_name_list = matches!(self.peek_nth(2).kind, TokenKind::Symbol("," | ")"));
+        if self.eat_keywords(&["partition", "of"]) {
+            table.partition_of = Some((self.parse_table_name()?, self.parse_partition_bound()?));
+        } else if self.at_symbol("(") && is_name_list && !self.dialect.is_sqlite() {
+            table.column_aliases = self.parse_ident_list("a column")?;
+        } else if self.eat_symbol("(") {
+            if self.at_symbol(")") {
+                return Err(self.refusal("a table without columns"));
+            }
+            self.parse_comma_separated(|parser| parser.parse_table_element(&mut table))?;
+            self.expect_symbol(")")?;
+        }
+        self.parse_table_options(&mut table)?;
+        if self.eat_keyword("as") {
+            self.refuse_clauses("CREATE TABLE AS", &["execute"])?;
+            table.query = Some(Box::new(self.parse_query()?));
+            table.with_no_data = self.eat_keywords(&["with", "no", "data"]);
+            self.eat_keywords(&["with", "data"]);
+        } else if table.columns.is_empty() && table.like.is_none() && table.partition_of.is_none() {
+            return Err(self.unexpected("a parenthesized column list"));
+        }
+        Ok(Statement::CreateTable(table.into()))
+    }
+
+    fn parse_table_options(&mut self, table: &mut CreateTable) -> SqlResult<()> {
+        loop {
+            let ignored =
+                ["without rowid", "without oids", "using heap", "on commit preserve rows"];
+            if self.eat_keyword("with") {
+                self.skip_options()?;
+            } else if table.sharding.is_none() && self.at_keyword("shard") {
+                table.sharding = Some(self.parse_shard_by()?);
+            } else if table.partition_by.is_none()
+                && table.partition_key.is_none()
+                && self.eat_keywords(&["partition", "by"])
+            {
+                self.parse_partition_by(table)?;
+            } else if !self.eat_any_phrase(&ignored) {
+                return self.refuse_clauses(
+                    "CREATE TABLE",
+                    &["inherits", "on commit", "tablespace", "using"],
+                );
+            }
+        }
+    }
+
+    /// Parses a SELECT statement, which creates a table if it has an INTO clause.
+    pub(crate) fn parse_select_statement(&mut self) -> SqlResult<Statement> {
+        let is_inside = |offset: &usize| {
+            !matches!(self.peek_nth(*offset).kind, TokenKind::Eof | TokenKind::Symbol(";"))
+        };
+        let is_into = |offset: &usize| {
+            self.is_keyword_at(*offset, "into")
+                && !["as", "insert"].iter().any(|it| self.is_keyword_at(offset - 1, it))
+        };
+        let Some(offset) = (1..).take_while(is_inside).find(is_into) else {
+            return self.parse_query().map(Statement::Query);
+        };
+        let start = self.pos;
+        self.pos += offset + 1;
+        let is_temporary = self.parse_persistence();
+        self.eat_keyword("table");
+        let name = self.parse_table_name()?;
+        // Moving the clause in front of SELECT leaves an ordinary query.
+        self.tokens[start..self.pos].rotate_left(offset);
+        self.pos -= offset;
+        let query = Some(Box::new(self.parse_query()?));
+        Ok(Statement::CreateTable(
+            CreateTable { query, is_temporary, ..CreateTable::named(name) }.into(),
+        ))
+    }
+
+    /// Parses a column definition, a table constraint or LIKE.
+    pub(crate) fn parse_table_element(&mut self, table: &mut CreateTable) -> SqlResult<()> {
+        if self.at_keyword("like") && !self.dialect.is_sqlite() {
+            return self.parse_like_clause(table);
+        }
+        if self.parse_constraint(table, None)? {
+            return Ok(());
+        }
+        if self.at_keyword("exclude")
+            && (self.is_keyword_at(1, "using") || self.peek_nth(1).kind == TokenKind::Symbol("("))
+        {
+            return Err(self.refusal("an exclusion constraint"));
+        }
+        self.parse_column_def(table)
+    }
+
+    fn parse_like_clause(&mut self, table: &mut CreateTable) -> SqlResult<()> {
+        if table.like.is_some() || !table.columns.is_empty() {
+            return Err(self.refusal("LIKE after other columns"));
+        }
+        self.expect_keyword("like")?;
+        let mut like = LikeClause { table: self.parse_table_name()?, including: Vec::new() };
+        while let Some(verb) =
+            ["including", "excluding"].into_iter().find(|it| self.eat_keyword(it))
+        {
+            let is_named = |option: &&str| self.at_keyword(option) || self.at_keyword("all");
+            if !LIKE_OPTIONS.iter().any(is_named) {
+                return Err(self.unexpected("ALL, CONSTRAINTS, DEFAULTS or INDEXES"));
+            }
+            like.including.retain(|it| !is_named(it));
+            like.including
+                .extend(LIKE_OPTIONS.into_iter().filter(|it| verb == "including" && is_named(it)));
+            self.pos += 1;
+        }
+        table.like = Some(like);
+        Ok(())
+    }
+
+    /// Parses a key or CHECK constraint of the table or of `column`. Returns false if there is none.
+    fn parse_constraint(
+        &mut self,
+        table: &mut CreateTable,
+        column: Option<&Ident>,
+    ) -> SqlResult<bool> {
+        let name = self
+            .eat_keyword("constraint")
+            .then(|| self.parse_ident("the constraint"))
+            .transpose()?;
+        let primary = self.eat_keywords(&["primary", "key"]);
+        if primary || self.eat_keyword("unique") {
+            self.refuse_clauses("UNIQUE", &["nulls not distinct", "using index"])?;
+            self.eat_keywords(&["nulls", "distinct"]);
+            let (columns, included) =
+                (self.parse_key_columns(column)?, self.parse_index_parameters()?);
+            table.unique_constraints.push(UniqueConstraint { name, columns, included, primary });
+            self.eat_any_phrase(&["asc", "desc"]);
+            if self.dialect.is_sqlite() {
+                self.eat_keyword("autoincrement");
+            }
+            if self.parse_deferral() == Deferral::InitiallyDeferred {
+                return Err(self.refusal("a deferred unique constraint"));
+            }
+        } else if self.eat_keyword("check") {
+            table.checks.push((name, self.parse_check()?));
+            self.eat_keywords(&["no", "inherit"]);
+        } else if self.at_keyword("references") || self.eat_keywords(&["foreign", "key"]) {
+            let columns = self.parse_key_columns(column)?;
+            table.foreign_keys.push(self.parse_references(name, columns)?);
+        } else {
+            return Ok(name.is_some() && column.is_some());
+        }
+        table.skips_validation = self.eat_keywords(&["not", "valid"]);
+        Ok(true)
+    }
+
+    fn parse_key_columns(&mut self, column: Option<&Ident>) -> SqlResult<Vec<Ident>> {
+        column.map_or_else(|| self.parse_ident_list("a column"), |it| Ok(vec![it.clone()]))
+    }
+
+    fn parse_deferral(&mut self) -> Deferral {
+        let is_deferrable = self.eat_keyword("deferrable");
+        while self.eat_any_phrase(&["not deferrable", "initially immediate"]) {}
+        match (
+            self.eat_keywords(&["initially", "deferred"]),
+            is_deferrable || self.eat_keyword("deferrable"),
+        ) {
+            (true, _) => Deferral::InitiallyDeferred,
+            (_, true) => Deferral::InitiallyImmediate,
+            _ => Deferral::NotDeferrable,
+        }
+    }
+
+    fn parse_references(
+        &mut self,
+        name: Option<Ident>,
+        columns: Vec<Ident>,
+    ) -> SqlResult<ForeignKey> {
+        self.expect_keyword("references")?;
+        let (referenced_table, referenced_columns) =
+            (self.parse_table_name()?, self.parse_optional_columns()?);
+        // The two match types differ only for composite keys.
+        if !self.eat_keywords(&["match", "simple"]) && columns.len() == 1 {
+            self.eat_keywords(&["match", "full"]);
+        }
+        self.refuse_clauses("FOREIGN KEY", &["match full", "match partial"])?;
+        let (mut on_delete, mut on_update) = Default::default();
+        loop {
+            if self.eat_keywords(&["on", "delete"]) {
+                on_delete = self.parse_referential_action()?;
+            } else if self.eat_keywords(&["on", "update"]) {
+                on_update = self.parse_referential_action()?;
+            } else if self.at_symbol("(") {
+                return Err(self.refusal("a referential action with a column list"));
+            } else {
+                let deferral = self.parse_deferral();
+                return Ok(ForeignKey {
+                    name,
+                    columns,
+                    referenced_table,
+                    referenced_columns,
+                    on_delete,
+                    on_update,
+                    deferral,
+                });
+            }
+        }
+    }
+
+    fn parse_referential_action(&mut self) -> SqlResult<ReferentialAction> {
+        use ReferentialAction::{Cascade, NoAction, Restrict, SetDefault, SetNull};
+        self.eat_choice(&[
+            ("no action", NoAction),
+            ("restrict", Restrict),
+            ("cascade", Cascade),
+            ("set null", SetNull),
+            ("set default", SetDefault),
+        ])
+        .ok_or_else(|| self.unexpected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"))
+    }
+
+    pub(crate) fn parse_check(&mut self) -> SqlResult<Expr> {
+        self.expect_symbol("(")?;
+        let check = self.parse_expr()?;
+        self.expect_symbol(")")?;
+        Ok(check)
+    }
+
+    fn parse_column_def(&mut self, table: &mut CreateTable) -> SqlResult<()> {
+        let (name, is_sqlite) = (self.parse_ident("a column")?, self.dialect.is_sqlite());
+        let can_alias_rowid = is_sqlite && self.at_keyword("integer");
+        let is_untyped =
+            self.at_symbol(",") || self.at_symbol(")") || Self::is_reserved(self.peek_word());
+        let serial = if is_sqlite { None } else { self.eat_choice(&SERIAL_TYPES) };
+        let data_type = match serial {
+            Some(data_type) => data_type.into(),
+            None if is_sqlite && is_untyped => Type::Any.into(),
+            None => self.parse_data_type()?,
+        };
+        let default = serial.map(|_| ColumnDefault::Serial);
+        let mut column =
+            ColumnDef { name, data_type, can_alias_rowid, not_null: serial.is_some(), default };
+        self.parse_column_constraints(table, &mut column)?;
+        table.columns.push(column);
+        Ok(())
+    }
+
+    fn parse_column_constraints(
+        &mut self,
+        table: &mut CreateTable,
+        column: &mut ColumnDef,
+    ) -> SqlResult<()> {
+        let (mut is_nullable, mut has_two_defaults) = (false, false);
+        loop {
+            self.skip_bytewise_collation()?;
+            if self.eat_keywords(&["not", "null"]) {
+                column.not_null = true;
+            } else if self.eat_keyword("null") {
+                is_nullable = true;
+            } else if self.at_keyword("default") || self.at_keyword("generated") {
+                let default = self.parse_column_default()?;
+                column.not_null |= matches!(default, ColumnDefault::Identity(..));
+                has_two_defaults |= column.default.replace(default).is_some();
+            } else if !self.parse_constraint(table, Some(&column.name))? {
+                break;
+            }
+        }
+        if (has_two_defaults || is_nullable && column.not_null) && !self.dialect.is_sqlite() {
+            let message = format!("conflicting declarations for column \"{}\"", column.name.text);
+            return Err(SqlError::at(SqlState::SyntaxError, column.name.span, message));
+        }
+        self.refuse_clauses("CREATE TABLE", &["compression"])
+    }
+
+    /// Parses a DEFAULT or GENERATED clause.
+    pub(crate) fn parse_column_default(&mut self) -> SqlResult<ColumnDefault> {
+        if self.eat_keyword("default") {
+            self.skip_schema("public");
+
+            // In SQLite, NOT NULL is also a postfix operator.
+            let expr =
+                if self.dialect.is_sqlite() { self.parse_unary() } else { self.parse_expr() };
+            return expr.map(ColumnDefault::Expr);
+        }
+        let identity = self.parse_identity_kind()?;
+        self.expect_keyword("as")?;
+        if identity == Identity::Always && self.at_symbol("(") {
+            let expr = self.parse_check()?;
+            self.refuse_clauses("GENERATED", &["virtual"])?;
+            return self.expect_keyword("stored").map(|()| ColumnDefault::Generated(expr));
+        }
+        self.expect_keyword("identity")?;
+        let mut options = Box::<SequenceOptions>::default();
+        if self.eat_symbol("(") {
+            while self.parse_sequence_option(&mut options)? {}
+            self.expect_symbol(")")?;
+        }
+        Ok(ColumnDefault::Identity(identity, options))
+    }
+
+    pub(crate) fn parse_identity_kind(&mut self) -> SqlResult<Identity> {
+        self.expect_keyword("generated")?;
+        self.eat_choice(&[("always", Identity::Always), ("by default", Identity::ByDefault)])
+            .ok_or_else(|| self.unexpected("ALWAYS or BY DEFAULT"))
+    }
+}

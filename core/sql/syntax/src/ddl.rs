@@ -1,0 +1,237 @@
+//! CREATE and DROP, views, indexes and SHARD BY.
+
+use crate::Parser;
+use crate::ast::{Expr, Ident};
+use crate::schema::{DefineSequence, DropOptions};
+use crate::statement::{
+    CreateIndex, CreateView, DropStatement, IndexScope, ShardBy, ShardMethod, Statement,
+};
+use alloc::{boxed::Box, format, vec, vec::Vec};
+use shardlab_sql_value::SqlResult;
+
+impl Parser<'_> {
+    pub(crate) fn parse_create(&mut self) -> SqlResult<Statement> {
+        self.expect_keyword("create")?;
+        let or_replace = self.eat_keywords(&["or", "replace"]);
+        let is_temporary = self.parse_persistence();
+        if self.eat_keyword("view") {
+            return self.parse_create_view(or_replace, is_temporary);
+        }
+        if self.eat_keyword("table") {
+            return self.parse_create_table(is_temporary);
+        }
+        let unique = self.eat_keyword("unique");
+        if self.eat_keyword("index") {
+            return self.parse_create_index(unique);
+        }
+        if self.eat_keyword("sequence") {
+            let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_table_name()?);
+            let define =
+                self.parse_sequence_definition(name, /* is_new */ true, if_not_exists)?;
+            return Ok(Statement::DefineSequence(DefineSequence { is_temporary, ..define }));
+        }
+        self.refuse_other_objects("CREATE")?;
+        Err(self.unexpected("TABLE, VIEW, INDEX or SEQUENCE"))
+    }
+
+    pub(crate) fn parse_if_not_exists(&mut self) -> SqlResult<bool> {
+        if !self.eat_keyword("if") {
+            return Ok(false);
+        }
+        self.expect_keyword("not")?;
+        self.expect_keyword("exists")?;
+        Ok(true)
+    }
+
+    fn parse_create_view(&mut self, or_replace: bool, is_temporary: bool) -> SqlResult<Statement> {
+        let if_not_exists = self.parse_if_not_exists()?;
+        let name = self.parse_table_name()?;
+        let column_aliases = self.parse_optional_columns()?;
+        self.refuse_clauses("CREATE VIEW", &["with"])?;
+        self.expect_keyword("as")?;
+        let query = self.parse_query()?;
+        self.refuse_clauses("CREATE VIEW", &["with check option", "with local", "with cascaded"])?;
+        Ok(Statement::CreateView(CreateView {
+            name,
+            if_not_exists,
+            or_replace,
+            is_temporary,
+            column_aliases,
+            query,
+        }))
+    }
+
+    /// Order and operator class are ignored: indexes can be scanned both ways, and compare bytewise.
+    fn parse_index_key(&mut self) -> SqlResult<Expr> {
+        let key = self.parse_expr()?;
+        self.skip_schema("public");
+        if !self.at_keyword("nulls") && self.eat_ident().is_some() && self.at_symbol("(") {
+            self.skip_options()?;
+        }
+        self.eat_any_phrase(&["asc", "desc"]);
+        self.eat_any_phrase(&["nulls first", "nulls last"]);
+        Ok(key)
+    }
+
+    pub(crate) fn parse_index_keys(&mut self) -> SqlResult<Vec<Expr>> {
+        self.expect_symbol("(")?;
+        let keys = self.parse_comma_separated(Self::parse_index_key)?;
+        self.expect_symbol(")").map(|()| keys)
+    }
+
+    /// Returns the INCLUDE columns.
+    pub(crate) fn parse_index_parameters(&mut self) -> SqlResult<Vec<Ident>> {
+        let included = if self.eat_keyword("include") {
+            self.parse_ident_list("a column")?
+        } else {
+            Vec::new()
+        };
+        self.eat_keywords(&["nulls", "distinct"]);
+        if self.eat_keyword("with") {
+            self.skip_options()?;
+        }
+        self.refuse_clauses(
+            "INDEX",
+            &["nulls not distinct", "tablespace", "using index tablespace"],
+        )?;
+        Ok(included)
+    }
+
+    /// Returns whether the access method supports lookups by key.
+    fn parse_index_method(&mut self, unique: bool) -> SqlResult<bool> {
+        if !self.eat_keyword("using") {
+            return Ok(true);
+        }
+        match self.parse_ident("an access method")?.text.as_str() {
+            "btree" | "hash" => Ok(true),
+            "gin" | "gist" | "spgist" | "brin" if !unique => Ok(false),
+            method => Err(self.refusal(&format!("this index with access method \"{method}\""))),
+        }
+    }
+
+    fn parse_create_index(&mut self, unique: bool) -> SqlResult<Statement> {
+        self.eat_keyword("concurrently");
+        let (if_not_exists, name) = (self.parse_if_not_exists()?, self.eat_ident());
+        self.expect_keyword("on")?;
+        self.eat_keyword("only");
+        let (table, is_searchable) = (self.parse_table_name()?, self.parse_index_method(unique)?);
+        let keys = self.parse_index_keys()?;
+        let included = self.parse_index_parameters()?;
+        let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        // A LOCAL index is stored with the rows. A GLOBAL one is sharded by its own key, and with
+        // ASYNC it is updated asynchronously.
+        let scope = if self.eat_keyword("global") {
+            if self.eat_keyword("async") { IndexScope::GlobalAsync } else { IndexScope::Global }
+        } else {
+            self.eat_keyword("local");
+            IndexScope::Local
+        };
+        Ok(Statement::CreateIndex(CreateIndex {
+            name,
+            if_not_exists,
+            unique,
+            scope,
+            table,
+            keys,
+            is_searchable,
+            included,
+            filter,
+        }))
+    }
+
+    /// Parses `SHARD BY … [SUBPARTITION BY … SUBPARTITIONS n]`.
+    pub(crate) fn parse_shard_by(&mut self) -> SqlResult<ShardBy> {
+        let mut clause = self.parse_shard_level()?;
+        if self.at_keyword("subpartition") {
+            let inner = self.parse_shard_level()?;
+            self.expect_keyword("subpartitions")?;
+            // The expression is the number of subpartitions.
+            clause.subpartition = Some(Box::new((inner, self.parse_primary()?)));
+        }
+        Ok(clause)
+    }
+
+    /// Parses SHARD BY or SUBPARTITION BY and one of: `HASH (a, b)`, `HASH (c) USING citus`, `RING
+    /// (c)`, `RANGE (c) AT (10, 20)`, `RANGE (a, b) AT ((1, 5), (2))`, `LIST (c) IN (('a', 'b'),
+    /// ('c'))`, `(c) COLOCATE WITH t`, `REFERENCE`, `NONE`.
+    ///
+    /// USING emulates another database's hash function, RING is consistent hashing, AT lists split
+    /// points, COLOCATE places rows as table `t` does, and REFERENCE copies the table to every
+    /// shard. NONE keeps it on the first shard.
+    fn parse_shard_level(&mut self) -> SqlResult<ShardBy> {
+        let start = self.peek().span;
+        self.pos += 1; // The caller has checked that this token is SHARD or SUBPARTITION.
+        self.expect_keyword("by")?;
+        let keyword = ["none", "reference", "hash", "ring", "range", "list"]
+            .into_iter()
+            .find(|it| self.eat_keyword(it));
+        if keyword.is_none() && !self.at_symbol("(") {
+            return Err(self.unexpected("HASH, RING, RANGE, LIST, REFERENCE or NONE"));
+        }
+        let columns = if matches!(keyword, Some("reference" | "none")) {
+            Vec::new()
+        } else {
+            self.parse_ident_list("a column")?
+        };
+        let method = match keyword {
+            Some("hash") if self.eat_keyword("using") => {
+                ShardMethod::VendorHash(self.parse_ident("a hash function")?)
+            }
+            Some("hash") => ShardMethod::Hash,
+            Some("ring") => ShardMethod::Ring,
+            Some("range") if columns.len() == 1 => {
+                self.expect_keyword("at")?;
+                ShardMethod::Range(
+                    self.parse_value_list()?.into_iter().map(|it| vec![it]).collect(),
+                )
+            }
+            Some("range") => ShardMethod::Range(self.parse_value_lists("at")?),
+            Some("list") => ShardMethod::List(self.parse_value_lists("in")?),
+            Some("none") => ShardMethod::Unsharded,
+            Some(_) => ShardMethod::Reference,
+            None => {
+                if !self.eat_keyword("colocate") {
+                    return Err(self
+                        .unexpected("COLOCATE WITH, or a method such as HASH before the columns"));
+                }
+                self.expect_keyword("with")?;
+                ShardMethod::ColocateWith(self.parse_table_name()?)
+            }
+        };
+        Ok(ShardBy { span: start.through(self.prev_span()), columns, method, subpartition: None })
+    }
+
+    /// Parses `keyword ((…), (…))`.
+    fn parse_value_lists(&mut self, keyword: &str) -> SqlResult<Vec<Vec<Expr>>> {
+        self.expect_keyword(keyword)?;
+        self.expect_symbol("(")?;
+        let lists = self.parse_comma_separated(Self::parse_value_list)?;
+        self.expect_symbol(")")?;
+        Ok(lists)
+    }
+
+    pub(crate) fn parse_value_list(&mut self) -> SqlResult<Vec<Expr>> {
+        self.expect_symbol("(")?;
+        let values = self.parse_comma_separated(Self::parse_expr)?;
+        self.expect_symbol(")")?;
+        Ok(values)
+    }
+
+    pub(crate) fn parse_drop(&mut self) -> SqlResult<Statement> {
+        self.expect_keyword("drop")?;
+        self.refuse_other_objects("DROP")?;
+        let kind = ["table", "view", "index", "sequence", "changefeed"]
+            .into_iter()
+            .find(|it| self.eat_keyword(it));
+        let kind =
+            kind.ok_or_else(|| self.unexpected("TABLE, VIEW, INDEX, SEQUENCE or CHANGEFEED"))?;
+        self.eat_keyword("concurrently");
+        let if_exists = self.eat_keywords(&["if", "exists"]);
+        let names = self.parse_comma_separated(Self::parse_table_name)?;
+        Ok(Statement::Drop(DropStatement {
+            kind,
+            names,
+            options: DropOptions { if_exists, cascade: self.parse_cascade() },
+        }))
+    }
+}

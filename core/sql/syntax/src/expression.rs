@@ -1,0 +1,486 @@
+//! Pratt parser for operators. A higher precedence binds tighter.
+//!
+//! Consecutive operators of equal precedence, as in `a + b - c`, form a *chain*: one flat node,
+//! which keeps the height of the syntax tree low.
+
+use crate::Parser;
+use crate::ast::{Expr, ExprKind, FunctionCall, Ident, LikeOptions, QuantifiedOperator};
+use crate::lexer::TokenKind;
+use crate::scanner::POSTGRES_OPERATORS;
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
+
+/// An infix or postfix operator.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Operator {
+    Or,
+    And,
+    Infix(BinaryOp),
+    /// An operator that the binder looks up by its symbol.
+    Builtin(&'static str),
+    Is,
+    In,
+    Between,
+    Like {
+        case_insensitive: bool,
+    },
+    IsNull,
+    NotNull,
+    SimilarTo,
+    Cast,
+    Collate,
+    AtTimeZone,
+    Overlaps,
+}
+
+const OR_PRECEDENCE: u8 = 1;
+const AND_PRECEDENCE: u8 = 2;
+const NOT_PRECEDENCE: u8 = 3;
+const IS_PRECEDENCE: u8 = 4;
+const BUILTIN_PRECEDENCE: u8 = 7;
+const POWER_PRECEDENCE: u8 = 10;
+const TIME_ZONE_PRECEDENCE: u8 = 11;
+const UNARY_PRECEDENCE: u8 = 12;
+/// `::` and COLLATE.
+const POSTFIX_PRECEDENCE: u8 = 13;
+
+/// The precedence levels that differ between dialects.
+struct Precedences {
+    equality: u8,
+    in_like_between: u8,
+    /// `<`, `<=`, `>` and `>=`.
+    ordering: u8,
+    bitwise: u8,
+    additive: u8,
+    multiplicative: u8,
+    concat: u8,
+}
+
+const POSTGRES_PRECEDENCES: Precedences = Precedences {
+    equality: 5,
+    in_like_between: 6,
+    ordering: 5,
+    bitwise: 7,
+    additive: 8,
+    multiplicative: 9,
+    concat: 7,
+};
+
+const SQLITE_PRECEDENCES: Precedences = Precedences {
+    equality: 4,
+    in_like_between: 4,
+    ordering: 5,
+    bitwise: 6,
+    additive: 7,
+    multiplicative: 8,
+    concat: 9,
+};
+
+impl Parser<'_> {
+    pub(crate) fn parse_expr(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(/* min_precedence */ 0)
+    }
+
+    /// Parses an expression that stops before AND and OR.
+    pub(crate) fn parse_conjunct(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(NOT_PRECEDENCE)
+    }
+
+    /// Parses an expression that stops before IN, LIKE and comparisons.
+    pub(crate) fn parse_string_operand(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(BUILTIN_PRECEDENCE)
+    }
+
+    /// Parses a primary expression with signs and casts, such as a DEFAULT value.
+    pub(crate) fn parse_unary(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(UNARY_PRECEDENCE)
+    }
+
+    fn parse_subexpr(&mut self, min_precedence: u8) -> SqlResult<Expr> {
+        self.enter_nested()?;
+        let mut left = self.parse_prefix()?;
+        // Precedence of `left` if it is a chain built by this loop, otherwise 0.
+        let mut chain_precedence = 0;
+        while let Some((operator, negated, precedence)) = self.peek_operator() {
+            if precedence < min_precedence {
+                break;
+            }
+            // Consume the operator and any NOT before it.
+            self.pos += 1 + usize::from(negated);
+            left = self.parse_infix(left, operator, negated, precedence, &mut chain_precedence)?;
+        }
+        if self.at_keyword("operator") && self.peek_nth(1).kind == TokenKind::Symbol("(") {
+            return Err(self.refusal("the OPERATOR() syntax"));
+        }
+        self.depth -= 1;
+        Ok(left)
+    }
+
+    fn parse_prefix(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        if self.eat_keyword("not") {
+            let operand = self.parse_subexpr(NOT_PRECEDENCE + 1)?;
+            let height = operand.height;
+            return self.make_expr(ExprKind::Not(operand.into()), start, height);
+        }
+        if let TokenKind::Symbol(symbol @ ("@" | "|/" | "||/")) = self.peek().kind {
+            self.pos += 1;
+            let operand = self.parse_subexpr(BUILTIN_PRECEDENCE + 1)?;
+            return self.make_call(symbol, vec![operand], start);
+        }
+        let TokenKind::Symbol(symbol @ ("-" | "+" | "~")) = self.peek().kind else {
+            let primary = self.parse_primary()?;
+            return self.parse_indirection(primary);
+        };
+        self.pos += 1;
+        if symbol == "-" && self.peek().kind == TokenKind::Number {
+            // Fold the sign into the literal, so that the smallest integer fits. A cast binds
+            // tighter than the sign: `-1::text` means `-(1::text)`.
+            let is_cast = matches!(self.peek_nth(1).kind, TokenKind::Symbol("::"));
+            if !is_cast {
+                let negative = true;
+                return self.parse_number(negative, start);
+            }
+        }
+        let is_loose = symbol == "~" && !self.dialect.is_sqlite();
+        let operand =
+            self.parse_subexpr(if is_loose { BUILTIN_PRECEDENCE + 1 } else { UNARY_PRECEDENCE })?;
+        let height = operand.height;
+        match symbol {
+            "+" => Ok(operand),
+            "-" => self.make_expr(ExprKind::Negate(operand.into()), start, height),
+            _ => self.make_expr(ExprKind::BitNot(operand.into()), start, height),
+        }
+    }
+
+    /// Builds a node from `start` to the last consumed token, enforcing the height limit.
+    pub(crate) fn make_expr(
+        &mut self,
+        kind: ExprKind,
+        start: Span,
+        child_height: u16,
+    ) -> SqlResult<Expr> {
+        let height = child_height + 1;
+        if height > limits::MAX_EXPR_DEPTH {
+            return Err(self.depth_error());
+        }
+        self.max_expr_height = self.max_expr_height.max(height);
+        Ok(Expr { kind, span: start.through(self.prev_span()), height })
+    }
+
+    /// Builds a call of the function or operator `name`.
+    pub(crate) fn make_call(
+        &mut self,
+        name: &str,
+        arguments: Vec<Expr>,
+        start: Span,
+    ) -> SqlResult<Expr> {
+        let height = arguments.iter().fold(0, |height, it| height.max(it.height));
+        let name = Ident { text: name.into(), span: start };
+        let call = FunctionCall::new(name, arguments);
+        self.make_expr(ExprKind::Call(call.into()), start, height)
+    }
+
+    /// Returns the operator, whether NOT precedes it, and its precedence.
+    fn peek_operator(&self) -> Option<(Operator, bool, u8)> {
+        let is_sqlite = self.dialect.is_sqlite();
+        let precedences = if is_sqlite { SQLITE_PRECEDENCES } else { POSTGRES_PRECEDENCES };
+        if let TokenKind::Symbol(symbol) = self.peek().kind {
+            let (op, precedence) = match symbol {
+                "=" | "==" => (BinaryOp::Compare(Comparison::Equal), precedences.equality),
+                "<>" | "!=" => (BinaryOp::Compare(Comparison::NotEqual), precedences.equality),
+                "<" => (BinaryOp::Compare(Comparison::Less), precedences.ordering),
+                "<=" => (BinaryOp::Compare(Comparison::LessEqual), precedences.ordering),
+                ">" => (BinaryOp::Compare(Comparison::Greater), precedences.ordering),
+                ">=" => (BinaryOp::Compare(Comparison::GreaterEqual), precedences.ordering),
+                "&" => (BinaryOp::BitAnd, precedences.bitwise),
+                "|" => (BinaryOp::BitOr, precedences.bitwise),
+                "<<" | ">>" if !is_sqlite => {
+                    return Some((Operator::Builtin(symbol), false, BUILTIN_PRECEDENCE));
+                }
+                "<<" => (BinaryOp::ShiftLeft, precedences.bitwise),
+                ">>" => (BinaryOp::ShiftRight, precedences.bitwise),
+                "+" => (BinaryOp::Add, precedences.additive),
+                "-" => (BinaryOp::Subtract, precedences.additive),
+                "*" => (BinaryOp::Multiply, precedences.multiplicative),
+                "/" => (BinaryOp::Divide, precedences.multiplicative),
+                "%" => (BinaryOp::Modulo, precedences.multiplicative),
+                "||" => (BinaryOp::Concat, precedences.concat),
+                "::" => return Some((Operator::Cast, false, POSTFIX_PRECEDENCE)),
+                "," | ")" | "=>" => return None,
+                "^" if !is_sqlite => {
+                    return Some((Operator::Builtin(symbol), false, POWER_PRECEDENCE));
+                }
+                _ if !is_sqlite && POSTGRES_OPERATORS.contains(&symbol) => {
+                    return Some((Operator::Builtin(symbol), false, BUILTIN_PRECEDENCE));
+                }
+                _ => return None,
+            };
+            return Some((Operator::Infix(op), false, precedence));
+        }
+        let negated = self.at_keyword("not");
+        let word = self.nth_word(usize::from(negated));
+        let is_keyword = |keyword: &str| word.eq_ignore_ascii_case(keyword);
+        // Dispatching on the length first avoids most string comparisons.
+        let (operator, precedence) = match word.len() {
+            2 if is_keyword("or") => (Operator::Or, OR_PRECEDENCE),
+            2 if is_keyword("is") => (Operator::Is, IS_PRECEDENCE),
+            2 if is_keyword("in") => (Operator::In, precedences.in_like_between),
+            2 if is_keyword("at")
+                && self.is_keyword_at(2, "zone")
+                && self.is_keyword_at(1, "time") =>
+            {
+                (Operator::AtTimeZone, TIME_ZONE_PRECEDENCE)
+            }
+            3 if is_keyword("and") => (Operator::And, AND_PRECEDENCE),
+            4 if is_keyword("like") => {
+                (Operator::Like { case_insensitive: is_sqlite }, precedences.in_like_between)
+            }
+            4 if is_keyword("null") && negated && is_sqlite => (Operator::NotNull, IS_PRECEDENCE),
+            5 if is_keyword("ilike") => {
+                (Operator::Like { case_insensitive: true }, precedences.in_like_between)
+            }
+            6 if is_keyword("isnull") => (Operator::IsNull, IS_PRECEDENCE),
+            7 if is_keyword("between") => (Operator::Between, precedences.in_like_between),
+            7 if is_keyword("similar") && self.is_keyword_at(1 + usize::from(negated), "to") => {
+                (Operator::SimilarTo, precedences.in_like_between)
+            }
+            7 if is_keyword("notnull") => (Operator::NotNull, IS_PRECEDENCE),
+            7 if is_keyword("collate") => (Operator::Collate, POSTFIX_PRECEDENCE),
+            8 if is_keyword("overlaps") && !is_sqlite => (Operator::Overlaps, POSTFIX_PRECEDENCE),
+            _ => return None,
+        };
+        let may_be_negated = matches!(
+            operator,
+            Operator::In
+                | Operator::Between
+                | Operator::SimilarTo
+                | Operator::Like { .. }
+                | Operator::NotNull
+        );
+        (may_be_negated || !negated).then_some((operator, negated, precedence))
+    }
+
+    /// Parses the remaining operands of an operator that has just been consumed. Sets
+    /// `chain_precedence` to that of the result if it is a chain, and otherwise to 0.
+    fn parse_infix(
+        &mut self,
+        left: Expr,
+        operator: Operator,
+        negated: bool,
+        precedence: u8,
+        chain_precedence: &mut u8,
+    ) -> SqlResult<Expr> {
+        let (start, height) = (left.span, left.height);
+        let continues_chain = core::mem::replace(chain_precedence, 0) == precedence;
+        match operator {
+            Operator::Infix(BinaryOp::Compare(comparison)) if self.at_quantifier() => {
+                self.parse_quantified(left, QuantifiedOperator::Compare(comparison))
+            }
+            Operator::Builtin(symbol) if self.at_quantifier() => {
+                self.parse_quantified(left, QuantifiedOperator::Builtin(symbol))
+            }
+            Operator::Like { case_insensitive } if self.at_quantifier() => {
+                let options = LikeOptions { negated, case_insensitive };
+                self.parse_quantified(left, QuantifiedOperator::Like(options))
+            }
+            Operator::Or | Operator::And | Operator::Infix(_) => {
+                let right = self.parse_subexpr(precedence + 1)?;
+                *chain_precedence = precedence;
+                self.extend_chain(left, operator, right, continues_chain)
+            }
+            Operator::Builtin(symbol) => {
+                let right = self.parse_subexpr(precedence + 1)?;
+                self.make_call(symbol, vec![left, right], start)
+            }
+            Operator::SimilarTo => self.parse_similar_to(left, negated),
+            Operator::AtTimeZone => {
+                self.pos += 2;
+                let zone = self.parse_subexpr(precedence + 1)?;
+                self.make_call("timezone", vec![zone, left], start)
+            }
+            Operator::Overlaps => self.parse_overlaps(left),
+            Operator::Is => self.parse_is(left),
+            Operator::IsNull => self.make_expr(
+                ExprKind::IsNull { operand: left.into(), negated: false },
+                start,
+                height,
+            ),
+            Operator::NotNull => self.make_expr(
+                ExprKind::IsNull { operand: left.into(), negated: true },
+                start,
+                height,
+            ),
+            Operator::In => self.parse_in(left, negated),
+            Operator::Between => {
+                self.refuse_clauses("BETWEEN", &["symmetric"])?;
+                self.eat_keyword("asymmetric");
+                let low = self.parse_subexpr(precedence + 1)?;
+                self.expect_keyword("and")?;
+                let high = self.parse_subexpr(precedence + 1)?;
+                let height = height.max(low.height).max(high.height);
+                let operands = Box::new((left, low, high));
+                self.make_expr(ExprKind::Between { operands, negated }, start, height)
+            }
+            Operator::Like { case_insensitive } => {
+                let pattern = self.parse_subexpr(precedence + 1)?;
+                let escape = if self.eat_keyword("escape") {
+                    Some(self.parse_subexpr(precedence + 1)?)
+                } else {
+                    None
+                };
+                let height = height.max(pattern.height);
+                let height = escape.as_ref().map_or(height, |it| height.max(it.height));
+                let operands = Box::new((left, pattern, escape));
+                self.make_expr(
+                    ExprKind::Like(operands, LikeOptions { negated, case_insensitive }),
+                    start,
+                    height,
+                )
+            }
+            Operator::Cast if self.eat_sequence_regclass() => Ok(left),
+            Operator::Cast => {
+                let data_type = self.parse_data_type()?;
+                self.make_expr(ExprKind::Cast(left.into(), data_type), start, height)
+            }
+            Operator::Collate => {
+                // Only bytewise collations are supported.
+                if self.eat_keyword("pg_catalog") {
+                    self.expect_symbol(".")?;
+                }
+                let name = self.parse_ident("a collation")?;
+                if matches!(
+                    name.text.to_ascii_lowercase().as_str(),
+                    "binary" | "c" | "default" | "posix" | "ucs_basic"
+                ) {
+                    return Ok(left);
+                }
+                let message = alloc::format!("collation \"{}\" is not supported", name.text);
+                Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
+                    .hint("only bytewise collations, such as \"C\", are supported"))
+            }
+        }
+    }
+
+    /// Appends `right` to `left` if `continues_chain`; otherwise starts a new chain.
+    fn extend_chain(
+        &mut self,
+        left: Expr,
+        operator: Operator,
+        right: Expr,
+        continues_chain: bool,
+    ) -> SqlResult<Expr> {
+        let (start, new_chain_child_height) = (left.span, left.height.max(right.height));
+        let Expr { kind, span, height: left_height } = left;
+        let extended_chain_height = left_height.max(right.height + 1);
+        let kind = match (operator, kind) {
+            (Operator::And, ExprKind::And(mut operands)) if continues_chain => {
+                operands.push(right);
+                ExprKind::And(operands)
+            }
+            (Operator::Or, ExprKind::Or(mut operands)) if continues_chain => {
+                operands.push(right);
+                ExprKind::Or(operands)
+            }
+            (Operator::Infix(op), ExprKind::Chain(first, mut rest)) if continues_chain => {
+                rest.push((op, right));
+                ExprKind::Chain(first, rest)
+            }
+            (operator, kind) => {
+                let left = Expr { kind, span, height: left_height };
+                let kind = match operator {
+                    Operator::And => ExprKind::And(vec![left, right]),
+                    Operator::Infix(op) => ExprKind::Chain(left.into(), vec![(op, right)]),
+                    _ => ExprKind::Or(vec![left, right]),
+                };
+                return self.make_expr(kind, start, new_chain_child_height);
+            }
+        };
+        // `make_expr` takes the height of the tallest child.
+        self.make_expr(kind, start, extended_chain_height - 1)
+    }
+
+    fn parse_is(&mut self, left: Expr) -> SqlResult<Expr> {
+        let (start, height) = (left.span, left.height);
+        let negated = self.eat_keyword("not");
+        if self.eat_keyword("null") || !self.dialect.is_sqlite() && self.eat_keyword("unknown") {
+            return self.make_expr(
+                ExprKind::IsNull { operand: left.into(), negated },
+                start,
+                height,
+            );
+        }
+        if self.at_keyword("true") || self.at_keyword("false") {
+            let truth = self.at_keyword("true");
+            self.pos += 1;
+            return self.make_expr(
+                ExprKind::IsTruth { operand: left.into(), truth, negated },
+                start,
+                height,
+            );
+        }
+        let is_distinct = self.eat_keyword("distinct");
+        if is_distinct {
+            self.expect_keyword("from")?;
+        } else if !self.dialect.is_sqlite() {
+            self.refuse_clauses("IS", &["document", "normalized", "nfc", "nfd", "nfkc", "nfkd"])?;
+            return Err(self.unexpected("NULL, TRUE, FALSE or DISTINCT FROM"));
+        }
+        let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;
+        let height = height.max(right.height);
+        let operands = Box::new((left, right));
+        // The node is negated for IS NOT DISTINCT FROM, and for SQLite's `a IS b`, which means the
+        // same. Those are the cases in which NOT and DISTINCT are both present or both absent.
+        self.make_expr(
+            ExprKind::IsDistinct { operands, negated: is_distinct == negated },
+            start,
+            height,
+        )
+    }
+
+    fn parse_in(&mut self, left: Expr, negated: bool) -> SqlResult<Expr> {
+        let (start, height) = (left.span, left.height);
+        if self.dialect.is_sqlite() && !self.at_symbol("(") {
+            // SQLite accepts `x IN table`.
+            let query = self.parse_table_as_query()?;
+            return self.make_expr(
+                ExprKind::InSubquery { operand: left.into(), query: query.into(), negated },
+                start,
+                height,
+            );
+        }
+        let is_query = self.at_parenthesized_query();
+        self.expect_symbol("(")?;
+        if is_query {
+            let (query, child_height) = self.parse_subquery()?;
+            self.expect_symbol(")")?;
+            let kind = ExprKind::InSubquery { operand: left.into(), query, negated };
+            return self.make_expr(kind, start, height.max(child_height));
+        }
+        let empty = self.dialect.is_sqlite() && self.at_symbol(")");
+        let list = if empty { Vec::new() } else { self.parse_comma_separated(Self::parse_expr)? };
+        self.expect_symbol(")")?;
+        let height = list.iter().fold(height, |height, it| height.max(it.height));
+        self.make_expr(ExprKind::InList { operand: left.into(), list, negated }, start, height)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn accepts_only_bytewise_collations() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        assert_eq!(error_state(r#"SELECT 'a' COLLATE "C", 'b' COLLATE "POSIX""#), None);
+        assert_eq!(
+            error_state(r#"SELECT 'a' COLLATE "de_DE""#),
+            Some(SqlState::FeatureNotSupported)
+        );
+    }
+}

@@ -1,0 +1,480 @@
+//! SQL parser: recursive descent for statements, top-down operator precedence for expressions
+//! (Pratt, 1973).
+//!
+//! The [`scanner`] finds the tokens, and `lexer` decodes and validates them.
+//!
+//! `at_*` tests the next token, `eat_*` consumes it if it matches, and `expect_*` fails if it does
+//! not. Nesting is bounded, so no input overflows the stack.
+#![no_std]
+
+extern crate alloc;
+#[cfg(test)]
+extern crate std;
+
+mod alter_table;
+mod array;
+pub mod ast;
+mod clauses;
+mod copy;
+mod create_table;
+mod cte;
+pub mod cursor;
+mod datetime;
+mod ddl;
+mod dml;
+mod expression;
+mod from_clause;
+mod group_by;
+mod keywords;
+mod lexer;
+mod maintenance;
+mod mysql;
+mod normalize;
+mod parameter;
+mod partitions;
+mod primary;
+mod query;
+mod quote;
+mod requote;
+mod reshard;
+pub mod scanner;
+pub mod schema;
+mod sequence;
+mod session;
+mod special_functions;
+pub mod statement;
+mod string_syntax;
+mod table_function;
+mod transaction;
+pub mod type_ddl;
+mod type_name;
+mod utility;
+mod walk;
+mod window;
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use ast::Ident;
+pub use keywords::is_postgres_keyword;
+pub use lexer::lexemes;
+use lexer::{Token, TokenKind};
+pub use normalize::{LiteralContext, normalize};
+pub use parameter::parse_with_parameters;
+pub use quote::quote_regclass;
+pub use quote::{is_bare_name, quote_identifier, quote_literal};
+pub use requote::relation_name;
+pub use requote::{find_identifier, prepend_ctes, replace_tokens, without_double_quotes};
+use shardlab_base::text::nearest;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits};
+pub use special_functions::{ClockFunction, SequenceFunction};
+use statement::Statement;
+pub use type_name::TypeName;
+pub use walk::{Node, walk};
+
+/// Syntax errors truncate the offending token to this length.
+const MAX_EXCERPT_CHARS: usize = 40;
+
+/// Parses semicolon-separated statements.
+pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> {
+    Parser::new(text, dialect)?.parse_script()
+}
+
+pub fn parse_expression(text: &str) -> SqlResult<ast::Expr> {
+    Parser::new(text, Dialect::Postgres)?.parse_expr()
+}
+
+struct Parser<'t> {
+    text: &'t str,
+    tokens: Vec<Token>,
+    /// Index of the next token.
+    pos: usize,
+    dialect: Dialect,
+    /// Current nesting depth of expressions and joins.
+    depth: u16,
+    /// Current nesting depth of subqueries.
+    query_depth: u16,
+    /// The number of locking clauses parsed so far.
+    lock_count: usize,
+    /// In ON DUPLICATE KEY UPDATE, the relation that `VALUES(column)` reads.
+    new_row_name: Option<Ident>,
+    /// Height of the tallest expression tree so far in the current query. A subquery's height
+    /// counts toward that of the expression that contains it.
+    max_expr_height: u16,
+    /// `None` where parameters are not allowed.
+    parameters: Option<parameter::Parameters>,
+}
+
+/// Keywords that must be quoted to serve as identifiers.
+pub const RESERVED_KEYWORDS: [&str; 56] = [
+    "all",
+    "and",
+    "as",
+    "asc",
+    "between",
+    "by",
+    "case",
+    "cast",
+    "check",
+    "create",
+    "cross",
+    "default",
+    "desc",
+    "distinct",
+    "else",
+    "end",
+    "except",
+    "exists",
+    "fetch",
+    "for",
+    "foreign",
+    "from",
+    "full",
+    "group",
+    "having",
+    "in",
+    "inner",
+    "intersect",
+    "into",
+    "is",
+    "join",
+    "left",
+    "limit",
+    "natural",
+    "not",
+    "null",
+    "offset",
+    "on",
+    "or",
+    "order",
+    "outer",
+    "primary",
+    "references",
+    "returning",
+    "right",
+    "select",
+    "set",
+    "table",
+    "then",
+    "union",
+    "unique",
+    "using",
+    "values",
+    "when",
+    "where",
+    "with",
+];
+
+/// Keywords that start a statement, for completion and spelling suggestions. The parser also
+/// accepts `set`, `end`, `prepare` and `truncate`.
+pub const STATEMENT_KEYWORDS: [&str; 23] = [
+    "select",
+    "values",
+    "with",
+    "insert",
+    "update",
+    "delete",
+    "create",
+    "drop",
+    "explain",
+    "replace",
+    "reindex",
+    "table",
+    "begin",
+    "start",
+    "commit",
+    "rollback",
+    "abort",
+    "savepoint",
+    "release",
+    "alter",
+    "copy",
+    "refresh",
+    "reset",
+];
+
+impl<'t> Parser<'t> {
+    fn new(text: &'t str, dialect: Dialect) -> SqlResult<Self> {
+        let tokens = lexer::tokenize(text, dialect)?;
+        Ok(Self {
+            text,
+            tokens,
+            pos: 0,
+            dialect,
+            depth: 0,
+            query_depth: 0,
+            lock_count: 0,
+            new_row_name: None,
+            max_expr_height: 0,
+            parameters: None,
+        })
+    }
+
+    fn parse_script(&mut self) -> SqlResult<Vec<(Statement, Span)>> {
+        let mut statements = Vec::new();
+        loop {
+            while self.eat_symbol(";") {}
+            if self.peek().kind == TokenKind::Eof {
+                return Ok(statements);
+            }
+            let start = self.peek().span;
+            let statement = self.parse_statement()?;
+            statements.push((statement, start.through(self.prev_span())));
+            if self.peek().kind != TokenKind::Eof && !self.at_symbol(";") {
+                return Err(self.unexpected("the end of the statement"));
+            }
+        }
+    }
+
+    fn parse_statement(&mut self) -> SqlResult<Statement> {
+        if self.eat_keyword("explain") {
+            let options = self.parse_explain_options()?;
+            if self.at_keyword("explain") {
+                return Err(self.unexpected("a statement"));
+            }
+            return Ok(Statement::Explain(options, self.parse_statement()?.into()));
+        }
+        let word = self.peek_word().to_ascii_lowercase();
+        match word.as_str() {
+            "create" | "alter" | "drop" if self.at_type_statement() => {
+                self.parse_type_statement(&word)
+            }
+            "create" if self.eat_keywords(&["create", "changefeed"]) => self.parse_create_feed(),
+            "alter" if self.eat_keywords(&["alter", "cluster"]) => self.parse_alter_cluster(),
+            "fetch" if self.eat_keywords(&["fetch", "changes"]) => self.parse_fetch_changes(),
+            "show" if self.eat_keywords(&["show", "snapshot"]) => Ok(Statement::ShowSnapshot),
+            "show" if self.eat_keywords(&["show", "columns", "from"]) => {
+                Ok(Statement::ShowColumns(self.parse_table_name()?))
+            }
+            "on" if self.eat_keywords(&["on", "shard"]) => self.parse_on_shard(),
+            "create" => self.parse_create(),
+            "drop" => self.parse_drop(),
+            "alter" => self.parse_alter_table(),
+            "copy" => self.parse_copy(),
+            "analyze" | "analyse" => self.parse_analyze(),
+            "show" if self.eat_keywords(&["show", "tables"]) => Ok(Statement::ShowTables),
+            "set" if self.eat_keywords(&["set", "constraints"]) => self.parse_set_constraints(),
+            "set" if !self.is_keyword_at(1, "transaction") => self.parse_session_command(&word),
+            "reset" | "show" | "discard" | "deallocate" => self.parse_session_command(&word),
+            "prepare" if !self.is_keyword_at(1, "transaction") => self.parse_prepare(),
+            "execute" => self.parse_execute(),
+            "declare" | "fetch" | "move" | "close" => self.parse_cursor_command(&word),
+            "refresh" if !self.is_keyword_at(1, "materialized") => {
+                // REFRESH INDEX brings an asynchronously maintained global index up to date.
+                self.pos += 1;
+                self.expect_keyword("index")?;
+                Ok(Statement::RefreshIndex(self.parse_ident("an index")?))
+            }
+            "insert" | "replace" => self.parse_insert(),
+            "update" => self.parse_update(),
+            "delete" => self.parse_delete(),
+            "truncate" => self.parse_truncate(),
+            "reindex" => self.parse_maintenance("REINDEX"),
+            "vacuum" => self.parse_maintenance("VACUUM"),
+            "checkpoint" => self.parse_maintenance("CHECKPOINT"),
+            "comment" if self.eat_keywords(&["comment", "on"]) => self.parse_comment(),
+            "with" => self.parse_with_statement(/* is_top_level */ true),
+            "select" => self.parse_select_statement(),
+            "values" | "table" => Ok(Statement::Query(self.parse_query()?)),
+            "begin" | "start" | "set" | "commit" | "end" | "rollback" | "abort" | "savepoint"
+            | "release" | "prepare" => {
+                Ok(Statement::Transaction(self.parse_transaction_control(&word)?))
+            }
+            _ if self.at_symbol("(") => Ok(Statement::Query(self.parse_query()?)),
+            _ => {
+                self.refuse_other_statements()?;
+                let error = SqlError::at(
+                    SqlState::SyntaxError,
+                    self.peek().span,
+                    self.expected_message("a statement"),
+                );
+                let suggestion =
+                    nearest(&word, STATEMENT_KEYWORDS.into_iter()).filter(|_| !word.is_empty());
+                Err(error.with_suggestion(suggestion.map(str::to_ascii_uppercase).as_deref()))
+            }
+        }
+    }
+
+    fn peek(&self) -> &Token {
+        &self.tokens[self.pos.min(self.tokens.len() - 1)]
+    }
+
+    fn peek_nth(&self, offset: usize) -> &Token {
+        &self.tokens[(self.pos + offset).min(self.tokens.len() - 1)]
+    }
+
+    fn prev_span(&self) -> Span {
+        self.tokens[self.pos.saturating_sub(1).min(self.tokens.len() - 1)].span
+    }
+
+    fn source_text(&self, span: Span) -> &'t str {
+        self.text.get(span.start as usize..span.end as usize).unwrap_or_default()
+    }
+
+    /// The next token if it is an unquoted word, otherwise the empty string.
+    fn peek_word(&self) -> &'t str {
+        self.nth_word(0)
+    }
+
+    fn nth_word(&self, offset: usize) -> &'t str {
+        let token = self.peek_nth(offset);
+        if token.kind == TokenKind::Word { self.source_text(token.span) } else { "" }
+    }
+
+    fn at_keyword(&self, word: &str) -> bool {
+        self.peek_word().eq_ignore_ascii_case(word)
+    }
+
+    fn is_keyword_at(&self, offset: usize, word: &str) -> bool {
+        self.nth_word(offset).eq_ignore_ascii_case(word)
+    }
+
+    fn eat_keyword(&mut self, word: &str) -> bool {
+        let matched = self.at_keyword(word);
+        self.pos += usize::from(matched);
+        matched
+    }
+
+    fn eat_keywords(&mut self, keywords: &[&str]) -> bool {
+        let matched =
+            keywords.iter().enumerate().all(|(offset, word)| self.is_keyword_at(offset, word));
+        self.pos += if matched { keywords.len() } else { 0 };
+        matched
+    }
+
+    fn expect_keyword(&mut self, word: &str) -> SqlResult<()> {
+        if self.eat_keyword(word) {
+            Ok(())
+        } else {
+            Err(self.unexpected(&word.to_ascii_uppercase()))
+        }
+    }
+
+    fn at_symbol(&self, symbol: &str) -> bool {
+        matches!(self.peek().kind, TokenKind::Symbol(found) if found == symbol)
+    }
+
+    fn eat_symbol(&mut self, symbol: &str) -> bool {
+        let matched = self.at_symbol(symbol);
+        self.pos += usize::from(matched);
+        matched
+    }
+
+    fn expect_symbol(&mut self, symbol: &str) -> SqlResult<()> {
+        if self.eat_symbol(symbol) { Ok(()) } else { Err(self.unexpected(symbol)) }
+    }
+
+    fn is_reserved(word: &str) -> bool {
+        RESERVED_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
+    }
+
+    /// Whether the next word is a keyword that PostgreSQL also allows as a name.
+    fn at_unreserved_keyword(&self) -> bool {
+        !self.dialect.is_sqlite()
+            && ["between", "by", "exists", "set", "values"].iter().any(|it| self.at_keyword(it))
+    }
+
+    fn eat_ident(&mut self) -> Option<Ident> {
+        let token = self.peek();
+        let span = token.span;
+        let text = match &token.kind {
+            TokenKind::Word if !Self::is_reserved(self.source_text(span)) => {
+                self.source_text(span).to_lowercase()
+            }
+            // In SQLite even quoted identifiers are case-insensitive.
+            TokenKind::QuotedIdent(name) if self.dialect.is_sqlite() => name.to_lowercase(),
+            TokenKind::QuotedIdent(name) => name.clone(),
+            _ => return None,
+        };
+        self.pos += 1;
+        Some(Ident { text, span })
+    }
+
+    fn parse_ident(&mut self, description: &str) -> SqlResult<Ident> {
+        if self.at_unreserved_keyword() {
+            return self.parse_label(description);
+        }
+        self.eat_ident().ok_or_else(|| self.unexpected(&format!("the name of {description}")))
+    }
+
+    /// Accepts an optional `public.` qualifier; there is no other schema.
+    fn parse_table_name(&mut self) -> SqlResult<Ident> {
+        self.skip_schema("public");
+        let name = self.parse_ident("a table")?;
+        if self.at_symbol(".") {
+            return Err(self.refusal(&format!("schema \"{}\"", name.text)));
+        }
+        Ok(name)
+    }
+
+    /// Parses `(a, b, …)`.
+    fn parse_ident_list(&mut self, description: &str) -> SqlResult<Vec<Ident>> {
+        self.expect_symbol("(")?;
+        let names = self.parse_comma_separated(|parser| parser.parse_ident(description))?;
+        self.expect_symbol(")")?;
+        Ok(names)
+    }
+
+    /// Requires at least one item.
+    fn parse_comma_separated<T>(
+        &mut self,
+        mut parse_item: impl FnMut(&mut Self) -> SqlResult<T>,
+    ) -> SqlResult<Vec<T>> {
+        let mut items = Vec::new();
+        loop {
+            items.push(parse_item(self)?);
+            if !self.eat_symbol(",") {
+                return Ok(items);
+            }
+        }
+    }
+
+    fn expected_message(&self, expected: &str) -> String {
+        let token = self.peek();
+        if token.kind == TokenKind::Eof {
+            return format!("syntax error at end of input: expected {expected}");
+        }
+        let excerpt: String =
+            self.source_text(token.span).chars().take(MAX_EXCERPT_CHARS).collect();
+        format!("syntax error at or near \"{excerpt}\": expected {expected}")
+    }
+
+    /// A syntax error at the next token, with a hint if it or its predecessor resembles a keyword.
+    fn unexpected(&self, expected: &str) -> SqlError {
+        let error =
+            SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message(expected));
+        let suggestion = |word: &str| {
+            // Very short words resemble too many others, so they are not suggested or corrected.
+            let reserved = RESERVED_KEYWORDS.into_iter().filter(|reserved| reserved.len() > 3);
+            let lowercase = word.to_ascii_lowercase();
+            let is_valid_keyword_or_type = STATEMENT_KEYWORDS.contains(&lowercase.as_str())
+                || lowercase == "index"
+                || shardlab_sql_value::Type::from_name(&lowercase, self.dialect).is_some();
+            let may_be_typo =
+                word.len() > 2 && !Self::is_reserved(word) && !is_valid_keyword_or_type;
+            nearest(word, reserved).filter(|_| may_be_typo).map(str::to_ascii_uppercase)
+        };
+        let previous = self.source_text(self.prev_span());
+        // A misspelt keyword parses as an identifier, so the error surfaces one token later.
+        if let Some(suggestion) = suggestion(previous).filter(|_| self.pos > 0) {
+            return error.hint(format!("did you mean {suggestion} instead of {previous}?"));
+        }
+        match suggestion(self.peek_word()) {
+            Some(suggestion) => error.hint(format!("did you mean {suggestion}?")),
+            None => error,
+        }
+    }
+
+    /// Increments `depth` and checks the limit. The caller decrements it.
+    fn enter_nested(&mut self) -> SqlResult<()> {
+        self.depth += 1;
+        if self.depth > limits::MAX_EXPR_DEPTH { Err(self.depth_error()) } else { Ok(()) }
+    }
+
+    fn depth_error(&self) -> SqlError {
+        let message =
+            format!("expression is nested more than {} levels deep", limits::MAX_EXPR_DEPTH);
+        SqlError::at(SqlState::StatementTooComplex, self.peek().span, message)
+    }
+}

@@ -1,0 +1,84 @@
+//! TRUNCATE, SET CONSTRAINTS, VACUUM, REINDEX, CHECKPOINT and COMMENT.
+
+use crate::Parser;
+use crate::lexer::TokenKind;
+use crate::schema::{Maintenance, Truncate};
+use crate::statement::Statement;
+use alloc::{vec, vec::Vec};
+use shardlab_sql_value::SqlResult;
+
+impl Parser<'_> {
+    pub(crate) fn parse_truncate(&mut self) -> SqlResult<Statement> {
+        self.eat_any_phrase(&["truncate table", "truncate"]);
+        let mut only = Vec::new();
+        let tables = self.parse_comma_separated(|parser| {
+            let (is_only, name) = (parser.eat_keyword("only"), parser.parse_table_name()?);
+            only.extend(is_only.then(|| name.clone()));
+            Ok(name)
+        })?;
+        let restart_identity = !self.eat_keywords(&["continue", "identity"])
+            && self.eat_keywords(&["restart", "identity"]);
+        Ok(Statement::Truncate(Truncate {
+            tables,
+            only,
+            restart_identity,
+            cascade: self.parse_cascade(),
+        }))
+    }
+
+    pub(crate) fn parse_set_constraints(&mut self) -> SqlResult<Statement> {
+        let deferred = self.eat_choice(&[("all deferred", true), ("all immediate", false)]);
+        deferred
+            .map(|deferred| Statement::SetConstraints { deferred })
+            .ok_or_else(|| self.refusal("SET CONSTRAINTS with a list of names"))
+    }
+
+    pub(crate) fn parse_maintenance(&mut self, command_tag: &'static str) -> SqlResult<Statement> {
+        let start = self.pos;
+        self.pos += 1;
+        if self.at_symbol("(") {
+            self.skip_options()?;
+        }
+        self.refuse_clauses(command_tag, &["schema", "database", "system"])?;
+        while self.eat_any_phrase(&[
+            "full",
+            "freeze",
+            "verbose",
+            "analyze",
+            "table",
+            "index",
+            "concurrently",
+        ]) {}
+        let analyzes = self.tokens[start..self.pos]
+            .iter()
+            .any(|it| self.source_text(it.span).eq_ignore_ascii_case("analyze"));
+        let targets = match self.peek().kind {
+            TokenKind::Eof | TokenKind::Symbol(";") => Vec::new(),
+            _ => self.parse_comma_separated(|parser| {
+                Ok((parser.parse_table_name()?, parser.parse_optional_columns()?))
+            })?,
+        };
+        if analyzes {
+            return Ok(Statement::Analyze(targets.into_iter().map(|(name, _)| name).collect()));
+        }
+        Ok(Statement::Maintenance(Maintenance { command_tag, targets }))
+    }
+
+    /// Parses the rest of COMMENT ON. The text is discarded, since no function can read it.
+    pub(crate) fn parse_comment(&mut self) -> SqlResult<Statement> {
+        self.refuse_other_objects("COMMENT ON")?;
+        let target = if self.eat_keyword("column") {
+            self.parse_qualified_column().map(|(table, column)| (table, vec![column]))?
+        } else {
+            if !self.eat_any_phrase(&["table", "view", "index", "sequence"]) {
+                self.expect_keyword("constraint")?;
+                self.parse_ident("a constraint")?;
+                self.expect_keyword("on")?;
+            }
+            (self.parse_table_name()?, Vec::new())
+        };
+        self.expect_keyword("is")?;
+        self.parse_primary()?;
+        Ok(Statement::Maintenance(Maintenance { command_tag: "COMMENT", targets: vec![target] }))
+    }
+}

@@ -1,0 +1,121 @@
+//! MySQL's forms of DML and locking. None of them has another meaning in PostgreSQL.
+
+use crate::Parser;
+use crate::ast::{
+    Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, Select, SelectItem,
+};
+use crate::lexer::TokenKind;
+use crate::statement::{ConflictTarget, OnConflictClause};
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::error::Span;
+
+fn lock_all_tables(span: Span, strength: LockMode) -> LockingClause {
+    LockingClause { span, strength, tables: Vec::new(), wait_policy: LockWaitPolicy::Wait }
+}
+
+impl Parser<'_> {
+    /// Whether the next word starts a clause, although it could also be a table alias.
+    pub(crate) fn at_mysql_clause(&self) -> bool {
+        self.at_keyword("lock") && self.is_keyword_at(1, "in") || self.at_index_hint()
+    }
+
+    /// Parses the name after AS, which may be a string.
+    pub(crate) fn parse_column_alias(&mut self) -> SqlResult<Ident> {
+        let alias = match &self.peek().kind {
+            TokenKind::StringLiteral(text) if !text.is_empty() => {
+                Ident { text: text.clone(), span: self.peek().span }
+            }
+            _ => return self.parse_label("a column alias"),
+        };
+        self.pos += 1;
+        Ok(alias)
+    }
+
+    fn at_index_hint(&self) -> bool {
+        ["use", "force", "ignore"].iter().any(|it| self.at_keyword(it))
+            && ["index", "key"].iter().any(|it| self.is_keyword_at(1, it))
+    }
+
+    pub(crate) fn skip_index_hints(&mut self) -> SqlResult<()> {
+        while self.at_index_hint() {
+            self.pos += 2;
+            self.expect_symbol("(")?;
+            while self.eat_keyword("primary") || self.eat_ident().is_some() {
+                self.eat_symbol(",");
+            }
+            self.expect_symbol(")")?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn eat_lock_in_share_mode(&mut self) -> Option<LockingClause> {
+        let span = self.peek().span;
+        self.eat_keywords(&["lock", "in", "share", "mode"])
+            .then(|| lock_all_tables(span, LockMode::Share))
+    }
+
+    /// Parses `[AS name] ON DUPLICATE KEY UPDATE assignments`, if present.
+    pub(crate) fn parse_on_duplicate_key(&mut self) -> SqlResult<Option<Box<OnConflictClause>>> {
+        let span = self.peek().span;
+        let name = match self.is_keyword_at(3, "duplicate") && self.eat_keyword("as") {
+            true => self.parse_ident("the new row")?,
+            false => Ident { text: "excluded".into(), span },
+        };
+        if !self.eat_keywords(&["on", "duplicate", "key", "update"]) {
+            return Ok(None);
+        }
+        self.new_row_name = Some(name.clone());
+        let do_update = Some((self.parse_assignments()?, None));
+        self.new_row_name = None;
+        let target = ConflictTarget::AnyUniqueKey(name);
+        Ok(Some(OnConflictClause { span, target, index_predicate: None, do_update }.into()))
+    }
+
+    /// Parses `VALUES(column)`.
+    pub(crate) fn parse_new_row_value(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        self.pos += 2;
+        let name = self.parse_ident("a column")?;
+        self.expect_symbol(")")?;
+        self.make_expr(ExprKind::Column { table: self.new_row_name.clone(), name }, start, 0)
+    }
+
+    /// Adds the ORDER BY and LIMIT of a single-table UPDATE or DELETE to its `filter`, as
+    /// `rowid IN (SELECT rowid ... FOR UPDATE)`. The original filter stays, to prune shards.
+    pub(crate) fn parse_write_limit(
+        &mut self,
+        table: &Ident,
+        alias: Option<&Ident>,
+        filter: Option<Expr>,
+    ) -> SqlResult<Option<Expr>> {
+        let span = self.peek().span;
+        let order_by = match self.eat_keywords(&["order", "by"]) {
+            true => self.parse_comma_separated(Self::parse_order_by_expr)?,
+            false => Vec::new(),
+        };
+        let limit = if self.eat_keyword("limit") { Some(self.parse_expr()?) } else { None };
+        if order_by.is_empty() && limit.is_none() {
+            return Ok(filter);
+        }
+        let name = Ident { text: "rowid".into(), span };
+        let row_id = self.make_expr(ExprKind::Column { table: None, name }, span, 0)?;
+        let items = vec![SelectItem::Expr(row_id.clone(), None)];
+        let select = Select {
+            filter: filter.clone(),
+            ..Select::from_table(items, table.clone(), alias.cloned())
+        };
+        let locks = vec![lock_all_tables(span, LockMode::Update)];
+        let query = Box::new(Query { order_by, limit, locks, takes_locks: true, ..select.into() });
+        let kind = ExprKind::InSubquery { operand: row_id.into(), query, negated: false };
+        let height = filter.as_ref().map_or(1, |it| it.height) + 1;
+        let mut terms = match filter {
+            Some(Expr { kind: ExprKind::And(terms), .. }) => terms,
+            filter => filter.into_iter().collect(),
+        };
+        terms.push(self.make_expr(kind, span, height)?);
+        self.make_expr(ExprKind::And(terms), span, height + 1).map(Some)
+    }
+}

@@ -1,0 +1,89 @@
+//! Parameters: `$1`, and `?` in place of an operand.
+//!
+//! The parser embeds each argument in the syntax tree. A bound statement is therefore
+//! self-contained, and is planned and routed like one with literals.
+
+use crate::Parser;
+use crate::ast::{Expr, ExprKind};
+use crate::statement::Statement;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use shardlab_sql_value::limits::MAX_PARAMETERS;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
+
+/// Shared by all occurrences of a parameter in a statement.
+#[derive(Debug, Default, PartialEq)]
+pub struct Parameter {
+    /// `None` until the type is declared or inferred.
+    pub data_type: Cell<Option<Type>>,
+    /// `None` while the statement is being described.
+    pub value: Option<Value>,
+}
+
+impl Parameter {
+    pub fn new(data_type: Option<Type>, value: Option<Value>) -> Rc<Self> {
+        Rc::new(Self { data_type: Cell::new(data_type), value })
+    }
+
+    /// As in PostgreSQL, the first context that requires a type determines it.
+    pub fn infer(&self, data_type: Type) {
+        self.data_type.update(|known| known.or(Some(data_type.without_precision())));
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Parameters {
+    list: Vec<Rc<Parameter>>,
+    /// The number of each `?` by token position, which keeps it stable under backtracking.
+    question_marks: BTreeMap<usize, usize>,
+    has_numbered: bool,
+}
+
+/// Parses one statement. Returns it with `parameters`, extended by those that it refers to.
+pub fn parse_with_parameters(
+    text: &str,
+    dialect: Dialect,
+    parameters: Vec<Rc<Parameter>>,
+) -> SqlResult<(Statement, Vec<Rc<Parameter>>)> {
+    let mut parser = Parser::new(text, dialect)?;
+    parser.parameters = Some(Parameters { list: parameters, ..Parameters::default() });
+    let Ok([(statement, _)]) = <[_; 1]>::try_from(parser.parse_script()?) else {
+        let message = "a prepared statement must consist of exactly one command";
+        return Err(SqlError::new(SqlState::SyntaxError, message));
+    };
+    Ok((statement, parser.parameters.unwrap_or_default().list))
+}
+
+impl Parser<'_> {
+    pub(crate) fn parse_parameter(&mut self) -> SqlResult<Expr> {
+        let span = self.peek().span;
+        let lexeme = self.source_text(span);
+        let undefined = || {
+            let message = format!("there is no parameter {lexeme}");
+            SqlError::at(SqlState::UndefinedParameter, span, message)
+        };
+        let Some(parameters) = &mut self.parameters else {
+            return Err(undefined().hint("use PREPARE and EXECUTE to supply parameters"));
+        };
+        let next = parameters.question_marks.len() + 1;
+        let number = match lexeme.strip_prefix('$') {
+            Some(digits) => digits.parse().unwrap_or(0),
+            None => *parameters.question_marks.entry(self.pos).or_insert(next),
+        };
+        parameters.has_numbered |= lexeme != "?";
+        if parameters.has_numbered && !parameters.question_marks.is_empty() {
+            return Err(SqlError::at(SqlState::SyntaxError, span, "cannot mix ? and $n"));
+        }
+        if !(1..=MAX_PARAMETERS).contains(&number) {
+            return Err(undefined());
+        }
+        parameters.list.resize_with(number.max(parameters.list.len()), Rc::default);
+        let kind = ExprKind::Parameter(Rc::clone(&parameters.list[number - 1]));
+        self.pos += 1;
+        // The binder may wrap the value in a cast.
+        self.make_expr(kind, span, 1)
+    }
+}

@@ -1,0 +1,329 @@
+//! Primary expressions: literals, column references, calls, CASE and parentheses.
+//!
+//! An expression's *height* is the depth of its tree, which is limited. The last argument of
+//! `make_expr` is the height of the tallest child, or 0 for a leaf.
+
+use crate::Parser;
+use crate::ast::{
+    ClockFunction, CompositeExpr, Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec,
+};
+use crate::lexer::TokenKind;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{Decimal, SqlError, SqlResult, SqlState, Value, decode_hex, limits};
+
+/// Levels that the binder adds when it expands a row comparison: OR, AND and the comparison.
+pub(crate) const ROW_EXPANSION_HEIGHT: u16 = 3;
+
+impl Parser<'_> {
+    pub(crate) fn parse_primary(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        match &self.peek().kind {
+            TokenKind::Number => {
+                let negative = false;
+                self.parse_number(negative, start)
+            }
+            TokenKind::StringLiteral(text) => {
+                let value = Value::text(text);
+                self.pos += 1;
+                self.make_expr(ExprKind::Literal(value), start, 0)
+            }
+            TokenKind::Parameter | TokenKind::Symbol("?") => self.parse_parameter(),
+            TokenKind::Symbol("(") => self.parse_parenthesized(),
+            TokenKind::QuotedIdent(_)
+                if matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_))
+                    && !self.dialect.is_sqlite() =>
+            {
+                self.parse_typed_literal()
+            }
+            TokenKind::QuotedIdent(_) => self.parse_column_ref(),
+            TokenKind::Word => self.parse_word_expr(),
+            _ => Err(self.unexpected("an expression")),
+        }
+    }
+
+    pub(crate) fn parse_number(&mut self, negative: bool, start: Span) -> SqlResult<Expr> {
+        let span = self.peek().span;
+        let lexeme = self.source_text(span);
+        self.pos += 1;
+        let hexadecimal = lexeme.strip_prefix("0x").or_else(|| lexeme.strip_prefix("0X"));
+        let value = if let Some(digits) = hexadecimal {
+            u64::from_str_radix(digits, 16).ok().map(|bits| {
+                let number = bits as i64;
+                Value::Integer(if negative { number.wrapping_neg() } else { number })
+            })
+        } else {
+            let integer = if negative { format!("-{lexeme}").parse() } else { lexeme.parse() };
+            match integer {
+                Ok(integer) => Some(Value::Integer(integer)),
+                Err(_) if self.dialect.is_sqlite() => {
+                    let number: Option<f64> = lexeme.parse().ok();
+                    number.map(|it| Value::Real(if negative { -it } else { it }))
+                }
+                Err(_) => {
+                    let number = Decimal::parse(lexeme);
+                    let number = number.map_err(|it| it.with_span(span))?;
+                    number.map(|it| Value::Numeric(if negative { it.negated() } else { it }))
+                }
+            }
+        };
+        let Some(value) = value else {
+            return Err(SqlError::at(
+                SqlState::NumericValueOutOfRange,
+                span,
+                format!("numeric literal \"{lexeme}\" is out of range"),
+            ));
+        };
+        self.make_expr(ExprKind::Literal(value), start, 0)
+    }
+
+    /// Whether a query follows, after any number of opening parentheses.
+    pub(crate) fn at_query(&self) -> bool {
+        let mut offset = 0;
+        while matches!(self.peek_nth(offset).kind, TokenKind::Symbol("(")) {
+            offset += 1;
+        }
+        // `values` may also be a column, or MySQL's function.
+        let is_values = self.is_keyword_at(offset, "values")
+            && self.peek_nth(offset + 1).kind == TokenKind::Symbol("(")
+            && self.new_row_name.is_none();
+        is_values || ["select", "with", "table"].iter().any(|it| self.is_keyword_at(offset, it))
+    }
+
+    pub(crate) fn parse_expr_or_default(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        if self.eat_keyword("default") {
+            return self.make_expr(ExprKind::Default, start, 0);
+        }
+        self.parse_expr()
+    }
+
+    /// Returns the subquery and its expression height.
+    pub(crate) fn parse_subquery(&mut self) -> SqlResult<(Box<Query>, u16)> {
+        let outer_height = core::mem::replace(&mut self.max_expr_height, 0);
+        let query = self.parse_query()?;
+        let inner_height = self.max_expr_height;
+        self.max_expr_height = outer_height;
+        Ok((query.into(), inner_height + 1))
+    }
+
+    pub(crate) fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        let is_query = self.at_parenthesized_query();
+        self.pos += 1;
+        if is_query {
+            let (query, child_height) = self.parse_subquery()?;
+            self.expect_symbol(")")?;
+            return self.make_expr(ExprKind::Subquery(query), start, child_height);
+        }
+        let mut inner = self.parse_expr()?;
+        if self.eat_symbol(",") {
+            let mut parts = vec![inner];
+            parts.append(&mut self.parse_comma_separated(Self::parse_expr)?);
+            self.expect_symbol(")")?;
+            let height =
+                parts.iter().fold(0, |height, it| height.max(it.height)) + ROW_EXPANSION_HEIGHT;
+            return self.make_expr(ExprKind::Row(parts), start, height);
+        }
+        self.expect_symbol(")")?;
+        inner.span = start.through(self.prev_span());
+        Ok(inner)
+    }
+
+    fn parse_word_expr(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        let word = self.peek_word().to_ascii_lowercase();
+        let is_call = matches!(self.peek_nth(1).kind, TokenKind::Symbol("("));
+        let is_typed_literal = matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_));
+        if let Some(function) = ClockFunction::from_name(&word)
+            && (is_call || function.is_keyword)
+            && !self.dialect.is_sqlite()
+        {
+            return self.parse_clock(function);
+        }
+        match word.as_str() {
+            "null" | "true" | "false" => {
+                self.pos += 1;
+                let truth = word == "true";
+                let value = match word.as_str() {
+                    "null" => Value::Null,
+                    _ if self.dialect.is_sqlite() => Value::Integer(truth.into()),
+                    _ => Value::Boolean(truth),
+                };
+                self.make_expr(ExprKind::Literal(value), start, 0)
+            }
+            "case" => self.parse_case(),
+            "current" if self.is_keyword_at(1, "of") => Err(self.refusal("WHERE CURRENT OF")),
+            "variadic" if !self.dialect.is_sqlite() => {
+                Err(shardlab_sql_value::error::unsupported("a VARIADIC argument").with_span(start))
+            }
+            "pg_catalog"
+                if self.peek_nth(1).kind == TokenKind::Symbol(".")
+                    && self.peek_nth(3).kind == TokenKind::Symbol("(") =>
+            {
+                self.pos += 2;
+                self.parse_primary()
+            }
+            "array" if self.at_array_constructor() => self.parse_array_constructor(),
+            "row" if is_call && !self.dialect.is_sqlite() => self.parse_row_constructor(),
+            "values" if is_call && self.new_row_name.is_some() => self.parse_new_row_value(),
+            "current_user" | "current_role" | "session_user" | "current_catalog"
+            | "current_schema"
+                if !is_call && !self.dialect.is_sqlite() =>
+            {
+                self.pos += 1;
+                self.make_call(&word, Vec::new(), start)
+            }
+            "cast" if is_call => {
+                self.pos += 2;
+                let operand = self.parse_expr()?;
+                self.expect_keyword("as")?;
+                let data_type = self.parse_data_type()?;
+                self.expect_symbol(")")?;
+                let height = operand.height;
+                self.make_expr(ExprKind::Cast(operand.into(), data_type), start, height)
+            }
+            "exists" if is_call => {
+                self.pos += 2;
+                let (query, child_height) = self.parse_subquery()?;
+                self.expect_symbol(")")?;
+                self.make_expr(ExprKind::Exists(query), start, child_height)
+            }
+            "x" if is_typed_literal && self.dialect.is_sqlite() => {
+                self.pos += 1;
+                let TokenKind::StringLiteral(digits) = &self.peek().kind else {
+                    return Err(self.unexpected("hexadecimal digits"));
+                };
+                let bytes = decode_hex(digits);
+                self.pos += 1;
+                let span = start.through(self.prev_span());
+                let bytes = bytes.ok_or_else(|| {
+                    SqlError::at(
+                        SqlState::SyntaxError,
+                        span,
+                        "invalid blob literal: expected pairs of hexadecimal digits",
+                    )
+                })?;
+                self.make_expr(ExprKind::Literal(Value::Bytes(bytes.into())), start, 0)
+            }
+            "date" | "timestamp" | "timestamptz" | "interval"
+                if is_typed_literal && !self.dialect.is_sqlite() =>
+            {
+                self.parse_temporal_literal(start)
+            }
+            // TIMESTAMP WITH TIME ZONE '...' or TIMESTAMP WITHOUT TIME ZONE '...'.
+            "timestamp" if self.is_keyword_at(2, "time") && self.is_keyword_at(3, "zone") => {
+                self.parse_temporal_literal(start)
+            }
+            _ if self.at_typed_literal() => self.parse_typed_literal(),
+            "age" if is_call && !self.dialect.is_sqlite() => self.parse_age(start),
+            "make_interval" if is_call && !self.dialect.is_sqlite() => {
+                self.parse_make_interval(start)
+            }
+            "current_time" if !self.dialect.is_sqlite() => {
+                Err(shardlab_sql_value::error::unsupported("type time with time zone")
+                    .with_span(start))
+            }
+            "extract" if is_call && !self.dialect.is_sqlite() => self.parse_extract(start),
+            "overlay" | "position" | "substring" | "trim"
+                if is_call && !self.dialect.is_sqlite() =>
+            {
+                self.parse_string_function(&word)
+            }
+            _ if is_call && !Self::is_reserved(&word) => self.parse_call(),
+            // Reserved keywords that are also function names.
+            "left" | "right" | "values" if is_call => self.parse_call(),
+            _ if Self::is_reserved(&word) && !self.at_unreserved_keyword() => {
+                Err(self.unexpected("an expression"))
+            }
+            _ => self.parse_column_ref(),
+        }
+    }
+
+    fn parse_column_ref(&mut self) -> SqlResult<Expr> {
+        self.skip_column_schema();
+        let name = self.parse_ident("a column")?;
+        let start = name.span;
+        let kind = if self.eat_symbol(".") {
+            if self.eat_symbol("*") {
+                return self.make_composite(CompositeExpr::WholeRow(name), start, 0);
+            }
+            ExprKind::Column { table: Some(name), name: self.parse_label("the name of a column")? }
+        } else {
+            ExprKind::Column { table: None, name }
+        };
+        self.make_expr(kind, start, 0)
+    }
+
+    fn parse_case(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        self.pos += 1;
+        let mut height = 0;
+        let mut parse_child = |parser: &mut Self| {
+            let child = parser.parse_expr()?;
+            height = height.max(child.height);
+            Ok(child)
+        };
+        let operand =
+            if self.at_keyword("when") { None } else { Some(Box::new(parse_child(self)?)) };
+        let mut arms = Vec::new();
+        while self.eat_keyword("when") {
+            let when = parse_child(self)?;
+            self.expect_keyword("then")?;
+            arms.push((when, parse_child(self)?));
+        }
+        if arms.is_empty() {
+            return Err(self.unexpected("WHEN"));
+        }
+        let else_result =
+            if self.eat_keyword("else") { Some(Box::new(parse_child(self)?)) } else { None };
+        self.expect_keyword("end")?;
+        self.make_expr(ExprKind::Case { operand, arms, else_result }, start, height)
+    }
+
+    fn parse_call(&mut self) -> SqlResult<Expr> {
+        let span = self.peek().span;
+        let name = Ident { text: self.peek_word().to_lowercase(), span };
+        self.pos += 2;
+        let star = self.eat_symbol("*");
+        let distinct = !star && self.eat_keyword("distinct");
+        if !distinct && !star {
+            self.eat_keyword("all");
+        }
+        let mut arguments = Vec::new();
+        if !star && !self.at_symbol(")") {
+            arguments = self.parse_comma_separated(Self::parse_expr)?;
+            if ["=>", ":=", ":"].iter().any(|it| self.at_symbol(it)) {
+                return Err(self.refusal("a named argument"));
+            }
+        }
+        let (order_by, within_group) = self.parse_end_of_arguments(distinct)?;
+        let mut filter = None;
+        if self.at_keyword("filter") && matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
+            self.pos += 2;
+            self.expect_keyword("where")?;
+            filter = Some(self.parse_expr()?);
+            self.expect_symbol(")")?;
+        }
+        let over = self.parse_over()?;
+        let parts = arguments.iter().chain(&filter).chain(order_by.iter().map(|it| &it.expr));
+        let parts = parts.chain(over.iter().flat_map(WindowSpec::exprs));
+        let height = parts.fold(0, |height, it| height.max(it.height));
+        let call =
+            FunctionCall { name, arguments, star, distinct, filter, over, order_by, within_group };
+        self.make_expr(ExprKind::Call(call.into()), span, height)
+    }
+
+    /// Increments `query_depth` and checks the limit. The caller decrements it.
+    pub(crate) fn enter_query(&mut self) -> SqlResult<()> {
+        self.query_depth += 1;
+        if self.query_depth > limits::MAX_QUERY_DEPTH {
+            let message =
+                format!("subqueries are nested more than {} levels deep", limits::MAX_QUERY_DEPTH);
+            return Err(SqlError::at(SqlState::StatementTooComplex, self.peek().span, message));
+        }
+        Ok(())
+    }
+}

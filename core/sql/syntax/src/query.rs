@@ -1,0 +1,273 @@
+//! Queries: WITH, SELECT, VALUES, set operations, ORDER BY and LIMIT.
+//!
+//! `enter_query` increments `query_depth`, which limits subquery nesting. Arguments such as
+//! `"a column"` describe the expected name in syntax errors.
+
+use crate::Parser;
+use crate::ast::{
+    Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator,
+};
+use crate::lexer::TokenKind;
+use shardlab_sql_value::Value;
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
+
+impl Parser<'_> {
+    pub(crate) fn parse_query(&mut self) -> SqlResult<Query> {
+        self.enter_query()?;
+        let earlier_locks = self.lock_count;
+        let with = self.parse_ctes(/* is_top_level */ false)?;
+        self.parse_query_body(with, earlier_locks)
+    }
+
+    /// Parses a table name `t` as `SELECT * FROM t`.
+    pub(crate) fn parse_table_as_query(&mut self) -> SqlResult<Query> {
+        let name = self.parse_table_name()?;
+        Ok(Select::from_table(vec![SelectItem::Star(None, name.span)], name, None).into())
+    }
+
+    /// Parses the query after its WITH clause, and undoes the caller's `enter_query`.
+    pub(crate) fn parse_query_body(
+        &mut self,
+        with: Vec<Cte>,
+        earlier_locks: usize,
+    ) -> SqlResult<Query> {
+        let first = self.parse_query_term()?;
+        let mut set_operations = Vec::new();
+        while let Some(operator) = self.parse_set_operator() {
+            if set_operations.len() + 1 >= limits::MAX_SET_OPERANDS {
+                let message =
+                    format!("set operation has more than {} operands", limits::MAX_SET_OPERANDS);
+                return Err(SqlError::at(
+                    SqlState::ProgramLimitExceeded,
+                    self.peek().span,
+                    message,
+                ));
+            }
+            set_operations.push((operator, self.parse_query_term()?));
+        }
+        let order_by = if self.eat_keywords(&["order", "by"]) {
+            self.parse_comma_separated(Self::parse_order_by_expr)?
+        } else {
+            Vec::new()
+        };
+        let (mut limit, mut offset) = (None, None);
+        let mut locks = Vec::new();
+        loop {
+            if self.at_keyword("for") {
+                locks.push(self.parse_locking_clause()?);
+            } else if let Some(lock) = self.eat_lock_in_share_mode() {
+                locks.push(lock);
+            } else if limit.is_none() && self.eat_keyword("limit") {
+                if self.eat_keyword("all") {
+                    continue;
+                }
+                let first_operand = self.parse_expr()?;
+                // MySQL and SQLite accept `LIMIT <offset>, <count>`.
+                if offset.is_none() && self.eat_symbol(",") {
+                    offset = Some(first_operand);
+                    limit = Some(self.parse_expr()?);
+                } else {
+                    limit = Some(first_operand);
+                }
+            } else if offset.is_none() && self.eat_keyword("offset") {
+                offset = Some(self.parse_expr()?);
+                if !self.eat_keyword("rows") {
+                    self.eat_keyword("row");
+                }
+            } else if limit.is_none() && self.eat_keyword("fetch") {
+                limit = Some(self.parse_fetch_count()?);
+            } else {
+                break;
+            }
+        }
+        self.query_depth -= 1;
+        self.lock_count += locks.len();
+        let takes_locks = self.lock_count > earlier_locks;
+        Ok(Query { with, first, set_operations, order_by, limit, offset, locks, takes_locks })
+    }
+
+    /// Fails if `keywords` follow, because they introduce an unsupported feature.
+    pub(crate) fn reject_keywords(&mut self, keywords: &[&str], feature: &str) -> SqlResult<()> {
+        if !self.eat_keywords(keywords) {
+            return Ok(());
+        }
+        Err(shardlab_sql_value::error::unsupported(feature).with_span(self.prev_span()))
+    }
+
+    fn parse_fetch_count(&mut self) -> SqlResult<Expr> {
+        if !self.eat_keyword("first") {
+            self.expect_keyword("next")?;
+        }
+        let count = match self.at_keyword("row") || self.at_keyword("rows") {
+            true => self.make_expr(ExprKind::Literal(Value::Integer(1)), self.prev_span(), 0)?,
+            false => self.parse_expr()?,
+        };
+        if !self.eat_keyword("rows") {
+            self.expect_keyword("row")?;
+        }
+        self.reject_keywords(&["with", "ties"], "FETCH FIRST ... WITH TIES")?;
+        self.expect_keyword("only").map(|()| count)
+    }
+
+    fn at_empty_select_list(&self) -> bool {
+        let is_end = matches!(self.peek().kind, TokenKind::Eof | TokenKind::Symbol(")" | ";"));
+        let clauses = ["from", "where", "union", "except", "intersect", "limit", "offset"];
+        !self.dialect.is_sqlite() && (is_end || clauses.iter().any(|it| self.at_keyword(it)))
+    }
+
+    /// Skips the schema in `public.table.column`.
+    pub(crate) fn skip_column_schema(&mut self) {
+        if self.at_keyword("public")
+            && [1, 3].iter().all(|it| self.peek_nth(*it).kind == TokenKind::Symbol("."))
+        {
+            self.pos += 2;
+        }
+    }
+
+    /// Returns whether the order is descending.
+    fn parse_sort_direction(&mut self) -> SqlResult<bool> {
+        if !self.eat_keyword("using") {
+            return Ok(!self.eat_keyword("asc") && self.eat_keyword("desc"));
+        }
+        let descending = self.eat_symbol(">");
+        if descending || self.eat_symbol("<") {
+            return Ok(descending);
+        }
+        let feature = "ORDER BY USING an operator other than < or >";
+        Err(shardlab_sql_value::error::unsupported(feature).with_span(self.peek().span))
+    }
+
+    fn parse_set_operator(&mut self) -> Option<SetOperator> {
+        let kind = if self.eat_keyword("union") {
+            SetKind::Union
+        } else if self.eat_keyword("except") {
+            SetKind::Except
+        } else if self.eat_keyword("intersect") {
+            SetKind::Intersect
+        } else {
+            return None;
+        };
+        let all = self.eat_keyword("all");
+        if !all {
+            self.eat_keyword("distinct");
+        }
+        Some(SetOperator { kind, all })
+    }
+
+    fn parse_query_term(&mut self) -> SqlResult<QueryTerm> {
+        let start = self.peek().span;
+        if self.eat_symbol("(") {
+            let query = self.parse_query()?;
+            self.expect_symbol(")")?;
+            return Ok(QueryTerm::Query(query.into()));
+        }
+        if self.eat_keyword("values") {
+            let rows = self.parse_comma_separated(|parser| {
+                parser.expect_symbol("(")?;
+                let row = parser.parse_comma_separated(Self::parse_expr_or_default)?;
+                parser.expect_symbol(")")?;
+                Ok(row)
+            })?;
+            return Ok(QueryTerm::Values(rows, start.through(self.prev_span())));
+        }
+        if self.eat_keyword("table") {
+            return Ok(self.parse_table_as_query()?.first);
+        }
+        self.expect_keyword("select")?;
+        let mut select = self.parse_select(start)?;
+        select.span = start.through(self.prev_span());
+        Ok(QueryTerm::Select(select))
+    }
+
+    fn parse_select(&mut self, span: Span) -> SqlResult<Box<Select>> {
+        let mut distinct = self.eat_keyword("distinct");
+        let mut distinct_on = Vec::new();
+        if distinct
+            && self.at_keyword("on")
+            && matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
+        {
+            self.pos += 2; // Skips `ON (`.
+            distinct_on = self.parse_comma_separated(Self::parse_expr)?;
+            self.expect_symbol(")")?;
+            // `distinct` stands for plain DISTINCT only.
+            distinct = false;
+        } else if !distinct {
+            self.eat_keyword("all");
+        }
+        let items = match !distinct && distinct_on.is_empty() && self.at_empty_select_list() {
+            true => Vec::new(),
+            false => self.parse_comma_separated(Self::parse_select_item)?,
+        };
+        self.reject_keywords(&["into"], "SELECT INTO")?;
+        let from = if self.eat_keyword("from") { self.parse_from_list()? } else { Vec::new() };
+        let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        let (group_by, grouping_sets) = self.parse_group_by()?;
+        let having = if self.eat_keyword("having") { Some(self.parse_expr()?) } else { None };
+        let windows = self.parse_window_clause()?;
+        Ok(Box::new(Select {
+            distinct,
+            distinct_on,
+            items,
+            from,
+            filter,
+            group_by,
+            grouping_sets,
+            having,
+            windows,
+            span,
+        }))
+    }
+
+    /// One item of SELECT or RETURNING.
+    pub(crate) fn parse_select_item(&mut self) -> SqlResult<SelectItem> {
+        let span = self.peek().span;
+        if self.eat_symbol("*") {
+            return Ok(SelectItem::Star(None, span));
+        }
+        self.skip_column_schema();
+        let is_dotted = matches!(self.peek_nth(1).kind, TokenKind::Symbol("."));
+        if is_dotted && matches!(self.peek_nth(2).kind, TokenKind::Symbol("*")) {
+            let table = self.parse_ident("a table")?;
+            self.pos += 2; // Skips `.*`.
+            return Ok(SelectItem::Star(Some(table), span.through(self.prev_span())));
+        }
+        let expr = self.parse_expr()?;
+        let name = if self.eat_keyword("as") {
+            Some(self.parse_column_alias()?)
+        } else {
+            self.eat_ident()
+        };
+        Ok(SelectItem::Expr(expr, name))
+    }
+
+    /// Parses a name after AS or a dot, where reserved keywords are allowed.
+    pub(crate) fn parse_label(&mut self, expected: &str) -> SqlResult<crate::ast::Ident> {
+        if let Some(name) = self.eat_ident() {
+            return Ok(name);
+        }
+        let (span, text) = (self.peek().span, self.peek_word().to_lowercase());
+        if text.is_empty() {
+            return Err(self.unexpected(expected));
+        }
+        self.pos += 1;
+        Ok(crate::ast::Ident { text, span })
+    }
+
+    pub(crate) fn parse_order_by_expr(&mut self) -> SqlResult<OrderByExpr> {
+        let expr = self.parse_expr()?;
+        let descending = self.parse_sort_direction()?;
+        let mut nulls_first = None;
+        if self.eat_keyword("nulls") {
+            nulls_first = Some(self.eat_keyword("first"));
+            if nulls_first == Some(false) {
+                self.expect_keyword("last")?;
+            }
+        }
+        Ok(OrderByExpr { expr, descending, nulls_first })
+    }
+}

@@ -1,0 +1,77 @@
+//! Resharding and change feed statements.
+
+use crate::Parser;
+use crate::ast::Ident;
+use crate::lexer::TokenKind;
+use crate::statement::{ReshardAction, Statement};
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::logical_time::Timestamp;
+
+impl Parser<'_> {
+    /// Parses the rest of ALTER CLUSTER.
+    pub(crate) fn parse_alter_cluster(&mut self) -> SqlResult<Statement> {
+        if self.eat_keywords(&["add", "shard"]) {
+            return Ok(Statement::Reshard(ReshardAction::AddShard));
+        }
+        if self.eat_keywords(&["cancel", "resharding"]) {
+            return Ok(Statement::CancelResharding);
+        }
+        if !self.eat_keywords(&["split", "shard"]) {
+            return Err(self.unexpected("ADD SHARD, SPLIT SHARD or CANCEL RESHARDING"));
+        }
+        Ok(Statement::Reshard(ReshardAction::SplitShard(self.parse_shard()?)))
+    }
+
+    /// Parses the rest of `ON SHARD s0 statement`.
+    pub(crate) fn parse_on_shard(&mut self) -> SqlResult<Statement> {
+        let shard = self.parse_shard()?;
+        if !["select", "update", "delete", "alter"].iter().any(|it| self.at_keyword(it)) {
+            return Err(self.unexpected("SELECT, UPDATE, DELETE or ALTER TABLE"));
+        }
+        Ok(Statement::OnShard(shard, self.parse_statement()?.into()))
+    }
+
+    fn parse_shard(&mut self) -> SqlResult<usize> {
+        let number = self.source_text(self.peek().span).trim_start_matches(['s', 'S']).parse();
+        let shard = number.map_err(|_| self.unexpected("a shard, such as s0"))?;
+        self.pos += 1;
+        Ok(shard)
+    }
+
+    /// Parses the rest of an ALTER TABLE that neither adds nor drops anything.
+    pub(crate) fn parse_table_resharding(&mut self, table: Ident) -> SqlResult<ReshardAction> {
+        if self.at_keyword("shard") {
+            Ok(ReshardAction::ShardBy(table, self.parse_shard_by()?))
+        } else if self.eat_keywords(&["split", "at"]) {
+            Ok(ReshardAction::SplitAt(table, self.parse_unary()?))
+        } else if self.eat_keywords(&["isolate", "tenant"]) {
+            Ok(ReshardAction::IsolateTenant(table, self.parse_unary()?))
+        } else {
+            Err(self.unexpected("ADD, DROP COLUMN, SHARD BY, SPLIT AT or ISOLATE TENANT"))
+        }
+    }
+
+    /// Parses the rest of `CREATE CHANGEFEED name FOR [TABLE] table`.
+    pub(crate) fn parse_create_feed(&mut self) -> SqlResult<Statement> {
+        let name = self.parse_ident("a changefeed")?;
+        self.expect_keyword("for")?;
+        self.eat_keyword("table");
+        Ok(Statement::CreateFeed { name, table: self.parse_table_name()? })
+    }
+
+    /// Parses the rest of `FETCH CHANGES FROM name [AFTER 'timestamp']`.
+    pub(crate) fn parse_fetch_changes(&mut self) -> SqlResult<Statement> {
+        self.expect_keyword("from")?;
+        let feed = self.parse_ident("a changefeed")?;
+        if !self.eat_keyword("after") {
+            return Ok(Statement::FetchChanges { feed, after: None });
+        }
+        let after = match &self.peek().kind {
+            TokenKind::StringLiteral(text) => Timestamp::parse(text),
+            _ => None,
+        };
+        let after = after.ok_or_else(|| self.unexpected("a commit timestamp, such as '1.42'"))?;
+        self.pos += 1;
+        Ok(Statement::FetchChanges { feed, after: Some(after) })
+    }
+}

@@ -1,0 +1,484 @@
+//! Syntax tree for statements.
+
+use crate::TypeName;
+use crate::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
+pub use crate::copy::{CopyIn, CopyOptions};
+use crate::schema::{
+    AlterTable, BoundSpec, ColumnDefault, Deferral, DefineSequence, DropOptions, LikeClause,
+    Maintenance, Overriding, PartitionStrategy, Truncate, UniqueConstraint,
+};
+pub use crate::session::{Execute, Prepare, SessionCommand};
+use crate::type_ddl::TypeStatement;
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::logical_time::Timestamp;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Statement {
+    /// SELECT, VALUES or WITH.
+    Query(Query),
+    Explain(ExplainOptions, Box<Self>),
+    CreateTable(Box<CreateTable>),
+    CreateIndex(CreateIndex),
+    /// CREATE, ALTER or DROP of an enum type or a domain.
+    Type(Box<TypeStatement>),
+    CreateView(CreateView),
+    Drop(DropStatement),
+    /// INSERT, REPLACE or COPY.
+    Insert(Insert),
+    Update(Update),
+    Delete(Delete),
+    /// ANALYZE of these tables, or of all if there are none.
+    Analyze(Vec<Ident>),
+    Truncate(Truncate),
+    /// SET CONSTRAINTS ALL.
+    SetConstraints {
+        deferred: bool,
+    },
+    Maintenance(Maintenance),
+    DefineSequence(DefineSequence),
+    Transaction(TransactionControl),
+    AlterTable(AlterTable),
+    /// `ON SHARD s0 statement`
+    OnShard(usize, Box<Self>),
+    Reshard(ReshardAction),
+    /// ALTER CLUSTER CANCEL RESHARDING.
+    CancelResharding,
+    /// CREATE CHANGEFEED.
+    CreateFeed {
+        name: Ident,
+        table: Ident,
+    },
+    /// FETCH CHANGES. `after` acknowledges the changes up to that timestamp.
+    FetchChanges {
+        feed: Ident,
+        after: Option<Timestamp>,
+    },
+    /// Brings an index with `IndexScope::GlobalAsync` up to date.
+    RefreshIndex(Ident),
+    /// `SHOW COLUMNS FROM table`
+    ShowColumns(Ident),
+    /// SHOW SNAPSHOT returns the statement's read timestamp, which is a change feed cursor.
+    ShowSnapshot,
+    ShowTables,
+    Session(SessionCommand),
+    Prepare(Prepare),
+    Execute(Execute),
+    CopyIn(CopyIn),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PartitionAction {
+    Drop,
+    /// Moves partitions to the cold tier.
+    Archive,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct PartitionBy {
+    pub column: Ident,
+    pub start: Option<Expr>,
+    pub every: Expr,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ReshardAction {
+    /// `ALTER TABLE t SHARD BY …`
+    ShardBy(Ident, ShardBy),
+    /// `ALTER TABLE t SPLIT AT (value)`
+    SplitAt(Ident, Expr),
+    /// `ALTER TABLE t ISOLATE TENANT value`
+    IsolateTenant(Ident, Expr),
+    /// `ALTER CLUSTER ADD SHARD`
+    AddShard,
+    /// `ALTER CLUSTER SPLIT SHARD s0`
+    SplitShard(usize),
+}
+
+impl Statement {
+    /// The statement's WITH clause.
+    #[must_use]
+    pub fn ctes(&self) -> &[Cte] {
+        match self {
+            Self::Query(Query { with, .. })
+            | Self::Insert(Insert { with, .. })
+            | Self::Update(Update { with, .. })
+            | Self::Delete(Delete { with, .. }) => with,
+            _ => &[],
+        }
+    }
+
+    /// Prepends `ctes` to the WITH clause of an INSERT, UPDATE or DELETE.
+    pub fn under_ctes(mut self, ctes: &[Cte]) -> Self {
+        if let Self::Insert(Insert { with, .. })
+        | Self::Update(Update { with, .. })
+        | Self::Delete(Delete { with, .. }) = &mut self
+        {
+            with.splice(..0, ctes.iter().cloned());
+        }
+        self
+    }
+
+    /// Whether the statement produces a new version of the catalog.
+    #[must_use]
+    pub fn changes_schema(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateTable(_)
+                | Self::CreateIndex(_)
+                | Self::Type(_)
+                | Self::CreateView(_)
+                | Self::CreateFeed { .. }
+                | Self::Drop(_)
+                | Self::DefineSequence(_)
+                | Self::AlterTable(..)
+                | Self::Reshard(_)
+        )
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IndexScope {
+    /// Stored with the rows. A lookup without the shard key queries every shard.
+    Local,
+    /// Sharded by the index key and updated synchronously.
+    Global,
+    /// Sharded by the index key and updated asynchronously.
+    GlobalAsync,
+}
+
+/// The inline CSV of a COPY statement.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CopyData {
+    pub text: String,
+    /// Whether to skip the first record.
+    pub has_header: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum TransactionControl {
+    /// BEGIN or START TRANSACTION.
+    Begin(TransactionModes),
+    /// SET TRANSACTION.
+    Set(TransactionModes),
+    /// COMMIT or END.
+    Commit,
+    /// ROLLBACK or ABORT.
+    Rollback,
+    Savepoint(Ident),
+    Release(Ident),
+    RollbackTo(Ident),
+    /// PREPARE TRANSACTION with its global transaction identifier.
+    Prepare(String),
+    /// COMMIT PREPARED or ROLLBACK PREPARED. `gid` is the global transaction identifier.
+    FinishPrepared {
+        gid: String,
+        commit: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TransactionModes {
+    pub level: Option<IsolationLevel>,
+    pub read_only: Option<bool>,
+    pub deferrable: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum IsolationLevel {
+    /// One snapshot per statement.
+    #[default]
+    ReadCommitted,
+    /// One snapshot per transaction, taken by its first statement.
+    RepeatableRead,
+    Serializable,
+}
+
+impl IsolationLevel {
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::ReadCommitted => "read committed",
+            Self::RepeatableRead => "repeatable read",
+            Self::Serializable => "serializable",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExplainOptions {
+    /// FORMAT JSON.
+    pub json: bool,
+    /// Execute the statement and report actual measurements.
+    pub analyze: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateTable {
+    pub name: Ident,
+    pub if_not_exists: bool,
+    pub columns: Vec<ColumnDef>,
+    pub is_temporary: bool,
+    pub like: Option<LikeClause>,
+    pub unique_constraints: Vec<UniqueConstraint>,
+    /// Each with its name, if any.
+    pub checks: Vec<(Option<Ident>, Expr)>,
+    /// NOT VALID: existing rows are exempt from the constraint.
+    pub skips_validation: bool,
+    pub foreign_keys: Vec<ForeignKey>,
+    pub sharding: Option<ShardBy>,
+    /// Time partitions.
+    pub partition_by: Option<Box<PartitionBy>>,
+    /// Declarative partitions.
+    pub partition_key: Option<(PartitionStrategy, Vec<Expr>)>,
+    pub partition_of: Option<(Ident, BoundSpec)>,
+    /// Names for the columns of `query`.
+    pub column_aliases: Vec<Ident>,
+    pub with_no_data: bool,
+    /// The query of CREATE TABLE ... AS SELECT.
+    pub query: Option<Box<Query>>,
+}
+
+impl CreateTable {
+    /// The only element, if that is a column without a default or constraints.
+    pub fn plain_column(&self) -> Option<&ColumnDef> {
+        let [column @ ColumnDef { not_null: false, default: None, .. }] = &self.columns[..] else {
+            return None;
+        };
+        (!self.has_constraints()).then_some(column)
+    }
+
+    pub fn has_constraints(&self) -> bool {
+        self.unique_constraints.len() + self.checks.len() + self.foreign_keys.len() > 0
+    }
+
+    /// An empty table definition.
+    #[must_use]
+    pub fn named(name: Ident) -> Self {
+        Self {
+            name,
+            if_not_exists: false,
+            columns: Vec::new(),
+            unique_constraints: Vec::new(),
+            checks: Vec::new(),
+            foreign_keys: Vec::new(),
+            sharding: None,
+            partition_by: None,
+            partition_key: None,
+            partition_of: None,
+            column_aliases: Vec::new(),
+            with_no_data: false,
+            is_temporary: false,
+            like: None,
+            skips_validation: false,
+            query: None,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForeignKey {
+    pub name: Option<Ident>,
+    pub columns: Vec<Ident>,
+    /// The referenced table.
+    pub referenced_table: Ident,
+    /// Empty means the primary key.
+    pub referenced_columns: Vec<Ident>,
+    pub on_delete: ReferentialAction,
+    pub on_update: ReferentialAction,
+    pub deferral: Deferral,
+}
+
+/// The action of ON DELETE or ON UPDATE.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReferentialAction {
+    /// Fails unless another row now has the referenced key.
+    #[default]
+    NoAction,
+    Restrict,
+    Cascade,
+    SetNull,
+    SetDefault,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ColumnDef {
+    pub name: Ident,
+    pub data_type: TypeName,
+    /// Whether the column aliases the row ID when it is the primary key: SQLite's INTEGER.
+    pub can_alias_rowid: bool,
+    pub not_null: bool,
+    pub default: Option<ColumnDefault>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ShardBy {
+    pub span: Span,
+    /// The shard key.
+    pub columns: Vec<Ident>,
+    pub method: ShardMethod,
+    /// The SUBPARTITION BY clause and the SUBPARTITIONS count.
+    pub subpartition: Option<Box<(Self, Expr)>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ShardMethod {
+    Hash,
+    /// `HASH … USING name`: the hash function of another database.
+    VendorHash(Ident),
+    /// Consistent hashing.
+    Ring,
+    /// The boundaries between ranges. Each lists values for a prefix of the shard key's columns.
+    Range(Vec<Vec<Expr>>),
+    /// One value list per partition.
+    List(Vec<Vec<Expr>>),
+    /// Sharded like the named table, so that equal shard keys are on the same shard.
+    ColocateWith(Ident),
+    /// Replicated to every shard.
+    Reference,
+    /// `NONE`: whole on the first shard.
+    Unsharded,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateIndex {
+    pub name: Option<Ident>,
+    pub if_not_exists: bool,
+    pub unique: bool,
+    pub scope: IndexScope,
+    pub table: Ident,
+    pub keys: Vec<Expr>,
+    /// False for access methods such as GIN, which the planner does not use.
+    pub is_searchable: bool,
+    /// INCLUDE columns.
+    pub included: Vec<Ident>,
+    /// WHERE.
+    pub filter: Option<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateView {
+    pub name: Ident,
+    pub if_not_exists: bool,
+    pub or_replace: bool,
+    pub is_temporary: bool,
+    /// Column aliases; may be empty.
+    pub column_aliases: Vec<Ident>,
+    pub query: Query,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct DropStatement {
+    /// As in `Catalog::relation_kind`.
+    pub kind: &'static str,
+    pub names: Vec<Ident>,
+    pub options: DropOptions,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Insert {
+    pub with: Vec<Cte>,
+    pub table: Ident,
+    pub alias: Option<Ident>,
+    /// Target columns; empty means all.
+    pub columns: Vec<Ident>,
+    /// `None` for DEFAULT VALUES and COPY.
+    pub rows: Option<Query>,
+    /// Set for COPY.
+    pub csv: Option<CopyData>,
+    pub overriding: Option<Overriding>,
+    /// Applies to unique violations that `on_conflict` does not handle. Set by SQLite's `INSERT OR
+    /// IGNORE`, `INSERT OR REPLACE` and `REPLACE INTO`.
+    pub default_resolution: ConflictResolution,
+    /// ON CONFLICT with a target. Without a target, it sets `default_resolution` to `Ignore`
+    /// instead.
+    pub on_conflict: Option<Box<OnConflictClause>>,
+    pub returning: Vec<SelectItem>,
+}
+
+impl Insert {
+    /// Represents COPY as an INSERT. Empty `columns` means all.
+    #[must_use]
+    pub fn from_copy(table: Ident, columns: Vec<Ident>, csv: CopyData) -> Self {
+        Self { columns, csv: Some(csv), ..Self::default_values(table) }
+    }
+
+    /// `INSERT INTO table DEFAULT VALUES`.
+    #[must_use]
+    pub fn default_values(table: Ident) -> Self {
+        Self {
+            with: Vec::new(),
+            table,
+            alias: None,
+            columns: Vec::new(),
+            rows: None,
+            csv: None,
+            overriding: None,
+            default_resolution: ConflictResolution::Fail,
+            on_conflict: None,
+            returning: Vec::new(),
+        }
+    }
+}
+
+pub type Assignment = (Ident, Expr);
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct OnConflictClause {
+    pub span: Span,
+    pub target: ConflictTarget,
+    /// The WHERE before DO, which selects a partial index.
+    pub index_predicate: Option<Expr>,
+    /// Assignments and WHERE clause; `None` for DO NOTHING.
+    pub do_update: Option<(Vec<Assignment>, Option<Expr>)>,
+}
+
+/// Identifies the arbiter index of ON CONFLICT.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ConflictTarget {
+    /// The columns and expressions of a unique index, in any order.
+    Keys(Vec<Expr>),
+    /// ON CONSTRAINT.
+    Constraint(Ident),
+    /// MySQL's ON DUPLICATE KEY UPDATE, with the name of the new row.
+    AnyUniqueKey(Ident),
+}
+
+/// Response to a unique violation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ConflictResolution {
+    #[default]
+    Fail,
+    /// Delete the existing row.
+    Replace,
+    /// Skip the new row.
+    Ignore,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Update {
+    pub with: Vec<Cte>,
+    pub table: Ident,
+    pub alias: Option<Ident>,
+    pub assignments: Vec<Assignment>,
+    pub from: Vec<TableWithJoins>,
+    /// WHERE.
+    pub filter: Option<Expr>,
+    /// Set by SQLite's `UPDATE OR IGNORE` and `UPDATE OR REPLACE`.
+    pub conflict_resolution: ConflictResolution,
+    pub returning: Vec<SelectItem>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Delete {
+    pub with: Vec<Cte>,
+    pub table: Ident,
+    pub alias: Option<Ident>,
+    /// The USING clause.
+    pub using: Vec<TableWithJoins>,
+    /// WHERE.
+    pub filter: Option<Expr>,
+    pub returning: Vec<SelectItem>,
+}

@@ -1,0 +1,74 @@
+//! Function calls in FROM.
+
+use crate::Parser;
+use crate::ast::{Expr, ExprKind, JsonRecords, TableRefKind};
+use crate::lexer::TokenKind;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlResult, Type};
+
+impl Parser<'_> {
+    pub(crate) fn at_table_functions(&self) -> bool {
+        let name_len = if self.at_keyword("pg_catalog") { 3 } else { 1 };
+        self.peek_nth(name_len).kind == TokenKind::Symbol("(")
+            || self.at_keyword("rows") && self.is_keyword_at(1, "from")
+    }
+
+    pub(crate) fn parse_table_functions(&mut self) -> SqlResult<TableRefKind> {
+        let calls = if self.eat_keywords(&["rows", "from"]) {
+            self.expect_symbol("(")?;
+            let calls = self.parse_comma_separated(Self::parse_table_function)?;
+            self.expect_symbol(")")?;
+            calls.concat()
+        } else {
+            self.parse_table_function()?
+        };
+        let with_ordinality = self.eat_keywords(&["with", "ordinality"]);
+        Ok(TableRefKind::Functions { calls, with_ordinality })
+    }
+
+    pub(crate) fn parse_json_records(&mut self) -> SqlResult<Option<JsonRecords>> {
+        if self.dialect.is_sqlite() || !self.at_table_functions() {
+            return Ok(None);
+        }
+        let document_type = match &*self.peek_word().to_ascii_lowercase() {
+            "json_to_record" | "json_to_recordset" => Type::Json,
+            "jsonb_to_record" | "jsonb_to_recordset" => Type::Jsonb,
+            _ => return Ok(None),
+        };
+        let function = self.parse_ident("a function")?;
+        let is_set = function.text.ends_with("set");
+        let document = self.parse_parenthesized()?;
+        self.eat_keyword("as");
+        let alias = self.eat_ident().unwrap_or(function);
+        self.expect_symbol("(")?;
+        let columns = self
+            .parse_comma_separated(|it| Ok((it.parse_ident("a column")?, it.parse_data_type()?)))?;
+        self.expect_symbol(")")?;
+        Ok(Some(JsonRecords { document, document_type, is_set, alias, columns }))
+    }
+
+    /// Expands `unnest(a, b)` to `unnest(a), unnest(b)`.
+    fn parse_table_function(&mut self) -> SqlResult<Vec<Expr>> {
+        if self.eat_keyword("pg_catalog") {
+            self.expect_symbol(".")?;
+        }
+        let expr = self.parse_primary()?;
+        match expr.kind {
+            ExprKind::Call(call) if call.name.text == "unnest" && call.arguments.len() > 1 => {
+                let arrays = call.arguments.into_iter();
+                arrays.map(|it| self.make_call("unnest", vec![it], expr.span)).collect()
+            }
+            _ => Ok(vec![expr]),
+        }
+    }
+
+    /// Refuses `(name type, …)` after a function's alias.
+    pub(crate) fn reject_column_definitions(&self) -> SqlResult<()> {
+        if self.at_symbol("(") && !matches!(self.peek_nth(2).kind, TokenKind::Symbol(_)) {
+            return Err(unsupported("a column definition list").with_span(self.peek().span));
+        }
+        Ok(())
+    }
+}

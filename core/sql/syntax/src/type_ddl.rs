@@ -1,0 +1,203 @@
+//! CREATE, ALTER and DROP of enum types and domains.
+
+use crate::ast::{Expr, Ident};
+use crate::lexer::TokenKind;
+use crate::statement::Statement;
+use crate::{Parser, TypeName};
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::error::unsupported;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct TypeStatement {
+    /// Whether the statement says DOMAIN rather than TYPE.
+    pub is_domain: bool,
+    pub action: TypeAction,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum TypeAction {
+    CreateEnum(Ident, Vec<String>),
+    CreateDomain(Ident, TypeName, Vec<DomainChange>),
+    Alter(Ident, TypeChange),
+    Drop { names: Vec<Ident>, if_exists: bool, cascade: bool },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum TypeChange {
+    Rename(Ident),
+    /// Accepted and ignored, since there are no roles.
+    Owner,
+    AddValue {
+        label: String,
+        if_not_exists: bool,
+        position: LabelPosition,
+    },
+    RenameValue {
+        old: String,
+        new: String,
+    },
+    Domain(DomainChange),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum LabelPosition {
+    Before(String),
+    After(String),
+    Last,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum DomainChange {
+    Default(Option<Expr>),
+    NotNull(bool),
+    AddCheck { name: Option<Ident>, condition: Expr, not_valid: bool },
+    DropCheck { name: Ident, if_exists: bool },
+    RenameCheck { old: Ident, new: Ident },
+}
+
+impl Parser<'_> {
+    pub(crate) fn at_type_statement(&self) -> bool {
+        !self.dialect.is_sqlite()
+            && (self.is_keyword_at(1, "type") || self.is_keyword_at(1, "domain"))
+    }
+
+    pub(crate) fn parse_type_statement(&mut self, verb: &str) -> SqlResult<Statement> {
+        let is_domain = self.is_keyword_at(1, "domain");
+        self.pos += 2;
+        let action = match verb {
+            "create" if is_domain => self.parse_create_domain()?,
+            "create" => self.parse_create_enum()?,
+            "alter" => {
+                TypeAction::Alter(self.parse_type_ident()?, self.parse_type_change(is_domain)?)
+            }
+            _ => TypeAction::Drop {
+                if_exists: self.eat_keywords(&["if", "exists"]),
+                names: self.parse_comma_separated(Self::parse_type_ident)?,
+                cascade: !self.eat_keyword("restrict") && self.eat_keyword("cascade"),
+            },
+        };
+        Ok(Statement::Type(TypeStatement { is_domain, action }.into()))
+    }
+
+    pub(crate) fn parse_string_constant(&mut self) -> SqlResult<String> {
+        let TokenKind::StringLiteral(text) = self.peek().kind.clone() else {
+            return Err(self.unexpected("a string literal"));
+        };
+        self.pos += 1;
+        Ok(text)
+    }
+
+    fn parse_create_enum(&mut self) -> SqlResult<TypeAction> {
+        let name = self.parse_type_ident()?;
+        if !self.eat_keywords(&["as", "enum"]) {
+            return Err(
+                unsupported("CREATE TYPE of a composite, range or base type").with_span(name.span)
+            );
+        }
+        self.expect_symbol("(")?;
+        let labels = if self.at_symbol(")") {
+            Vec::new()
+        } else {
+            self.parse_comma_separated(Self::parse_string_constant)?
+        };
+        self.expect_symbol(")")?;
+        Ok(TypeAction::CreateEnum(name, labels))
+    }
+
+    fn parse_create_domain(&mut self) -> SqlResult<TypeAction> {
+        let name = self.parse_type_ident()?;
+        self.eat_keyword("as");
+        let (base, mut clauses) = (self.parse_data_type()?, Vec::new());
+        while !self.peek_word().is_empty() {
+            clauses.push(self.parse_domain_clause()?);
+        }
+        Ok(TypeAction::CreateDomain(name, base, clauses))
+    }
+
+    fn parse_domain_clause(&mut self) -> SqlResult<DomainChange> {
+        let name = self
+            .eat_keyword("constraint")
+            .then(|| self.parse_ident("the constraint"))
+            .transpose()?;
+        if self.eat_keyword("default") {
+            Ok(DomainChange::Default(Some(self.parse_expr()?)))
+        } else if self.eat_keywords(&["not", "null"]) {
+            Ok(DomainChange::NotNull(true))
+        } else if self.eat_keyword("null") {
+            Ok(DomainChange::NotNull(false))
+        } else if self.at_keyword("collate") {
+            Err(unsupported("COLLATE on a domain").with_span(self.peek().span))
+        } else {
+            self.expect_keyword("check")?;
+            self.expect_symbol("(")?;
+            let condition = self.parse_expr()?;
+            self.expect_symbol(")")?;
+            let not_valid = self.eat_keywords(&["not", "valid"]);
+            Ok(DomainChange::AddCheck { name, condition, not_valid })
+        }
+    }
+
+    fn parse_type_change(&mut self, is_domain: bool) -> SqlResult<TypeChange> {
+        if self.eat_keywords(&["rename", "to"]) {
+            self.parse_ident("the type").map(TypeChange::Rename)
+        } else if self.eat_keywords(&["owner", "to"]) {
+            self.parse_ident("a role").map(|_| TypeChange::Owner)
+        } else if is_domain {
+            self.parse_domain_change().map(TypeChange::Domain)
+        } else if self.eat_keywords(&["add", "value"]) {
+            let if_not_exists = self.eat_keywords(&["if", "not", "exists"]);
+            Ok(TypeChange::AddValue {
+                if_not_exists,
+                label: self.parse_string_constant()?,
+                position: self.parse_label_position()?,
+            })
+        } else if self.eat_keywords(&["rename", "value"]) {
+            let old = self.parse_string_constant()?;
+            self.expect_keyword("to")?;
+            Ok(TypeChange::RenameValue { old, new: self.parse_string_constant()? })
+        } else {
+            self.refuse_type_change("TYPE")
+        }
+    }
+
+    fn parse_label_position(&mut self) -> SqlResult<LabelPosition> {
+        if self.eat_keyword("before") {
+            self.parse_string_constant().map(LabelPosition::Before)
+        } else if self.eat_keyword("after") {
+            self.parse_string_constant().map(LabelPosition::After)
+        } else {
+            Ok(LabelPosition::Last)
+        }
+    }
+
+    fn parse_domain_change(&mut self) -> SqlResult<DomainChange> {
+        if self.eat_keyword("add") || !self.is_keyword_at(1, "schema") && self.eat_keyword("set") {
+            self.parse_domain_clause()
+        } else if self.eat_keywords(&["drop", "default"]) {
+            Ok(DomainChange::Default(None))
+        } else if self.eat_keywords(&["drop", "not", "null"]) {
+            Ok(DomainChange::NotNull(false))
+        } else if self.eat_keywords(&["drop", "constraint"]) {
+            let if_exists = self.eat_keywords(&["if", "exists"]);
+            let name = self.parse_ident("the constraint")?;
+            if !self.eat_keyword("restrict") {
+                self.eat_keyword("cascade");
+            }
+            Ok(DomainChange::DropCheck { name, if_exists })
+        } else if self.eat_keywords(&["rename", "constraint"]) {
+            let old = self.parse_ident("the constraint")?;
+            self.expect_keyword("to")?;
+            Ok(DomainChange::RenameCheck { old, new: self.parse_ident("the constraint")? })
+        } else {
+            self.refuse_type_change("DOMAIN")
+        }
+    }
+
+    fn refuse_type_change<T>(&self, object: &str) -> SqlResult<T> {
+        let action = [self.nth_word(0), self.nth_word(1)].join(" ").to_uppercase();
+        Err(unsupported(format_args!("ALTER {object} ... {}", action.trim()))
+            .with_span(self.peek().span))
+    }
+}

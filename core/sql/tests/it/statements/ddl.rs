@@ -1,0 +1,71 @@
+//! DDL and sequence behaviour that a single-session comparison with PostgreSQL cannot cover.
+
+use super::try_query_rows;
+use shardlab_sql::Cluster;
+use shardlab_sql_query::Settings;
+use shardlab_sql_value::SqlState;
+
+fn cluster(setup: &str) -> Cluster {
+    let mut cluster = Cluster::new(Settings { shards: 3, ..Settings::default() });
+    cluster.run(setup).unwrap();
+    cluster
+}
+
+#[test]
+fn unsupported_forms_are_refused_by_name() {
+    for (sql, feature) in [
+        ("select count(*) from (select nextval('s')) q", "sequence function"),
+        ("create table u (b int) inherits (t)", "INHERITS"),
+        ("create table other.u (b int)", "schema"),
+        ("alter table t add unique (a) initially deferred", "deferred"),
+        ("create materialized view v as table t", "MATERIALIZED VIEW"),
+        ("begin; truncate t restart identity", "RESTART IDENTITY"),
+        ("begin; drop table t", "DDL"),
+    ] {
+        let error = cluster("create table t (a serial); create sequence s").run(sql).unwrap_err();
+        assert_eq!(error.state, SqlState::FeatureNotSupported, "{sql}");
+        assert!(error.message.contains(feature), "{sql}: {error}");
+    }
+}
+
+#[test]
+fn closing_a_session_drops_its_temporary_tables() {
+    let mut cluster = cluster("create temp table scratch (a int); create table kept as select 1 a");
+    cluster.close_session(0);
+    assert_eq!(cluster.run("table scratch").unwrap_err().state, SqlState::UndefinedTable);
+    assert_eq!(try_query_rows(&mut cluster, "table kept").unwrap(), ["1"]);
+}
+
+#[test]
+fn global_indexes_survive_renames_and_rewrites() {
+    let mut cluster = cluster(
+        "create table t (k int, v text); create unique index i on t (v) global;
+        insert into t select n, n from generate_series(1, 50) n; alter table t rename to u;
+        alter index i rename to j; alter table u alter v type int using v::int * 2",
+    );
+    assert_eq!(try_query_rows(&mut cluster, "select k from u where v = 14").unwrap(), ["7"]);
+    assert_eq!(
+        cluster.run("insert into u values (0, 100)").unwrap_err().state,
+        SqlState::UniqueViolation
+    );
+}
+
+#[test]
+fn unnamed_domain_check_takes_a_free_name() {
+    let mut cluster = cluster(
+        "create domain d as int check (value > 0) check (value < 10);
+        alter domain d drop constraint d_check; alter domain d add check (value <> 5);
+        alter domain d drop constraint d_check1",
+    );
+    assert_eq!(cluster.run("select 5::d").unwrap_err().state, SqlState::CheckViolation);
+    assert_eq!(try_query_rows(&mut cluster, "select 11::d").unwrap(), ["11"]);
+}
+
+#[test]
+fn unique_constraint_cannot_take_the_name_of_a_check() {
+    let mut cluster =
+        cluster("create table t (a int constraint u unique, b int constraint c check (b > 0))");
+    let error = cluster.run("alter table t rename constraint u to c").unwrap_err();
+    assert_eq!(error.state, SqlState::DuplicateObject);
+    cluster.run("alter table t rename constraint u to v").unwrap();
+}

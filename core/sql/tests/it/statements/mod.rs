@@ -1,0 +1,62 @@
+//! Tests of the whole engine on an in-process cluster.
+
+mod arrays;
+mod clock;
+mod ddl;
+mod errors;
+mod foreign_keys;
+mod functions;
+mod json;
+mod limits;
+mod locking;
+mod mysql_dml;
+mod parameters;
+mod plan_cache;
+mod plans;
+mod postgres_fixtures;
+mod queries;
+mod regressions;
+mod routing;
+mod sessions;
+mod vectorized;
+mod writes;
+
+use shardlab_sql::Cluster;
+use shardlab_sql_query::{DefaultSharding, Settings};
+use shardlab_sql_value::Dialect;
+
+fn cluster(shards: usize, dialect: Dialect) -> Cluster {
+    Cluster::new(Settings { shards, dialect, ..Settings::default() })
+}
+
+/// Returns the last statement's rows as space-separated text with `-` for NULL, or the error.
+fn query_rows(cluster: &mut Cluster, sql: &str) -> Vec<String> {
+    try_query_rows(cluster, sql).unwrap_or_else(|error| vec![error.render(sql)])
+}
+
+fn try_query_rows(cluster: &mut Cluster, sql: &str) -> shardlab_sql_value::SqlResult<Vec<String>> {
+    let replies = cluster.run(sql)?;
+    let rows = replies.last().map(|it| it.rows.clone()).unwrap_or_default();
+    let format_value = |cell: &shardlab_sql_value::Value| match cell {
+        shardlab_sql_value::Value::Null => "-".to_string(),
+        value => value.to_text(cluster.gateway().settings.dialect),
+    };
+    Ok(rows.iter().map(|row| row.iter().map(format_value).collect::<Vec<_>>().join(" ")).collect())
+}
+
+/// Asserts that `query` returns `rows`, in order, for several shard counts and for every way of
+/// sharding the tables that have no SHARD BY clause.
+fn assert_on_all_layouts(setup: &str, query: &str, rows: &[&str]) {
+    for shards in [1, 2, 3, 8] {
+        for (label, default_sharding) in DefaultSharding::ALL {
+            let mut cluster =
+                Cluster::new(Settings { shards, default_sharding, ..Settings::default() });
+            cluster.run(setup).unwrap_or_else(|error| panic!("{}", error.render(setup)));
+            assert_eq!(
+                query_rows(&mut cluster, query),
+                rows,
+                "{shards} shards, by {label}: {query}"
+            );
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! Regression tests from an audit against PostgreSQL.
+//!
+//! `query_rows` formats each row as space-separated values, with booleans as `t` and `f`.
+//! `assert_on_all_layouts` repeats a query for several shard counts and shardings. `import_schema`
+//! translates another database's schema dump into our dialect.
+
+use super::{assert_on_all_layouts, cluster, query_rows};
+use shardlab_sql_import::{import_schema, needs_import};
+use shardlab_sql_value::Dialect;
+
+const TABLE: &str = "create table t (id int primary key, d date, w text);
+    insert into t values (5, '2020-01-02', '5'), (6, '2020-01-09', 'x');";
+
+/// Runs `sql` after `TABLE` on three shards. Returns the last statement's rows, or the error.
+fn run_with_table(sql: &str) -> String {
+    query_rows(&mut cluster(3, Dialect::Postgres), &format!("{TABLE} {sql}")).join("; ")
+}
+
+#[test]
+fn string_literals_and_using_columns_are_coerced() {
+    for (sql, expected) in [
+        ("select '2020-01-02' in (select d from t), '5' not in (select id from t)", "t f"),
+        ("select d from t except select '2020-01-02'", "2020-01-09"),
+        ("select id from t where id = 5 union select '5'", "5"),
+        (
+            "select a / 2 from (select 1 a) x left join (select 1.0 a) y using (a)",
+            "0.50000000000000000000",
+        ),
+        (r"select length('\xdead'::bytea), '\xde'::bytea || '\xad'::bytea", r"2 \xdead"),
+    ] {
+        assert_eq!(run_with_table(sql), expected, "{sql}");
+    }
+}
+
+#[test]
+fn invalid_unsupported_and_oversized_queries_are_rejected() {
+    // Builds CTEs `c0` to `c18`; `next(level)` is the body of the one that reads `c{level}`.
+    let cte_chain = |first: &str, next: &dyn Fn(usize) -> String| {
+        let rest: String =
+            (0..18).map(|level| format!(", c{} as ({})", level + 1, next(level))).collect();
+        format!("with c0 as ({first}){rest} select * from c18 where a = 0")
+    };
+    let nested_row_comparison =
+        (0..30).fold(String::from("id = 1"), |it, _| format!("({it}, 1) < (true, 2)"));
+    for (sql, expected) in [
+        ("select 1 from t where id in (select w from t)".into(), "cannot compare"),
+        ("with p as (select '2020-01-05' since) select 1 from t, p where d >= since".into(), "cannot compare"),
+        ("select (select max(t.id)) from t".into(), "over only outer query columns"),
+        (r"select upper('\xdead'::bytea)".into(), "upper(bytea) does not exist"),
+        ("with recursive r (n, s) as (select 1, 'x' union all select n + 1, s || s from r where n < 40) select count(*) from r".into(), "out of memory"),
+        (cte_chain("select 1 a", &|level| format!("select x.a from c{level} x, c{level} y, c{level} z")), "more than 512 table references"),
+        (format!("select {nested_row_comparison} from t"), "more than 2000 row comparisons"),
+    ] {
+        let output = run_with_table(&sql);
+        assert!(output.contains(expected), "{sql}: {output}");
+    }
+    // This chain must succeed, although inlining its expressions would yield 4^18 terms.
+    assert_eq!(
+        run_with_table(&cte_chain("select id * 0.0 a from t limit 1", &|level| format!(
+            "select a + a + a + a a from c{level}"
+        ))),
+        "0.0"
+    );
+}
+
+#[test]
+fn generated_values_work_outside_the_shard_key() {
+    let table = "create table a (tenant int, id serial, n bigint generated always as identity,
+        u uuid not null default gen_random_uuid(), at timestamptz default now(), primary key (tenant, id));
+        insert into a (tenant) values (7), (7), (8);";
+    let query = "select sum(id), sum(n), count(distinct u), min(at) = current_date from public.a";
+    assert_eq!(run_with_table(&format!("{table} {query}")), "6 6 3 t");
+    assert_eq!(run_with_table(&format!("{table} drop table a; {table} {query}")), "6 6 3 t");
+}
+
+#[test]
+fn added_constraints_are_validated_and_enforced() {
+    for (sql, expected) in [
+        ("alter table t add constraint c check (id > 5)", "violates check constraint"),
+        ("alter table t add check (id > 4); insert into t values (4)", "violates check constraint"),
+        (
+            "alter table t add unique (w); insert into t values (9, null, 'x')",
+            "violates unique constraint",
+        ),
+        ("update t set w = 'x'; alter table t add unique (w)", "is duplicated"),
+        (
+            "create table a (x int); insert into a values (null); alter table a add primary key (x)",
+            "violates not-null constraint",
+        ),
+        (
+            "create table a (x int); alter table a add foreign key (x) references t; insert into a values (5); insert into a values (7)",
+            "a_x_fkey",
+        ),
+        (
+            "create table a (x int); insert into a values (7); alter table a add foreign key (x) references t",
+            "violates foreign key constraint",
+        ),
+    ] {
+        let output = run_with_table(sql);
+        assert!(output.contains(expected), "{sql}: {output}");
+    }
+    assert_eq!(
+        run_with_table(
+            "create index on t using btree (w); drop index t_w_idx; truncate t; select count(*) from t"
+        ),
+        "0"
+    );
+}
+
+#[test]
+fn schema_import_keeps_trailing_statements() {
+    // `selct` is misspelled on purpose.
+    let sql = "create table a (id int primary key, x int); select create_distributed_table('a', 'id');
+        insert into a values (1, 1), (2, 2), (3, 3); update a set x = 9; delete from a where id = 3; selct 1;
+        with s as (select sum(x) from a) select * from s";
+    let imported = import_schema(sql);
+    assert_eq!(query_rows(&mut cluster(3, Dialect::Postgres), &imported.sql), ["18"]);
+    assert!(
+        imported.warnings.iter().any(|it| it.render() == "line 2: SELCT: unrecognized statement")
+    );
+    // `needs_import` detects foreign syntax, such as pg_dump's `ONLY`. A mere typo does not count.
+    assert!(!needs_import("create table a (x int); alter table a add y int; selct 1"));
+    assert!(needs_import("create table a (x int); alter table only a add y int"));
+}
+
+#[test]
+fn estimates_use_distinct_counts() {
+    let table = "create table a (id int primary key, mod4 int, mod50 int);
+        insert into a select i, i % 4, i % 50 from generate_series(1, 2000) i;";
+    for (condition, expected) in [
+        ("mod4 = 1", "(rows=500)"),
+        ("mod50 = 1", "(rows=40)"),
+        ("mod4 = 1 and mod4 = 2", "Empty Result"),
+    ] {
+        let output = run_with_table(&format!("{table} explain select * from a where {condition}"));
+        assert!(output.contains(expected), "{condition}: {output}");
+    }
+    // EXPLAIN tells the sides of a self-join apart by their aliases.
+    assert!(
+        run_with_table("explain select 1 from t join t u on t.id = u.id").contains("t.id = u.id")
+    );
+}
+
+#[test]
+fn oversized_cross_join_fails_early() {
+    let mut cluster = cluster(3, Dialect::Postgres);
+    query_rows(
+        &mut cluster,
+        "create table a (x int); insert into a select i from generate_series(1, 40000) i",
+    );
+    let series = "generate_series(1, 1000000) a, generate_series(1, 1000000) b";
+    for sql in [
+        "count(*) from a, a b",
+        "* from a, a b where a.x < b.x order by 1 limit 1",
+        &format!("* from {series}"),
+    ] {
+        let before = cluster.rows_processed;
+        let output = query_rows(&mut cluster, &format!("select {sql}")).concat();
+        assert!(output.contains("work limit of 200000000 rows"), "{sql}: {output}");
+        assert!(cluster.rows_processed - before < 200_000, "{sql}");
+    }
+    assert_eq!(query_rows(&mut cluster, "select 1 from a, a b limit 2"), ["1", "1"]);
+}
+
+#[test]
+fn bigint_and_numeric_compare_with_double_as_double() {
+    // 2^53 + 1 rounds to 2^53 as a double.
+    let table = "create table x (f float8, b bigint, n numeric);
+        insert into x values (9007199254740992, 9007199254740993, 9007199254740993);";
+    let query = "select f = n, f = b, f in (select n from x), f in (select b from x), b in (select f from x) from x";
+    assert!(run_with_table(&format!("{table} {query}")).ends_with("t t t t t"));
+}
+
+#[test]
+fn schema_import_applies_column_changes() {
+    let imported = import_schema(
+        "create table u (i int, s int); alter table u alter column s type numeric;
+        alter table u rename i to j; insert into u values (1, 1.5); select j + s from u",
+    );
+    assert_eq!(query_rows(&mut cluster(3, Dialect::Postgres), &imported.sql), ["2.5"]);
+}
+
+#[test]
+fn delete_using_removes_global_index_entries() {
+    let sql = "create unique index by_w on t (w) global;
+        create table u (id int); insert into u values (6);
+        delete from t using u where t.id = u.id;
+        insert into t values (7, null, 'x');
+        select id from t where w = 'x'";
+    assert_eq!(run_with_table(sql), "7");
+}
+
+#[test]
+fn numeric_scale_of_i64_min_is_rejected() {
+    let error = run_with_table("select 1::numeric(1, -9223372036854775808)");
+    assert!(error.contains("NUMERIC"), "{error}");
+}
+
+#[test]
+fn double_to_bigint_cast_has_exact_bounds() {
+    let cast = |number: &str| run_with_table(&format!("select '{number}'::float8::bigint"));
+    // The outermost doubles within BIGINT's range, then the nearest ones outside it.
+    for number in ["9223372036854774784", "-9223372036854775808"] {
+        assert_eq!(cast(number), number);
+    }
+    for number in ["9223372036854775808", "-9223372036854777856"] {
+        assert!(cast(number).contains("out of range"), "{number}");
+    }
+}
+
+#[test]
+fn conflicting_update_or_ignore_is_rejected_and_loses_no_row() {
+    let mut cluster = cluster(3, Dialect::Sqlite);
+    cluster.run("create table t (id int primary key); insert into t values (5), (6)").unwrap();
+    let result = cluster.run("update or ignore t set id = 6 where id = 5");
+    assert_eq!(query_rows(&mut cluster, "select id from t order by id"), ["5", "6"]);
+    // SQLSTATE 0A000 is `feature_not_supported`.
+    assert_eq!(result.unwrap_err().state.code(), "0A000");
+}
+
+#[test]
+fn import_warns_about_modify_without_a_known_column() {
+    let table = "create table t (a int, b int) engine=InnoDB;";
+    for action in ["change b", "change a", "modify", "modify c int", "change c d int unique"] {
+        let imported = import_schema(&format!("{table} alter table t {action};"));
+        let original = import_schema(table);
+        assert_eq!(imported.sql, original.sql, "{action}");
+        assert_eq!(imported.warnings.len(), original.warnings.len() + 1, "{action}");
+    }
+}
+
+#[test]
+fn update_of_serial_primary_key_cascades() {
+    let setup = "create table p (id serial primary key);
+        create table c (n int, id int references p on update cascade);
+        insert into p values (1), (2); insert into c values (1, 1), (2, 2);";
+    for update in [
+        "update p set id = id + 10",
+        "insert into p values (3), (2), (1) on conflict (id) do update set id = p.id + 10",
+    ] {
+        let setup = format!("{setup} {update}");
+        assert_on_all_layouts(&setup, "select id from c order by n", &["11", "12"]);
+    }
+}
+
+#[test]
+fn having_rejects_window_functions() {
+    let error = run_with_table("select id from t group by id having rank() over () = 1");
+    assert!(error.contains("window functions are only allowed"), "{error}");
+}

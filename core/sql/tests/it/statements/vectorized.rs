@@ -1,0 +1,287 @@
+//! Differential tests: vectorized and row-at-a-time execution give identical results and errors.
+
+use shardlab_base::Rng;
+use shardlab_sql::Cluster;
+use shardlab_sql_query::Settings;
+
+const TABLES: &str = "
+    CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, b BIGINT, c TEXT, d NUMERIC, e DOUBLE PRECISION, f BOOLEAN, g TEXT,
+        m NUMERIC(18, 2), day DATE);
+    CREATE TABLE u (id INTEGER PRIMARY KEY, a INTEGER, w TEXT, n NUMERIC(6, 1), at DATE);
+";
+
+fn pick<'s>(rng: &mut Rng, choices: &[&'s str]) -> &'s str {
+    choices[rng.below(choices.len() as u64) as usize]
+}
+
+/// Generates a row of `t` with small and huge numbers, low- and high-cardinality text, and NULLs.
+fn random_row(rng: &mut Rng, id: u64) -> String {
+    let mut or_null =
+        |literal: String| if rng.below(9) == 0 { "NULL".to_string() } else { literal };
+    let mut value_rng = Rng::derive(id, 3);
+    let bigint = if value_rng.below(400) == 0 {
+        // Close to `i64::MAX`, so that arithmetic overflows.
+        9_223_372_036_854_775_800
+    } else {
+        value_rng.below(1 << 40)
+    };
+    let word = ["red", "green", "blue", "", "Red", "50%"][value_rng.below(6) as usize];
+    let values = [
+        or_null(value_rng.below(40).to_string()),
+        or_null(bigint.to_string()),
+        or_null(format!("'{word}'")),
+        or_null(format!("{}.{}", value_rng.below(30), value_rng.below(100))),
+        or_null(format!("{}e{}", value_rng.below(1_000), value_rng.below(9))),
+        or_null((value_rng.below(2) == 0).to_string()),
+        or_null(format!("'g{}'", value_rng.below(100_000))),
+        // Column `m` is huge from ID 12,500 on, which is the last sixth of a 5,000-row table.
+        or_null(format!(
+            "{}.{}",
+            value_rng.below(if id < 12_500 { 40 } else { 1 << 52 }),
+            value_rng.below(3) * 25
+        )),
+        or_null(format!("'2024-01-{}'", 1 + value_rng.below(28))),
+    ];
+    format!("({id}, {})", values.join(", "))
+}
+
+fn random_numeric_expr(rng: &mut Rng, depth: u32) -> String {
+    if depth == 0 || rng.below(3) == 0 {
+        let column =
+            pick(rng, &["a", "b", "a", "id", "d", "e", "m", "m", "1.5", "length(c)", "NULL"]);
+        return if rng.below(3) == 0 { rng.below(45).to_string() } else { column.into() };
+    }
+    let (left, right) = (random_numeric_expr(rng, depth - 1), random_numeric_expr(rng, depth - 1));
+    match rng.below(8) {
+        0 => format!("CASE WHEN {} THEN {left} ELSE {right} END", random_condition(rng, depth - 1)),
+        1 => format!("coalesce({left}, {right})"),
+        _ => format!("({left} {} {right})", pick(rng, &["+", "-", "*", "+", "-", "/", "%"])),
+    }
+}
+
+fn random_condition(rng: &mut Rng, depth: u32) -> String {
+    if depth > 0 && rng.below(2) == 0 {
+        let (left, right) = (random_condition(rng, depth - 1), random_condition(rng, depth - 1));
+        return match rng.below(5) {
+            0 => format!("NOT ({left})"),
+            1 | 2 => format!("({left} OR {right})"),
+            _ => format!("({left} AND {right})"),
+        };
+    }
+    let operator = pick(rng, &["=", "<>", "<", "<=", ">", ">="]);
+    match rng.below(15) {
+        0..=3 => {
+            format!("{} {operator} {}", random_numeric_expr(rng, 1), random_numeric_expr(rng, 1))
+        }
+        4 => format!("a BETWEEN {} AND {}", rng.below(20), rng.below(50)),
+        5 => format!("a NOT IN (3, {}, {})", rng.below(40), pick(rng, &["5", "NULL"])),
+        6 => format!("c {operator} '{}'", pick(rng, &["red", "blue", "x"])),
+        7 => format!(
+            "{} LIKE '{}'",
+            pick(rng, &["c", "g"]),
+            pick(rng, &["%re%", "g1%", "_", "50\\%"])
+        ),
+        8 => format!("{} IS {}NULL", random_numeric_expr(rng, 0), pick(rng, &["", "NOT "])),
+        9 => pick(rng, &["f", "f IS NOT TRUE", "c || g > 'm'", "a IS DISTINCT FROM 4"]).into(),
+        10 => format!("day {operator} '2024-01-{}'", 1 + rng.below(28)),
+        11 => format!("m NOT BETWEEN {}.125 AND a", rng.below(20)),
+        12 => format!(
+            "EXISTS (SELECT 1 FROM u x WHERE x.{})",
+            pick(rng, &["id = t.a", "n = t.a AND x.at = day"])
+        ),
+        _ => "a IN (SELECT a FROM u WHERE w = 'x')".into(),
+    }
+}
+
+fn random_aggregate(rng: &mut Rng) -> String {
+    let number = random_numeric_expr(rng, 2);
+    let call = match rng.below(9) {
+        0 | 1 => "count(*)".into(),
+        2 => format!("count(DISTINCT {number})"),
+        3 => format!("min({})", pick(rng, &["a", "c", "g", "d", "e"])),
+        4 => format!("max({number})"),
+        5 => format!("avg({number})"),
+        6 => "bool_or(f)".into(),
+        _ => format!("sum({number})"),
+    };
+    if rng.below(5) == 0 {
+        format!("{call} FILTER (WHERE {})", random_condition(rng, 1))
+    } else {
+        call
+    }
+}
+
+fn random_query(rng: &mut Rng) -> String {
+    let filter = if rng.below(4) == 0 {
+        String::new()
+    } else {
+        format!(" WHERE {}", random_condition(rng, 2))
+    };
+    let keys: Vec<String> = (0..rng.below(4))
+        .map(|_| match rng.below(4) {
+            0 => random_numeric_expr(rng, 1),
+            _ => pick(rng, &["a", "c", "f", "g", "d", "a % 3", "b", "e", "m", "day", "upper(c)"])
+                .into(),
+        })
+        .collect();
+    let calls = [random_aggregate(rng), random_aggregate(rng)].join(", ");
+    let order = pick(
+        rng,
+        &["a", "b DESC", "c", "e DESC", "d", "a DESC NULLS LAST", "g DESC", "m DESC", "day"],
+    );
+    match rng.below(13) {
+        0 => format!("SELECT * FROM t{filter}"),
+        1 => format!(
+            "SELECT id, {} FROM t{filter} LIMIT {}",
+            random_numeric_expr(rng, 1),
+            rng.below(30)
+        ),
+        2 | 3 => format!(
+            "SELECT id, a, b, e FROM t{filter} ORDER BY {order}, id LIMIT {}",
+            rng.below(400)
+        ),
+        4 => format!("SELECT {calls} FROM t{filter}"),
+        5 => {
+            let join = pick(rng, &["JOIN", "LEFT JOIN", "JOIN"]);
+            format!("SELECT w, count(*), sum(t.a), max(b) FROM t {join} u ON t.a = u.a GROUP BY w")
+        }
+        6..=10 => {
+            let on = [
+                "a = n",
+                "m = k",
+                "m = n AND day = at",
+                "t.id = k",
+                "c = w AND a = k",
+                "e = k",
+                "d = n AND k < a",
+            ];
+            let (join, on) =
+                (pick(rng, &["JOIN", "LEFT JOIN", "JOIN", "RIGHT JOIN"]), pick(rng, &on));
+            let from = format!(
+                "t {join} (SELECT id AS k, w, n, at FROM u WHERE id < {}) v ON {on}{}{filter}",
+                rng.below(70),
+                pick(rng, &["", " JOIN (SELECT id AS l, w || 'x' AS z FROM u) y ON l = k"]),
+            );
+            match rng.below(4) {
+                0 => format!("SELECT id, g, at, n * m FROM {from}"),
+                1 => format!("SELECT id, w, n FROM {from} ORDER BY {order}, id, k LIMIT 50"),
+                2 => format!(
+                    "SELECT max(x), count(y) FROM (SELECT {} AS x, w AS y FROM {from}) s",
+                    random_numeric_expr(rng, 2)
+                ),
+                _ => format!("SELECT w, at, sum(n), {calls} FROM {from} GROUP BY w, at"),
+            }
+        }
+        _ if keys.is_empty() => format!("SELECT {calls} FROM t{filter}"),
+        _ => format!("SELECT {0}, {calls} FROM t{filter} GROUP BY {0}", keys.join(", ")),
+    }
+}
+
+#[test]
+fn vectorized_matches_row_execution() {
+    // A quick test run has 72 rounds per case, and a full one has 300.
+    let (rounds, mut failed_queries) = (shardlab_test_scale::count(72, 300) as u32, 0);
+    // `work_limit` caps the rows that a statement may process; the last case can exceed it.
+    for (seed, rows, work_limit) in [(1, 5_000, u64::MAX), (2, 700, u64::MAX), (3, 5_000, 4_500)] {
+        let mut rng = Rng::derive(seed, 11);
+        let settings = Settings { work_limit, ..Settings::default() };
+        let mut clusters = [Cluster::new(settings), Cluster::new(settings)];
+        clusters[1].disable_vectorization();
+        // Runs SQL on both clusters, compares the outcomes, and returns whether it failed.
+        let mut run_and_compare = |text: &str| {
+            let [vectorized, row_mode] = clusters.each_mut().map(|it| it.run(text));
+            // Compare debug output, which distinguishes 1.0 from 1.00.
+            assert_eq!(format!("{vectorized:?}"), format!("{row_mode:?}"), "{text}");
+            assert_eq!(clusters[0].rows_processed, clusters[1].rows_processed, "{text}");
+            vectorized.is_err()
+        };
+        run_and_compare(TABLES);
+        // IDs are multiples of 3, which leaves gaps for the later inserts.
+        let t_rows: Vec<String> = (0..rows).map(|id| random_row(&mut rng, 3 * id)).collect();
+        run_and_compare(&format!("INSERT INTO t VALUES {}", t_rows.join(", ")));
+        let u_rows = (0..900).map(|id| {
+            let date =
+                if id % 11 == 0 { "NULL".into() } else { format!("'2024-01-{}'", 1 + id % 28) };
+            format!(
+                "({id}, {}, '{}', {}.{}, {date})",
+                id % 50,
+                ["x", "y", "red"][id % 3],
+                id % 37,
+                id % 2 * 5
+            )
+        });
+        run_and_compare(&format!("INSERT INTO u VALUES {}", u_rows.collect::<Vec<_>>().join(", ")));
+        for round in 0..rounds {
+            failed_queries += u32::from(run_and_compare(&random_query(&mut rng)));
+            let id = rng.below(3 * rows + 50);
+            // Interleave writes, and sometimes an open transaction, with the queries.
+            match round % 12 {
+                3 => run_and_compare(&format!(
+                    "UPDATE t SET a = a + 1 WHERE id BETWEEN {id} AND {}",
+                    id + 9
+                )),
+                6 => run_and_compare(&format!("DELETE FROM t WHERE id = {id}")),
+                8 if round % 5 == 0 => run_and_compare("BEGIN; UPDATE t SET c = 'x' WHERE a = 7"),
+                10 => run_and_compare("COMMIT"),
+                9 => run_and_compare(&format!(
+                    "INSERT INTO t VALUES {} ON CONFLICT DO NOTHING",
+                    random_row(&mut rng, id)
+                )),
+                _ => false,
+            };
+        }
+    }
+    assert!(
+        (rounds / 6..2 * rounds).contains(&failed_queries),
+        "expected some but not most queries to fail, found {failed_queries} of {}",
+        3 * rounds
+    );
+}
+
+#[test]
+fn group_keys_match_across_chunk_encodings() {
+    let mut clusters = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
+    clusters[1].disable_vectorization();
+    // The executor encodes a column in chunks of up to 4,096 rows. `n` has whole chunks with one
+    // decimal place, then with two, then of NULL. `day` starts with chunks of NULL.
+    let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, n NUMERIC, day DATE);
+        INSERT INTO t SELECT i, (i % 7) * 1.0, NULL FROM generate_series(1, 40000) i;
+        INSERT INTO t SELECT i, (i % 9) * 1.00, DATE '2024-01-01' + i % 2 FROM generate_series(40001, 80000) i;
+        INSERT INTO t SELECT i, NULL, NULL FROM generate_series(80001, 120000) i;
+        INSERT INTO t SELECT i, (i % 9) * 1.0, NULL FROM generate_series(120001, 160000) i";
+    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
+    for (keys, expected_groups) in [("n", 10), ("day", 3), ("n, day", 28), ("day, n", 28)] {
+        let query = format!("SELECT {keys}, count(*), avg(id) FROM t GROUP BY {keys}");
+        let [vectorized, row_mode] = clusters.each_mut().map(|it| super::query_rows(it, &query));
+        assert_eq!((vectorized.len(), &vectorized), (expected_groups, &row_mode), "{keys}");
+    }
+}
+
+#[test]
+fn vectorized_top_n_matches_row_execution() {
+    let mut clusters = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
+    clusters[1].disable_vectorization();
+    // `uniform(i, low, high)` is a pseudo-random integer in that range, determined by `i`.
+    let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, low_cardinality INTEGER, high_cardinality BIGINT, extreme BIGINT);
+        INSERT INTO t SELECT i, uniform(i, 1, 5), uniform(i, -90000, 90000),
+            CASE i % 2 WHEN 0 THEN 9223372036854775807 ELSE -9223372036854775807 - 1 END FROM generate_series(1, 9000) i";
+    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
+    for order in [
+        "low_cardinality",
+        "low_cardinality DESC, high_cardinality",
+        "high_cardinality",
+        "high_cardinality DESC",
+        "extreme",
+        "extreme DESC",
+        "id DESC",
+    ] {
+        // The executor switches top-N algorithms above a limit of 32 (`MAX_INSERTION_TOP_K`).
+        for (modulus, limit) in [(1, 1), (1, 10), (1, 32), (1, 33), (700, 10)] {
+            let query =
+                format!("SELECT id FROM t WHERE id % {modulus} = 0 ORDER BY {order} LIMIT {limit}");
+            let [vectorized, row_mode] =
+                clusters.each_mut().map(|it| super::query_rows(it, &query));
+            assert_eq!((vectorized.len(), &vectorized), (limit, &row_mode), "{query}");
+        }
+    }
+}

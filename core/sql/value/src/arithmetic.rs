@@ -1,0 +1,223 @@
+//! Operators on values.
+
+use crate::cast::{coerce_to_number, format_real};
+use crate::operator::BinaryOp;
+use crate::{Decimal, Dialect, SqlError, SqlResult, SqlState, Value, datetime};
+use alloc::format;
+use alloc::string::String;
+
+/// A NULL operand yields NULL.
+pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) -> SqlResult<Value> {
+    if left.is_null() || right.is_null() {
+        return Ok(Value::Null);
+    }
+    match op {
+        BinaryOp::Compare(comparison) => {
+            let holds = comparison.holds(left.cmp(right));
+            Ok(if dialect.is_sqlite() {
+                Value::Integer(holds.into())
+            } else {
+                Value::Boolean(holds)
+            })
+        }
+        BinaryOp::Concat => {
+            if !dialect.is_sqlite() && [left, right].iter().any(|it| matches!(it, Value::Bytes(_)))
+            {
+                let bytes = |it| crate::cast(it, crate::Type::Bytes, dialect);
+                if let (Value::Bytes(left), Value::Bytes(right)) = (bytes(left)?, bytes(right)?) {
+                    return Ok(Value::Bytes([&*left, &*right].concat().into()));
+                }
+            }
+            let mut text = String::new();
+            for value in [left, right] {
+                match value {
+                    Value::Text(part) => text += part,
+                    Value::Padded(part) => text += part.trim_end_matches(' '),
+                    Value::Boolean(truth) => text += if *truth { "true" } else { "false" },
+                    value => text += &value.to_text(dialect),
+                }
+            }
+            Ok(Value::Text(text.into()))
+        }
+        BinaryOp::BitAnd | BinaryOp::BitOr | BinaryOp::ShiftLeft | BinaryOp::ShiftRight => {
+            let (left, right) =
+                (integer_operand(op, left, dialect)?, integer_operand(op, right, dialect)?);
+            Ok(Value::Integer(bitwise_op(op, left, right)))
+        }
+        _ if left.is_temporal() || right.is_temporal() => datetime::binary_op(op, left, right),
+        _ => {
+            let (left, right) =
+                (numeric_operand(op, left, dialect)?, numeric_operand(op, right, dialect)?);
+            match (&left, &right) {
+                (Value::Integer(left), Value::Integer(right)) => {
+                    integer_op(op, *left, *right, dialect)
+                }
+                (Value::Numeric(left), Value::Numeric(right)) => decimal_op(op, left, right),
+                (Value::Numeric(left), Value::Integer(right)) => {
+                    decimal_op(op, left, &Decimal::from(*right))
+                }
+                (Value::Integer(left), Value::Numeric(right)) => {
+                    decimal_op(op, &Decimal::from(*left), right)
+                }
+                (Value::Float4(_), Value::Float4(_)) => {
+                    let result = float_op(op, as_real(&left), as_real(&right), dialect)?;
+                    crate::cast(&result, crate::Type::Float4, dialect)
+                }
+                _ => float_op(op, as_real(&left), as_real(&right), dialect),
+            }
+        }
+    }
+}
+
+pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
+    match value {
+        Value::Null => Ok(Value::Null),
+        // SQLite falls through to the last arm: it computes `0 - x`, which never gives -0.
+        Value::Real(number) if !dialect.is_sqlite() => Ok(Value::Real(-number)),
+        Value::Float4(number) => Ok(Value::Float4(-number)),
+        Value::Numeric(number) => Ok(Value::Numeric(number.negated())),
+        Value::Interval(interval) => {
+            let negated = interval.checked_neg().map(Value::Interval);
+            negated.ok_or_else(|| {
+                SqlError::new(SqlState::DatetimeFieldOverflow, "interval out of range")
+            })
+        }
+        value => binary_op(BinaryOp::Subtract, &Value::Integer(0), value, dialect),
+    }
+}
+
+/// Non-numeric values convert to 0.
+pub(crate) fn as_real(value: &Value) -> f64 {
+    match value {
+        Value::Integer(number) => *number as f64,
+        Value::Float4(number) => f64::from(*number),
+        Value::Real(number) => *number,
+        Value::Numeric(number) => number.to_f64(),
+        _ => 0.0,
+    }
+}
+
+fn numeric_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<Value> {
+    match value {
+        Value::Integer(_) | Value::Float4(_) | Value::Real(_) | Value::Numeric(_) => {
+            Ok(value.clone())
+        }
+        value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
+        Value::Text(text) => {
+            let message =
+                format!("operator {} requires numeric operands, found text '{text}'", op.symbol());
+            Err(SqlError::new(SqlState::UndefinedFunction, message)
+                .hint("add an explicit type cast, as in CAST(x AS INTEGER)"))
+        }
+        _ => Err(SqlError::new(
+            SqlState::UndefinedFunction,
+            format!("operator {} requires numeric operands", op.symbol()),
+        )),
+    }
+}
+
+fn integer_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<i64> {
+    match numeric_operand(op, value, dialect)? {
+        Value::Integer(number) => Ok(number),
+        Value::Real(number) if dialect.is_sqlite() => Ok(number as i64),
+        value => {
+            let message = format!(
+                "operator {} requires integer operands, found {}",
+                op.symbol(),
+                value.to_text(dialect)
+            );
+            Err(SqlError::new(SqlState::UndefinedFunction, message))
+        }
+    }
+}
+
+fn bitwise_op(op: BinaryOp, left: i64, right: i64) -> i64 {
+    // A shift by a negative number goes the other way, as in SQLite.
+    let shifts_left = (op == BinaryOp::ShiftLeft) == (right >= 0);
+    let shift = u32::try_from(right.unsigned_abs()).unwrap_or(u32::MAX);
+    match op {
+        BinaryOp::BitAnd => left & right,
+        BinaryOp::BitOr => left | right,
+        _ if shifts_left => left.checked_shl(shift).unwrap_or(0),
+        _ => left.checked_shr(shift).unwrap_or(if left < 0 { -1 } else { 0 }),
+    }
+}
+
+fn integer_op(op: BinaryOp, left: i64, right: i64, dialect: Dialect) -> SqlResult<Value> {
+    if right == 0 && matches!(op, BinaryOp::Divide | BinaryOp::Modulo) {
+        return division_by_zero(dialect);
+    }
+    let result = match op {
+        BinaryOp::Add => left.checked_add(right),
+        BinaryOp::Subtract => left.checked_sub(right),
+        BinaryOp::Multiply => left.checked_mul(right),
+        BinaryOp::Divide => left.checked_div(right),
+        // `i64::MIN % -1` overflows, but its remainder is 0.
+        _ => Some(left.checked_rem(right).unwrap_or(0)),
+    };
+    match result {
+        Some(result) => Ok(Value::Integer(result)),
+        None if dialect.is_sqlite() => float_op(op, left as f64, right as f64, dialect),
+        None => Err(SqlError::new(
+            SqlState::NumericValueOutOfRange,
+            format!("bigint out of range: {left} {} {right}", op.symbol()),
+        )),
+    }
+}
+
+fn decimal_op(op: BinaryOp, left: &Decimal, right: &Decimal) -> SqlResult<Value> {
+    if right.is_zero() && matches!(op, BinaryOp::Divide | BinaryOp::Modulo) {
+        return Err(SqlError::new(SqlState::DivisionByZero, "division by zero"));
+    }
+    Decimal::binary_op(op, left, right).map(Value::Numeric)
+}
+
+fn float_op(op: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<Value> {
+    if right == 0.0 && matches!(op, BinaryOp::Divide | BinaryOp::Modulo) {
+        return if left.is_nan() { Ok(Value::Real(left)) } else { division_by_zero(dialect) };
+    }
+    let result = match op {
+        BinaryOp::Add => left + right,
+        BinaryOp::Subtract => left - right,
+        BinaryOp::Multiply => left * right,
+        BinaryOp::Divide => left / right,
+        // Only modulo remains. SQLite truncates both of its operands to integers.
+        _ if dialect.is_sqlite() => match (left as i64, right as i64) {
+            (_, 0) => return Ok(Value::Null),
+            (left, right) => left.checked_rem(right).unwrap_or(0) as f64,
+        },
+        _ => left % right,
+    };
+    if result.is_nan() && dialect.is_sqlite() {
+        return Ok(Value::Null);
+    }
+    let is_zero_product_or_quotient =
+        matches!(op, BinaryOp::Multiply | BinaryOp::Divide) && result == 0.0;
+    // PostgreSQL rejects overflow to infinity and underflow of nonzero operands to zero.
+    let is_out_of_range =
+        result.is_infinite() || is_zero_product_or_quotient && left != 0.0 && right != 0.0;
+    if is_out_of_range && left.is_finite() && right.is_finite() && !dialect.is_sqlite() {
+        let (left, right) = (format_real(left, dialect), format_real(right, dialect));
+        return Err(SqlError::new(
+            SqlState::NumericValueOutOfRange,
+            format!("value out of range: {left} {} {right}", op.symbol()),
+        ));
+    }
+    Ok(Value::Real(result))
+}
+
+fn division_by_zero(dialect: Dialect) -> SqlResult<Value> {
+    if dialect.is_sqlite() {
+        Ok(Value::Null)
+    } else {
+        Err(SqlError::new(SqlState::DivisionByZero, "division by zero"))
+    }
+}
+
+/// Fails if finite `inputs` gave a `result` that is not finite, as PostgreSQL's aggregates do.
+pub fn check_float_overflow(result: f64, inputs: &[f64]) -> SqlResult<f64> {
+    if result.is_finite() || !inputs.iter().all(|input| input.is_finite()) {
+        return Ok(result);
+    }
+    Err(SqlError::new(SqlState::NumericValueOutOfRange, "value out of range: overflow"))
+}

@@ -1,0 +1,445 @@
+//! Casts and coercions.
+
+use crate::datetime::cast_to_temporal;
+use crate::json::{cast_from_jsonb, cast_to_json};
+use crate::{Decimal, Dialect, SqlError, SqlResult, SqlState, Type, Value, string};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::fmt::Display;
+use core::num::IntErrorKind;
+
+pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
+    if value.is_null() {
+        return Ok(Value::Null);
+    }
+    if let Value::Padded(text) = value {
+        let keeps_padding = matches!(target, Type::Char(None) | Type::Any);
+        return if keeps_padding {
+            Ok(value.clone())
+        } else {
+            cast(&Value::unpadded(text), target, dialect)
+        };
+    }
+    if let Value::Jsonb(json) = value
+        && (target.is_number() || target == Type::Boolean)
+    {
+        return cast_from_jsonb(json, target);
+    }
+    match target {
+        // `Any` is the type of an untyped SQLite column.
+        Type::Any => Ok(value.clone()),
+        Type::Text => Ok(match value {
+            Value::Text(_) => value.clone(),
+            Value::Boolean(truth) => Value::text(if *truth { "true" } else { "false" }),
+            value => Value::Text(value.to_text(dialect).into()),
+        }),
+        Type::Varchar(_) | Type::Char(_) | Type::Name => {
+            Ok(string::truncate(cast(value, Type::Text, dialect)?, target))
+        }
+        Type::Json | Type::Jsonb => {
+            cast_to_json(value, target)?.ok_or_else(|| invalid_cast(value, target, dialect))
+        }
+        // Converting a label needs the catalog, so the binder does that.
+        Type::Enum(id) => match value {
+            Value::Enum(it) if it.type_id == id => Ok(value.clone()),
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
+        Type::Array(_) | Type::Record => match (value, target.element()) {
+            (Value::Array(array), Some(element)) => array.cast(element).map(Value::from),
+            (Value::Text(text), Some(element)) => {
+                crate::Array::parse(text, element).map(Value::from)
+            }
+            (Value::Record(_), None) => Ok(value.clone()),
+            (Value::Text(_), None) => Err(SqlError::new(
+                SqlState::FeatureNotSupported,
+                "input of anonymous composite types is not implemented",
+            )),
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
+        Type::Uuid => match value {
+            Value::Text(text) => {
+                parse_uuid(text).ok_or_else(|| invalid_cast(value, target, dialect))
+            }
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
+        Type::Boolean => match value {
+            Value::Boolean(_) => Ok(value.clone()),
+            Value::Integer(number) => Ok(Value::Boolean(*number != 0)),
+            Value::Text(text) => string::parse_boolean(text)
+                .map(Value::Boolean)
+                .ok_or_else(|| invalid_syntax(text, target)),
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
+        Type::SmallInt | Type::Integer | Type::BigInt => cast_to_integer(value, target, dialect),
+        Type::Oid => match cast_to_integer(value, target, dialect)? {
+            // Negative four-byte integers wrap around.
+            Value::Integer(number) => Ok(Value::Integer(i64::from(number as u32))),
+            other => Ok(other),
+        },
+        Type::Float4 => cast_to_float4(value),
+        Type::Real => match value {
+            Value::Float4(number) => Ok(Value::Real(f64::from(*number))),
+            Value::Real(_) => Ok(value.clone()),
+            Value::Integer(number) => Ok(Value::Real(*number as f64)),
+            Value::Numeric(number) => match number.to_f64() {
+                real if real.is_finite() => Ok(Value::Real(real)),
+                _ => Err(out_of_range(number, target)),
+            },
+            value if dialect.is_sqlite() => {
+                Ok(Value::Real(crate::arithmetic::as_real(&coerce_to_number(value))))
+            }
+            Value::Text(text) => parse_real(text)?
+                .map(Value::Real)
+                .ok_or_else(|| invalid_cast(value, target, dialect)),
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
+        Type::Bytes => match value {
+            Value::Bytes(_) => Ok(value.clone()),
+            Value::Text(text) => Ok(Value::Bytes(string::parse_bytea(text)?.into())),
+            _ => Err(invalid_cast(value, target, dialect)),
+        },
+        Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval => {
+            cast_to_temporal(value, target)?.ok_or_else(|| invalid_cast(value, target, dialect))
+        }
+        // PostgreSQL's exact NUMERIC type, whose values are `Value::Numeric`.
+        Type::Decimal(_) if is_non_finite(value) => {
+            Err(crate::error::unsupported("NaN or infinity of type numeric"))
+        }
+        Type::Decimal(precision_and_scale) => {
+            let number = match value {
+                Value::Numeric(number) => Some(number.clone()),
+                Value::Integer(number) => Some(Decimal::from(*number)),
+                Value::Real(number) => Decimal::from_f64(*number),
+                // PostgreSQL keeps six significant digits.
+                Value::Float4(number) => {
+                    format!("{number:.5e}").parse().ok().and_then(Decimal::from_f64)
+                }
+                Value::Text(text) => Decimal::parse(text)?,
+                _ => None,
+            };
+            let number = number.ok_or_else(|| invalid_cast(value, target, dialect))?;
+            Ok(Value::Numeric(match precision_and_scale {
+                Some((precision, scale)) => number.fit_precision(precision, scale)?,
+                None => number,
+            }))
+        }
+        // SQLite's NUMERIC affinity, which yields an integer or a real.
+        Type::Numeric => Ok(match coerce_to_number(value) {
+            Value::Real(number) => integer_if_exact(number),
+            number => number,
+        }),
+    }
+}
+
+/// Returns the canonical form of a UUID. As in PostgreSQL, the input may have braces, and a hyphen
+/// after any group of four digits.
+fn parse_uuid(text: &str) -> Option<Value> {
+    let text = text.strip_prefix('{').and_then(|it| it.strip_suffix('}')).unwrap_or(text);
+    let mut digits = text.replace('-', "").to_ascii_lowercase();
+    let is_grouped = text.split('-').all(|it| !it.is_empty() && it.len() % 4 == 0);
+    if !is_grouped || digits.len() != 32 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+        return None;
+    }
+    // Group the digits as 8-4-4-4-12, inserting from the right so that the offsets stay valid.
+    [20, 16, 12, 8].into_iter().for_each(|pos| digits.insert(pos, '-'));
+    Some(Value::text(&digits))
+}
+
+#[must_use]
+pub fn decode_hex(digits: &str) -> Option<Vec<u8>> {
+    if digits.len() % 2 == 1 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
+        return None;
+    }
+    let byte = |pos: usize| u8::from_str_radix(&digits[pos..pos + 2], 16).ok();
+    (0..digits.len()).step_by(2).map(byte).collect()
+}
+
+fn invalid_cast(value: &Value, target: Type, dialect: Dialect) -> SqlError {
+    if let Value::Text(text) = value {
+        return invalid_syntax(text, target);
+    }
+    let message =
+        format!("cannot cast value \"{}\" to type {}", value.to_text(dialect), target.name());
+    SqlError::new(SqlState::CannotCoerce, message)
+}
+
+fn invalid_syntax(text: &str, target: Type) -> SqlError {
+    let state = SqlState::InvalidTextRepresentation;
+    SqlError::new(state, format!("invalid input syntax for type {}: \"{text}\"", target.name()))
+}
+
+fn out_of_range(value: impl Display, target: Type) -> SqlError {
+    let message = format!("value \"{value}\" is out of range for type {}", target.name());
+    SqlError::new(SqlState::NumericValueOutOfRange, message)
+}
+
+fn cast_to_float4(value: &Value) -> SqlResult<Value> {
+    let wide = crate::arithmetic::as_real(&cast(value, Type::Real, Dialect::Postgres)?);
+    // Converting exact input through a double would round twice.
+    let narrow = match value {
+        Value::Integer(number) => *number as f32,
+        Value::Text(_) | Value::Numeric(_) => {
+            value.to_text(Dialect::Postgres).trim().parse().unwrap_or(wide as f32)
+        }
+        _ => wide as f32,
+    };
+    if narrow.is_infinite() && wide.is_finite() || narrow == 0.0 && wide != 0.0 {
+        return Err(out_of_range(value.to_text(Dialect::Postgres), Type::Float4));
+    }
+    Ok(Value::Float4(narrow))
+}
+
+fn cast_to_integer(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
+    let number = match value {
+        Value::Integer(number) => *number,
+        Value::Boolean(truth) => i64::from(*truth),
+        value if dialect.is_sqlite() => match coerce_to_number(value) {
+            Value::Real(number) => number as i64,
+            Value::Integer(number) => number,
+            _ => 0,
+        },
+        Value::Float4(number) => {
+            return cast_to_integer(&Value::Real(f64::from(*number)), target, dialect);
+        }
+        Value::Real(number) => {
+            let rounded = round_even(*number);
+            // `i64::MAX` rounds up to 2^63 as a double, so the upper bound is exclusive.
+            if !(i64::MIN as f64..i64::MAX as f64).contains(&rounded) {
+                return Err(out_of_range(number, target));
+            }
+            rounded as i64
+        }
+        Value::Numeric(number) => {
+            number.round_to_i64().ok_or_else(|| out_of_range(number, target))?
+        }
+        Value::Text(text) => text.trim().parse::<i64>().map_err(|error| match error.kind() {
+            IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => out_of_range(text, target),
+            _ => invalid_syntax(text, target),
+        })?,
+        Value::Null => return Ok(Value::Null),
+        _ => return Err(invalid_cast(value, target, dialect)),
+    };
+    if !dialect.is_sqlite() && !fits(number, target) {
+        return Err(out_of_range(number, target));
+    }
+    Ok(Value::Integer(number))
+}
+
+fn is_non_finite(value: &Value) -> bool {
+    match value {
+        Value::Real(number) => !number.is_finite(),
+        Value::Float4(number) => !number.is_finite(),
+        Value::Text(text) => {
+            !text.bytes().any(|it| it.is_ascii_digit()) && text.trim().parse::<f64>().is_ok()
+        }
+        _ => false,
+    }
+}
+
+fn fits(number: i64, data_type: Type) -> bool {
+    match data_type {
+        Type::SmallInt => i16::try_from(number).is_ok(),
+        Type::Integer => i32::try_from(number).is_ok(),
+        Type::Oid => i32::try_from(number).is_ok() || u32::try_from(number).is_ok(),
+        _ => true,
+    }
+}
+
+pub fn check_integer_range(value: Value, data_type: Type) -> SqlResult<Value> {
+    match value {
+        Value::Integer(number) if !fits(number, data_type) => Err(SqlError::new(
+            SqlState::NumericValueOutOfRange,
+            format!("{} out of range", data_type.name()),
+        )
+        .hint("cast one operand to a wider type, as in x::bigint")),
+        value => Ok(value),
+    }
+}
+
+/// Returns `None` for invalid syntax, and an error on overflow or underflow.
+fn parse_real(text: &str) -> SqlResult<Option<f64>> {
+    let text = text.trim();
+    let Ok(number) = text.parse::<f64>() else { return Ok(None) };
+    let has_digits = text.contains(|it: char| it.is_ascii_digit());
+    let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
+    let underflows = number == 0.0 && mantissa.contains(|it| matches!(it, '1'..='9'));
+    let overflows = number.is_infinite() && has_digits;
+    if underflows || overflows { Err(out_of_range(text, Type::Real)) } else { Ok(Some(number)) }
+}
+
+/// Rounds half to even, as PostgreSQL does.
+pub(crate) fn round_even(number: f64) -> f64 {
+    // Doubles of this magnitude have no fraction.
+    const TWO_POW_52: f64 = 4_503_599_627_370_496.0;
+    if number.abs() >= TWO_POW_52 {
+        return number;
+    }
+    // Shifting to that magnitude makes the hardware round off the fraction, ties to even.
+    if number < 0.0 {
+        (number - TWO_POW_52) + TWO_POW_52
+    } else {
+        (number + TWO_POW_52) - TWO_POW_52
+    }
+}
+
+/// Slightly below 2^63: doubles of smaller magnitude convert to `i64` without saturating.
+pub(crate) const I64_SAFE_MAGNITUDE: f64 = 9.2e18;
+
+fn integer_if_exact(number: f64) -> Value {
+    let integer_part = number as i64;
+    if integer_part as f64 == number && number.abs() < I64_SAFE_MAGNITUDE {
+        Value::Integer(integer_part)
+    } else {
+        Value::Real(number)
+    }
+}
+
+/// SQLite's coercion: the numeric prefix of a string, or 0.
+#[must_use]
+pub fn coerce_to_number(value: &Value) -> Value {
+    match value {
+        Value::Text(text) => {
+            let text = text.trim_start();
+            let length = numeric_prefix_len(text);
+            parse_number(&text[..length]).unwrap_or(Value::Integer(0))
+        }
+        Value::Boolean(truth) => Value::Integer((*truth).into()),
+        Value::Float4(number) => Value::Real(f64::from(*number)),
+        Value::Bytes(bytes) => {
+            coerce_to_number(&Value::Text(String::from_utf8_lossy(bytes).into()))
+        }
+        value => value.clone(),
+    }
+}
+
+/// SQLite's NUMERIC affinity: converts a string only if all of it is a number.
+#[must_use]
+pub fn apply_numeric_affinity(value: &Value) -> Value {
+    let Value::Text(text) = value else { return value.clone() };
+    let text = text.trim();
+    if text.is_empty() || numeric_prefix_len(text) != text.len() {
+        return value.clone();
+    }
+    match parse_number(text) {
+        Some(Value::Real(number)) => integer_if_exact(number),
+        Some(number) => number,
+        None => value.clone(),
+    }
+}
+
+fn numeric_prefix_len(text: &str) -> usize {
+    let bytes = text.as_bytes();
+    let count_digits =
+        |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
+    let sign_len = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
+    let integer_len = count_digits(sign_len);
+    let mut end = sign_len + integer_len;
+    let mut fraction_len = 0;
+    if bytes.get(end) == Some(&b'.') {
+        fraction_len = count_digits(end + 1);
+        if integer_len + fraction_len > 0 {
+            end += 1 + fraction_len;
+        }
+    }
+    if integer_len + fraction_len == 0 {
+        return 0;
+    }
+    if matches!(bytes.get(end), Some(b'e' | b'E')) {
+        let sign_len = usize::from(matches!(bytes.get(end + 1), Some(b'+' | b'-')));
+        let exponent_len = count_digits((end + 1 + sign_len).min(bytes.len()));
+        if exponent_len > 0 {
+            end += 1 + sign_len + exponent_len;
+        }
+    }
+    end
+}
+
+fn parse_number(text: &str) -> Option<Value> {
+    if let Ok(number) = text.parse() {
+        return Some(Value::Integer(number));
+    }
+    text.parse().ok().map(Value::Real)
+}
+
+/// PostgreSQL prints the shortest round-trip form, SQLite at most 15 digits.
+#[must_use]
+pub fn format_real(number: f64, dialect: Dialect) -> String {
+    if number.is_nan() {
+        return "NaN".into();
+    }
+    if number.is_infinite() {
+        let infinity = if dialect.is_sqlite() { "Inf" } else { "Infinity" };
+        return if number < 0.0 { format!("-{infinity}") } else { infinity.into() };
+    }
+    let scientific =
+        if dialect.is_sqlite() { format!("{number:.14e}") } else { format!("{number:e}") };
+    format_digits(&scientific, 15, dialect)
+}
+
+pub(crate) fn format_float4(number: f32) -> String {
+    if !number.is_finite() {
+        return format_real(number.into(), Dialect::Postgres);
+    }
+    format_digits(&format!("{number:e}"), 6, Dialect::Postgres)
+}
+
+fn format_digits(scientific: &str, precision: i32, dialect: Dialect) -> String {
+    let (digits, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or(0);
+    let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |rest| ("-", rest));
+    let digits = digits.replace('.', "");
+    let digits = digits.trim_end_matches('0');
+    let digits = if digits.is_empty() { "0" } else { digits };
+    // Like C's `%g`, use scientific notation only outside this range of exponents.
+    let magnitude = if (-4..precision).contains(&exponent) {
+        let integer_digits = usize::try_from(exponent + 1).unwrap_or(0);
+        if exponent < 0 {
+            format!("0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1))
+        } else if digits.len() <= integer_digits {
+            format!("{digits}{}.0", "0".repeat(integer_digits - digits.len()))
+        } else {
+            format!("{}.{}", &digits[..integer_digits], &digits[integer_digits..])
+        }
+    } else {
+        let rest = if digits.len() > 1 { &digits[1..] } else { "0" };
+        let sign = if exponent < 0 { '-' } else { '+' };
+        let fraction = if digits.len() > 1 || dialect.is_sqlite() {
+            format!(".{rest}")
+        } else {
+            String::new()
+        };
+        format!("{}{fraction}e{sign}{:02}", &digits[..1], exponent.unsigned_abs())
+    };
+    let magnitude = match magnitude.strip_suffix(".0") {
+        Some(integer_part) if !dialect.is_sqlite() => integer_part.to_string(),
+        _ => magnitude,
+    };
+    format!("{sign}{magnitude}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Dialect, Type, Value, cast};
+
+    #[test]
+    fn out_of_range_and_malformed_text_have_distinct_sqlstates() {
+        // 22008 (date/time) and 22003 (number) mean out of range; 22007 and 22P02 mean malformed.
+        for (text, data_type, code) in [
+            ("2023-02-29", Type::Date, "22008"),
+            ("5874898-01-01", Type::Date, "22008"),
+            ("2023-01-01 25:00", Type::Timestamp, "22008"),
+            ("2023-01-01 12:61", Type::Timestamp, "22008"),
+            ("2023-xx-01", Type::Date, "22007"),
+            ("40000", Type::SmallInt, "22003"),
+            ("-99999999999999999999", Type::BigInt, "22003"),
+            ("1e999", Type::Real, "22003"),
+            ("1e-999", Type::Real, "22003"),
+            ("12x", Type::Integer, "22P02"),
+            ("12x", Type::Real, "22P02"),
+        ] {
+            let result = cast(&Value::text(text), data_type, Dialect::Postgres);
+            assert_eq!(result.map_err(|error| error.state.code()), Err(code), "{text}");
+        }
+    }
+}

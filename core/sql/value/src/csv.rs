@@ -1,0 +1,61 @@
+//! CSV in the format of PostgreSQL's COPY.
+//!
+//! Unlike the lenient reader in `shardlab_base`, this one distinguishes an empty field (NULL) from
+//! `""` (the empty string) and rejects unterminated quotes.
+
+use crate::{Dialect, SqlError, SqlResult, SqlState, Value};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// Calls `visit` on each record. Errors name the line on which the record starts.
+pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> SqlResult<()> {
+    let mut chars = text.trim_start_matches('\u{feff}').chars().peekable();
+    let (mut line, mut cells, mut cell) = (0_u64, Vec::new(), String::new());
+    while chars.peek().is_some() {
+        line += 1;
+        let add_line_number =
+            move |error: SqlError| error.with_context(&format!("CSV line {line}"));
+        let (mut in_quotes, mut had_quotes) = (false, false);
+        cells.clear();
+        loop {
+            match chars.next() {
+                None if in_quotes => {
+                    return Err(add_line_number(SqlError::new(
+                        SqlState::BadCopyFileFormat,
+                        "unterminated CSV quoted field",
+                    )));
+                }
+                Some('"') if in_quotes && chars.next_if_eq(&'"').is_some() => cell.push('"'),
+                Some('"') => (in_quotes, had_quotes) = (!in_quotes, true),
+                Some('\r') if !in_quotes && chars.peek() == Some(&'\n') => {}
+                Some(ch) if in_quotes || !matches!(ch, ',' | '\n') => {
+                    line += u64::from(ch == '\n');
+                    cell.push(ch);
+                }
+                terminator => {
+                    let is_null = !core::mem::take(&mut had_quotes) && cell.is_empty();
+                    cells.push(if is_null { Value::Null } else { Value::text(&cell) });
+                    cell.clear();
+                    if terminator != Some(',') {
+                        break;
+                    }
+                }
+            }
+        }
+        visit(&cells).map_err(add_line_number)?;
+    }
+    Ok(())
+}
+
+/// Formats one record, including the newline.
+#[must_use]
+pub fn format_record(values: &[Value], dialect: Dialect) -> String {
+    let format_field = |value: &Value| {
+        let text = value.to_text(dialect);
+        let needs_no_quotes =
+            value.is_null() || !text.is_empty() && !text.contains([',', '"', '\n', '\r']);
+        if needs_no_quotes { text } else { format!("\"{}\"", text.replace('"', "\"\"")) }
+    };
+    values.iter().map(format_field).collect::<Vec<_>>().join(",") + "\n"
+}

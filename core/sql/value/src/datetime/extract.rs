@@ -1,0 +1,168 @@
+//! EXTRACT and `date_trunc`.
+
+use super::calendar::{
+    Civil, JULIAN_EPOCH_DAY, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, UNIX_EPOCH_DAY,
+    checked_timestamp, day_number, is_finite, midnight_micros, period_number, split,
+};
+use super::{Interval, Unit, out_of_range};
+use crate::operator::BinaryOp;
+use crate::{Decimal, SqlError, SqlResult, SqlState, Value};
+use alloc::format;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Field {
+    Unit(Unit),
+    DayOfWeek,
+    IsoDayOfWeek,
+    DayOfYear,
+    IsoYear,
+    Julian,
+    Epoch,
+    TimeZone,
+}
+
+impl Field {
+    fn from_name(name: &str) -> SqlResult<Self> {
+        Ok(match &*name.to_ascii_lowercase() {
+            "dow" => Self::DayOfWeek,
+            "isodow" => Self::IsoDayOfWeek,
+            "doy" => Self::DayOfYear,
+            "isoyear" => Self::IsoYear,
+            "julian" => Self::Julian,
+            "epoch" => Self::Epoch,
+            "timezone" | "timezone_h" | "timezone_hour" | "timezone_m" | "timezone_minute" => {
+                Self::TimeZone
+            }
+            name => Self::Unit(Unit::from_name(name).ok_or_else(|| unknown_unit(name))?),
+        })
+    }
+
+    fn is_monotonic(self) -> bool {
+        matches!(self, Self::IsoYear | Self::Julian | Self::Epoch)
+            || matches!(self, Self::Unit(unit) if unit >= Unit::Year)
+    }
+}
+
+fn unknown_unit(name: &str) -> SqlError {
+    SqlError::new(SqlState::InvalidParameterValue, format!("unit \"{name}\" not recognized"))
+}
+
+fn unsupported_unit(name: &str) -> SqlError {
+    let message = format!("unit \"{name}\" not supported for this type");
+    SqlError::new(SqlState::FeatureNotSupported, message)
+}
+
+/// Returns a NUMERIC. A field of an infinite value is an infinite double, or NULL if it is cyclic.
+pub fn extract_field(name: &str, value: &Value) -> SqlResult<Value> {
+    let field = Field::from_name(name)?;
+    let (number, position) = match *value {
+        Value::Date(day) => (date_field(field, day.into()).map(Into::into), midnight_micros(day)),
+        Value::TimestampTz(it) if field == Field::TimeZone => (Some(0.into()), it),
+        Value::Timestamp(it) | Value::TimestampTz(it) => (timestamp_field(field, it), it),
+        Value::Time(micros) => (time_field(field, 0, micros), 0),
+        Value::Interval(interval) => (interval_field(field, interval), 0),
+        _ => (None, 0),
+    };
+    let number = number.ok_or_else(|| unsupported_unit(name))?;
+    Ok(match (is_finite(position), field.is_monotonic()) {
+        (true, _) => Value::Numeric(number),
+        (false, true) => Value::Real(position as f64 * f64::INFINITY),
+        (false, false) => Value::Null,
+    })
+}
+
+/// `epoch_seconds` is the time that precedes `micros`.
+fn time_field(field: Field, epoch_seconds: i64, micros: i64) -> Option<Decimal> {
+    let (mantissa, scale) = match field {
+        Field::Unit(Unit::Hour) => (micros / MICROS_PER_HOUR, 0),
+        Field::Unit(Unit::Minute) => (micros / MICROS_PER_MINUTE % 60, 0),
+        Field::Unit(Unit::Second) => (micros % MICROS_PER_MINUTE, 6),
+        Field::Unit(Unit::Millisecond) => (micros % MICROS_PER_MINUTE, 3),
+        Field::Unit(Unit::Microsecond) => (micros % MICROS_PER_MINUTE, 0),
+        Field::Epoch => {
+            return Decimal::Short { mantissa: micros, scale: 6 }
+                .try_add(&epoch_seconds.into())
+                .ok();
+        }
+        _ => return None,
+    };
+    Some(Decimal::Short { mantissa, scale })
+}
+
+fn date_field(field: Field, day: i64) -> Option<i64> {
+    let civil = Civil::of(day);
+    Some(match field {
+        Field::Unit(Unit::Day) => civil.day,
+        Field::Unit(Unit::Week) => civil.iso_week(),
+        Field::Unit(Unit::Month) => civil.month,
+        Field::Unit(Unit::Quarter) => (civil.month + 2) / 3,
+        Field::Unit(Unit::Decade) => civil.year.div_euclid(10),
+        Field::Unit(unit) if unit >= Unit::Year => period_number(civil.year, unit.length() / 12),
+        Field::DayOfWeek => civil.iso_weekday() % 7,
+        Field::IsoDayOfWeek => civil.iso_weekday(),
+        Field::DayOfYear => civil.day_of_year(),
+        Field::IsoYear => period_number(civil.iso_year(), 1),
+        Field::Julian => day - JULIAN_EPOCH_DAY,
+        Field::Epoch => (day - UNIX_EPOCH_DAY) * 86_400,
+        Field::Unit(_) | Field::TimeZone => return None,
+    })
+}
+
+fn timestamp_field(field: Field, timestamp: i64) -> Option<Decimal> {
+    let (day, micros) = split(timestamp);
+    let of_date = date_field(field, day);
+    if field == Field::Julian {
+        let fraction = Decimal::binary_op(BinaryOp::Divide, &micros.into(), &MICROS_PER_DAY.into());
+        return fraction.ok()?.try_add(&of_date?.into()).ok();
+    }
+    time_field(field, of_date.unwrap_or(0), micros).or(of_date.map(Into::into))
+}
+
+fn interval_field(field: Field, interval: Interval) -> Option<Decimal> {
+    let (months, days) = (i64::from(interval.months), i64::from(interval.days));
+    Some(Decimal::from(match field {
+        Field::Unit(Unit::Day) => days,
+        Field::Unit(Unit::Month) => months % 12,
+        Field::Unit(Unit::Quarter) => months % 12 / 3 + 1,
+        Field::Unit(unit) if unit >= Unit::Year => months / unit.length(),
+        _ => {
+            // A year counts as 365.25 days, and a month as 30.
+            let seconds = months / 12 * 31_557_600 + (months % 12 * 30 + days) * 86_400;
+            return time_field(field, seconds, interval.micros);
+        }
+    }))
+}
+
+pub fn date_trunc(name: &str, value: &Value) -> SqlResult<Value> {
+    let unit = match Field::from_name(name)? {
+        Field::Unit(unit) => unit,
+        Field::TimeZone => return Err(unsupported_unit(name)),
+        _ => return Err(unknown_unit(name)),
+    };
+    let truncated = match *value {
+        Value::Timestamp(it) => truncate(it, unit).map(Value::Timestamp),
+        Value::TimestampTz(it) => truncate(it, unit).map(Value::TimestampTz),
+        Value::Time(it) => return date_trunc(name, &Value::Interval(Interval::from_time(it))),
+        Value::Interval(it) if unit != Unit::Week => Some(Value::Interval(it.truncated(unit))),
+        _ => return Err(unsupported_unit(name)),
+    };
+    truncated.ok_or_else(out_of_range)
+}
+
+fn truncate(timestamp: i64, unit: Unit) -> Option<i64> {
+    if !is_finite(timestamp) {
+        return Some(timestamp);
+    }
+    let day = split(timestamp).0;
+    let civil @ Civil { year, month, .. } = Civil::of(day);
+    let first_day = match unit {
+        Unit::Week => day + 1 - civil.iso_weekday(),
+        Unit::Month | Unit::Quarter => day_number(year, month - (month - 1) % unit.length(), 1)?,
+        Unit::Decade => day_number(year - year.rem_euclid(10), 1, 1)?,
+        Unit::Year | Unit::Century | Unit::Millennium => {
+            day_number(year - (year - 1).rem_euclid(unit.length() / 12), 1, 1)?
+        }
+        _ => return Some(timestamp - timestamp.rem_euclid(unit.length())),
+    };
+    checked_timestamp(first_day, 0)
+}

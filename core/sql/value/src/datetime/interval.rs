@@ -1,0 +1,162 @@
+//! PostgreSQL intervals: independent months, days and microseconds.
+
+use super::Unit;
+use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, format_time};
+use alloc::format;
+use alloc::string::String;
+use core::cmp::Ordering;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Interval {
+    pub months: i32,
+    pub days: i32,
+    pub micros: i64,
+}
+
+impl Interval {
+    /// The comparison key, which assumes 30-day months.
+    #[must_use]
+    pub fn total_micros(self) -> i128 {
+        let days = i128::from(self.months) * 30 + i128::from(self.days);
+        days * i128::from(MICROS_PER_DAY) + i128::from(self.micros)
+    }
+
+    pub fn from_parts(months: i64, days: i64, micros: i64) -> Option<Self> {
+        Some(Self { months: i32::try_from(months).ok()?, days: i32::try_from(days).ok()?, micros })
+    }
+
+    #[must_use]
+    pub fn checked_add(self, other: Self) -> Option<Self> {
+        let (months, days) = (
+            i64::from(self.months) + i64::from(other.months),
+            i64::from(self.days) + i64::from(other.days),
+        );
+        Self::from_parts(months, days, self.micros.checked_add(other.micros)?)
+    }
+
+    #[must_use]
+    pub fn checked_neg(self) -> Option<Self> {
+        Self::from_parts(-i64::from(self.months), -i64::from(self.days), self.micros.checked_neg()?)
+    }
+
+    #[must_use]
+    pub fn from_micros(micros: i64) -> Self {
+        Self { months: 0, days: (micros / MICROS_PER_DAY) as i32, micros: micros % MICROS_PER_DAY }
+    }
+
+    /// Scales each field; fractional months and days spill into the next smaller unit.
+    #[must_use]
+    pub fn scaled(self, scale: &dyn Fn(f64) -> f64) -> Option<Self> {
+        let (months, days) = (scale(f64::from(self.months)), scale(f64::from(self.days)));
+        let largest = f64::from(i32::MAX);
+        let fits = |number: f64| number.is_finite() && number.abs() <= largest;
+        if !fits(months) || !fits(days) {
+            return None;
+        }
+        let spilled_days = round_to_six_decimals((months - (months as i64) as f64) * 30.0);
+        let day_fraction =
+            days - (days as i64) as f64 + spilled_days - (spilled_days as i64) as f64;
+        let mut seconds = round_to_six_decimals(day_fraction * 86_400.0);
+        let mut whole_days = days as i64 + spilled_days as i64;
+        if seconds.abs() >= 86_400.0 {
+            let carry_days = (seconds / 86_400.0) as i64;
+            whole_days += carry_days;
+            seconds -= carry_days as f64 * 86_400.0;
+        }
+        let micros = libm::rint(scale(self.micros as f64) + seconds * MICROS_PER_SECOND as f64);
+        if !micros.is_finite() || micros.abs() >= i64::MAX as f64 {
+            return None;
+        }
+        Self::from_parts(months as i64, whole_days, micros as i64)
+    }
+
+    pub fn from_time(micros: i64) -> Self {
+        Self { months: 0, days: 0, micros }
+    }
+
+    /// Drops everything smaller than `unit`.
+    pub(super) fn truncated(self, unit: Unit) -> Self {
+        if unit >= Unit::Month {
+            return Self {
+                months: self.months - self.months % unit.length() as i32,
+                days: 0,
+                micros: 0,
+            };
+        }
+        let dropped = if unit >= Unit::Day { self.micros } else { self.micros % unit.length() };
+        Self { micros: self.micros - dropped, ..self }
+    }
+
+    /// Turns 24 hours into a day.
+    pub fn justify_hours(self) -> Option<Self> {
+        let (days, micros) = Self { months: 0, ..self }.total_days();
+        Self::from_parts(self.months.into(), days, micros)
+    }
+
+    /// Turns 30 days into a month.
+    pub fn justify_days(self) -> Option<Self> {
+        Some(Self { micros: self.micros, ..Self { micros: 0, ..self }.justify()? })
+    }
+
+    pub fn justify(self) -> Option<Self> {
+        let (days, micros) = self.total_days();
+        Self::from_parts(days / 30, days % 30, micros)
+    }
+
+    /// Whole days and the remaining microseconds, which have the same sign.
+    fn total_days(self) -> (i64, i64) {
+        let (total, day) = (self.total_micros(), i128::from(MICROS_PER_DAY));
+        ((total / day) as i64, (total % day) as i64)
+    }
+
+    /// PostgreSQL's output format.
+    #[must_use]
+    pub fn to_text(self) -> String {
+        let mut text = String::new();
+        let mut previous_negative = false;
+        let parts = [(self.months / 12, "year"), (self.months % 12, "mon"), (self.days, "day")];
+        for (value, unit) in parts.into_iter().filter(|(value, _)| *value != 0) {
+            let space = if text.is_empty() { "" } else { " " };
+            let sign = if previous_negative && value > 0 { "+" } else { "" };
+            let plural = if value == 1 { "" } else { "s" };
+            text += &format!("{space}{sign}{value} {unit}{plural}");
+            previous_negative = value < 0;
+        }
+        if text.is_empty() || self.micros != 0 {
+            let space = if text.is_empty() { "" } else { " " };
+            let sign = match self.micros {
+                ..0 => "-",
+                _ if previous_negative => "+",
+                _ => "",
+            };
+            let time = format_time(self.micros);
+            text += &format!("{space}{sign}{time}");
+        }
+        text
+    }
+}
+
+/// Removes floating-point noise.
+fn round_to_six_decimals(number: f64) -> f64 {
+    libm::rint(number * 1e6) / 1e6
+}
+
+impl Ord for Interval {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.total_micros().cmp(&other.total_micros())
+    }
+}
+
+impl PartialOrd for Interval {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Interval {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Interval {}

@@ -1,0 +1,114 @@
+//! Anonymous rows.
+
+use crate::{Dialect, SqlError, SqlResult, SqlState, Type, Value, limits};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+use core::hash::{Hash, Hasher};
+
+#[derive(Clone, Debug)]
+pub struct Record {
+    /// The name and type of each field. Comparisons ignore both.
+    pub columns: Rc<[(String, Type)]>,
+    pub fields: Vec<Value>,
+}
+
+/// Orders the members of two records or arrays. NULL sorts last and equals NULL.
+pub(crate) fn compare_members(left: &[Value], right: &[Value]) -> Ordering {
+    left.iter().map(|it| (it.is_null(), it)).cmp(right.iter().map(|it| (it.is_null(), it)))
+}
+
+/// The unquoted text of a member of a record or array.
+pub fn member_text(member: &Value, data_type: Type) -> String {
+    let text = member.to_text(Dialect::Postgres);
+    let Type::Char(Some(length)) = data_type else { return text };
+    let padding = " ".repeat((length as usize).saturating_sub(text.chars().count()));
+    text + &padding
+}
+
+/// Nested members count double, because each level of quoting can double the length of their text.
+/// The limit on this size therefore also bounds the nesting depth.
+fn weighted_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> u64 {
+    let mut total = 1;
+    for (position, member) in members.iter().enumerate() {
+        total += match (member, type_at(position)) {
+            (Value::Array(array), _) => 2 * weighted_size(&array.elements, &|_| array.element_type),
+            (Value::Record(record), _) => {
+                2 * weighted_size(&record.fields, &|it| record.type_at(it))
+            }
+            (Value::Text(_), Type::Char(Some(length))) => member.size_bytes().max(length.into()),
+            _ => member.size_bytes(),
+        };
+        if total > limits::MAX_COMPOSITE_BYTES {
+            break;
+        }
+    }
+    total
+}
+
+pub fn require_bounded_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> SqlResult<()> {
+    if weighted_size(members, type_at) <= limits::MAX_COMPOSITE_BYTES {
+        return Ok(());
+    }
+    let message = format!("array or record exceeds {} bytes", limits::MAX_COMPOSITE_BYTES);
+    Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+}
+
+fn field_text(field: &Value, data_type: Type) -> String {
+    let text = member_text(field, data_type);
+    let is_special = |ch: char| ch.is_ascii_whitespace() || "(),\"\\\x0b".contains(ch);
+    if field.is_null() {
+        String::new()
+    } else if text.is_empty() || text.contains(is_special) {
+        format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\"\""))
+    } else {
+        text
+    }
+}
+
+impl Record {
+    pub fn type_at(&self, position: usize) -> Type {
+        self.columns.get(position).map_or(Type::Any, |(_, data_type)| *data_type)
+    }
+
+    #[must_use]
+    pub fn to_text(&self) -> String {
+        let fields = self.fields.iter().zip(&*self.columns);
+        let texts: Vec<_> =
+            fields.map(|(field, (_, data_type))| field_text(field, *data_type)).collect();
+        format!("({})", texts.join(","))
+    }
+
+    #[must_use]
+    pub fn size_bytes(&self) -> u64 {
+        4 + self.fields.iter().map(Value::size_bytes).sum::<u64>()
+    }
+}
+
+impl Ord for Record {
+    fn cmp(&self, other: &Self) -> Ordering {
+        compare_members(&self.fields, &other.fields)
+    }
+}
+
+impl PartialOrd for Record {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Record {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Record {}
+
+impl Hash for Record {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.fields.iter().for_each(|it| it.hash(state));
+    }
+}
