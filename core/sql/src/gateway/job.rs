@@ -12,12 +12,12 @@
 //! When a statement has its result, the same job runs its foreign key checks and cascades. Outside
 //! a transaction block, it then commits, and only afterwards replies.
 
-use super::ddl::command_complete;
-use super::dml::Continuation;
-use super::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
-use super::read::{QueryExecution, QueryStep};
+use super::ddl::views_and_indexes::command_complete;
+use super::dml::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
+use super::dml::plan::Continuation;
+use super::queries::read::{QueryExecution, QueryStep};
 use super::state::{JobState, ShardRequests};
-use super::transaction::{Session, Transaction, TxnStatus};
+use super::transactions::transaction::{Session, Transaction, TxnStatus};
 use super::{Gateway, Reply, ReshardProgress, Traffic, TxnTrace};
 use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
 use crate::shard::{ShardRequest, ShardResponse};

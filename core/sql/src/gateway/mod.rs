@@ -31,70 +31,28 @@
 //! - A *reference table* has a full copy on every shard.
 //! - A *row ID* identifies a row within its table. It is the hidden last value of a stored row.
 
-mod analyze;
-mod change_feed;
-mod client_session;
 mod cluster;
-mod column_defaults;
-mod commit;
-mod control;
-mod cte;
-mod cursors;
+mod connections;
 mod ddl;
-mod describe;
 mod dml;
-mod explain;
-mod footprint;
-mod foreign_keys;
-mod global_index;
-mod insert;
 mod job;
-mod key_locks;
-mod local;
-mod lock_wait;
-mod maintenance;
-mod on_conflict;
-mod on_shard;
-mod options;
-mod plan_cache;
-mod prepared;
-mod prepared_statement;
-mod pushdown;
-mod read;
-mod recursion;
-mod reference;
+mod queries;
 mod reply;
-mod reshard;
-mod row_locks;
-mod schema_change;
-mod schema_edit;
-mod sequence_calls;
-mod session_commands;
-mod sharding;
-mod show;
-mod snapshot;
+mod resharding;
 mod state;
-mod substatements;
-mod survey;
-mod temporary;
-mod time_partitions;
-mod transaction;
-mod type_change;
-mod update_delete;
-mod user_types;
-mod write;
+mod transactions;
 
-pub use client_session::BlockStatus;
+pub use cluster::client_session::BlockStatus;
+pub use cluster::prepared::PreparedQuery;
 pub use cluster::{Cluster, Progress};
-pub use footprint::Footprint;
+pub use connections::options::SCATTER_DISABLED_MESSAGE;
+pub use connections::prepared_statement::{PreparedStatement, PreparedStatements};
 pub use job::{Job, JobStep, Responses, Round};
-pub use options::SCATTER_DISABLED_MESSAGE;
-pub use prepared::PreparedQuery;
-pub use prepared_statement::{PreparedStatement, PreparedStatements};
 pub use reply::{Reply, Traffic};
-pub use reshard::{ReshardPhase, ReshardProgress};
+pub use resharding::{ReshardPhase, ReshardProgress};
 use shardlab_sql_query::Settings;
-pub use transaction::{CommitInfo, TxnTrace};
+pub use transactions::footprint::Footprint;
+pub use transactions::transaction::{CommitInfo, TxnTrace};
 
 use crate::metadata::{GatewayReport, MetadataReply, MetadataRequest, MetadataResponse};
 use crate::txn::{LiveTxns, Timestamp, TxnId};
@@ -108,7 +66,7 @@ use shardlab_base::hash::StableHasher;
 use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_query::sequence::SequenceId;
 use shardlab_sql_query::statistics::Estimates;
-use transaction::Session;
+use transactions::transaction::Session;
 
 /// The state of one gateway node: its sessions, and its cached copies of the catalog, the
 /// statistics and the oracle's time.
@@ -121,7 +79,7 @@ pub struct Gateway {
     /// The driver's latest reading of the wall clock. Only `now()` depends on it.
     pub wall_clock: Time,
     /// The source of IDs for transactions that do not ask the oracle for one.
-    grant: local::Grant,
+    grant: transactions::local::Grant,
     /// The number of this gateway in the cluster.
     index: usize,
     /// The incarnation, and the number of reports made in it. The pair orders this gateway's
@@ -142,8 +100,8 @@ pub struct Gateway {
     estimates: Rc<Estimates>,
     /// The unused part of this gateway's block of each table's row IDs.
     row_ids: BTreeMap<Timestamp, Range<i64>>,
-    sequence_blocks: BTreeMap<SequenceId, sequence_calls::SequenceBlock>,
-    plan_cache: Vec<plan_cache::CachedPlan>,
+    sequence_blocks: BTreeMap<SequenceId, dml::sequence_calls::SequenceBlock>,
+    plan_cache: Vec<queries::plan_cache::CachedPlan>,
     /// The session of the executing job. `with_session` swaps it out of `sessions` for one step.
     session: Box<Session>,
     sessions: BTreeMap<u32, Box<Session>>,

@@ -5,22 +5,22 @@
 //! the previous round, and each state returns its successor. For example, an autocommit SELECT
 //! typically passes through `Start`, `Snapshot`, `Plan`, `Read` and `Commit`, and ends in `Done`.
 
-use super::change_feed::FeedRead;
-use super::commit::{Cleanup, CommitPhase};
-use super::dml::Continuation;
-use super::foreign_keys::ForeignKeyAction;
-use super::insert::PendingInsert;
-use super::lock_wait::LockWait;
-use super::pushdown::Pushdown;
-use super::read::QueryExecution;
-use super::reshard::Reshard;
-use super::row_locks::RowLocker;
-use super::schema_change::SchemaPhase;
-use super::schema_edit::EditInputs;
-use super::sequence_calls::{SequenceCalls, SequenceRequest};
-use super::snapshot::SnapshotPhase;
-use super::survey::SurveyPhase;
-use super::write::WriteExecution;
+use super::ddl::schema_change::SchemaPhase;
+use super::ddl::schema_edit::EditInputs;
+use super::dml::foreign_keys::ForeignKeyAction;
+use super::dml::insert::PendingInsert;
+use super::dml::plan::Continuation;
+use super::dml::pushdown::Pushdown;
+use super::dml::row_locks::RowLocker;
+use super::dml::sequence_calls::{SequenceCalls, SequenceRequest};
+use super::dml::write::WriteExecution;
+use super::queries::change_feed::FeedRead;
+use super::queries::read::QueryExecution;
+use super::resharding::Reshard;
+use super::transactions::commit::{Cleanup, CommitPhase};
+use super::transactions::lock_wait::LockWait;
+use super::transactions::snapshot::SnapshotPhase;
+use super::transactions::survey::SurveyPhase;
 use super::{Gateway, Reply};
 use crate::metadata::MetadataRequest;
 use crate::shard::ShardRequest;
@@ -40,7 +40,7 @@ pub(super) type ShardRequests = Vec<(usize, ShardRequest)>;
 /// The remaining work of a statement or a background job. A boxed `JobState` inside a state is the
 /// one to enter afterwards.
 #[derive(Clone, Debug, Default)]
-pub(super) enum JobState {
+pub(crate) enum JobState {
     /// Sends requests to shards. The next state receives their responses.
     Send(ShardRequests, Box<Self>),
     /// Sends a request to the metadata service. The next state receives its reply.
@@ -203,7 +203,7 @@ impl Gateway {
             Statement::Reshard(action) => self.plan_reshard(action),
             Statement::CancelResharding => Ok(JobState::ask(
                 MetadataRequest::CancelSchemaChange,
-                super::ddl::command_complete("CANCEL RESHARDING"),
+                super::ddl::views_and_indexes::command_complete("CANCEL RESHARDING"),
             )),
             Statement::ShowColumns(table) => self.show_columns(table),
             Statement::ShowSnapshot => Ok(self.show_snapshot()),

@@ -12,8 +12,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::executor::{PhysicalExpr, RowFlow};
-use shardlab_sql_query::storage::row_id;
-use shardlab_sql_query::storage::{Chunk, RowSource, RowVisitor, ScanRole, TableScan};
+use shardlab_sql_query::storage::{Chunk, RowSource, RowVisitor, ScanRole, TableScan, row_id};
 use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::{Row, SqlResult, Value};
 

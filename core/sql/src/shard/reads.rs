@@ -16,8 +16,7 @@ use shardlab_sql_query::executor::{
     AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, StageOutput, may_satisfy,
     visit_scanned_columns,
 };
-use shardlab_sql_query::storage::ScanRole;
-use shardlab_sql_query::storage::row_id;
+use shardlab_sql_query::storage::{ScanRole, row_id};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlResult};

@@ -7,8 +7,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::RowFlow;
-use shardlab_sql_query::storage::TableScan;
-use shardlab_sql_query::storage::row_id;
+use shardlab_sql_query::storage::{TableScan, row_id};
 use shardlab_sql_value::{Row, SqlResult};
 
 /// Rows that one `Export` request scans.

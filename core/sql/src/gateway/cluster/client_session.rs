@@ -1,0 +1,134 @@
+//! The session interface of `Cluster`, for drivers that serve clients. A server needs more than
+//! running statements: it describes prepared statements, reports the transaction status, and drops
+//! the temporary relations of a client that has disconnected.
+
+use crate::gateway::transactions::transaction::{Session, TxnStatus};
+use crate::gateway::{Cluster, Footprint, PreparedStatement, PreparedStatements};
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::variables::Variables;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::schema::DropOptions;
+use shardlab_sql_syntax::statement::{DropStatement, Statement, TransactionModes};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{SqlResult, Type};
+
+/// The internal session that drops the temporary relations of closed sessions.
+const CLEANUP_SESSION: u32 = u32::MAX;
+
+/// The state of an open transaction block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BlockStatus {
+    /// A statement has failed, so the block rejects further ones until a rollback.
+    pub has_failed: bool,
+    pub has_savepoints: bool,
+    pub modes: TransactionModes,
+}
+
+impl Cluster {
+    fn session(&mut self, session: u32) -> &mut Session {
+        self.gateway.sessions.entry(session).or_default()
+    }
+
+    /// Infers the parameter and result types of one statement without running it. `declared` gives
+    /// the types of any leading parameters.
+    pub fn describe(
+        &mut self,
+        session: u32,
+        text: &str,
+        declared: &[Option<Type>],
+    ) -> SqlResult<PreparedStatement> {
+        self.gateway.with_session(session, |gateway| gateway.describe(text, declared))
+    }
+
+    /// Looks up a prepared statement, and checks it against the current schema.
+    pub fn revalidate(&mut self, session: u32, name: &str) -> SqlResult<Rc<PreparedStatement>> {
+        self.gateway.with_session(session, |gateway| gateway.revalidate(name))
+    }
+
+    pub fn prepared_statements(&mut self, session: u32) -> &mut PreparedStatements {
+        &mut self.session(session).statements
+    }
+
+    /// The variables that the session's next statement will see.
+    pub fn variables(&mut self, session: u32) -> &mut Rc<Variables> {
+        let session = self.session(session);
+        session.expire_local_variables();
+        &mut session.variables
+    }
+
+    /// The shards that the session's latest statement and its transaction have touched.
+    pub fn footprint(&mut self, session: u32) -> &Footprint {
+        &self.session(session).footprint
+    }
+
+    /// Returns `None` if the session is not in a transaction block.
+    #[must_use]
+    pub fn block_status(&self, session: u32) -> Option<BlockStatus> {
+        let txn = &self.gateway.sessions.get(&session)?.txn;
+        txn.in_block.then_some(BlockStatus {
+            has_failed: txn.status == TxnStatus::Failed,
+            has_savepoints: !txn.savepoints.is_empty(),
+            modes: txn.modes,
+        })
+    }
+
+    /// Aborts the session's transaction after an error outside the engine, such as a syntax error.
+    pub fn fail_session(&mut self, session: u32) {
+        self.gateway.fail_session(session);
+        self.run_background_jobs();
+    }
+
+    /// Cancels the session's statement, rolls back its transaction and forgets its state.
+    pub fn close_session(&mut self, session: u32) {
+        self.cancel(session);
+        let temporary = self.gateway.with_session(session, |it| it.session.temporaries.clone());
+        self.gateway.close_session(session);
+        self.run_background_jobs();
+        self.orphaned_tables.extend(temporary);
+        self.drop_orphaned_tables();
+    }
+
+    /// Drops the temporary relations of closed sessions. Does nothing while a transaction is open,
+    /// because DDL would have to wait for it.
+    pub(crate) fn drop_orphaned_tables(&mut self) {
+        if self.orphaned_tables.is_empty()
+            || self.gateway.sessions.values().any(|it| it.txn.id.is_some())
+        {
+            return;
+        }
+        let orphaned = core::mem::take(&mut self.orphaned_tables);
+        let catalog = Rc::clone(self.gateway.catalog());
+        let is_orphaned =
+            |name: &&String| catalog.temporary_id(name).is_some_and(|id| orphaned.contains(&id));
+        let relations: [(_, Vec<_>); 3] = [
+            ("view", catalog.views.keys().filter(is_orphaned).collect()),
+            ("table", catalog.tables.keys().filter(is_orphaned).collect()),
+            ("sequence", catalog.sequences.keys().filter(is_orphaned).collect()),
+        ];
+        if relations.iter().all(|(_, names)| names.is_empty()) {
+            return;
+        }
+        for (kind, names) in relations.into_iter().filter(|(_, names)| !names.is_empty()) {
+            let ident = |name: &String| Ident { text: name.clone(), span: Span::default() };
+            let names = names.into_iter().map(ident).collect();
+            let options = DropOptions { if_exists: true, cascade: true };
+            self.session(CLEANUP_SESSION).temporaries.clone_from(&orphaned);
+            self.start(CLEANUP_SESSION, &Statement::Drop(DropStatement { kind, names, options }));
+            self.session(CLEANUP_SESSION).temporaries.clear();
+            self.close_session(CLEANUP_SESSION);
+        }
+        // The next call retries any relation that remains.
+        self.orphaned_tables = orphaned;
+    }
+}
+
+impl Session {
+    /// Discards the values of SET LOCAL once their transaction has ended.
+    pub(crate) fn expire_local_variables(&mut self) {
+        if !self.txn.in_block && self.variables.has_local_values() {
+            Rc::make_mut(&mut self.variables).end_transaction();
+        }
+    }
+}

@@ -1,0 +1,279 @@
+//! Runs a gateway, the metadata service and the shards in one process, without a network.
+//!
+//! `Cluster` is the simplest driver of a `Job`: it delivers each round by calling the receivers
+//! directly. No other session can run in the meantime, so a statement that must wait for one is set
+//! aside as *blocked*. The caller runs other statements and then calls `resume_next_blocked`.
+
+pub(super) mod client_session;
+pub(super) mod prepared;
+pub(super) mod reference;
+
+use super::{Gateway, Job, JobStep, Reply, Responses, Round};
+use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
+use crate::shard::{Effects, ShardStore};
+use crate::txn::Timestamp;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_base::{BudgetRef, Duration, Time};
+use shardlab_sql_query::Settings;
+use shardlab_sql_syntax::parse;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// Time stands still in process, so the gateway's lease never expires and no drain waits.
+const SERVICE_CONFIG: ServiceConfig =
+    ServiceConfig { gateways: 1, gateway_lease: Duration::ZERO, drain_timeout: Duration::ZERO };
+
+/// An in-process database that delivers requests synchronously. Sessions are identified by number.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub(super) gateway: Gateway,
+    service: MetadataService,
+    pub(super) shards: Vec<ShardStore>,
+    /// The blocked statements with their sessions, oldest first.
+    blocked: Vec<(u32, Task)>,
+    /// The creation times of closed sessions' temporary relations.
+    pub(super) orphaned_tables: Vec<Timestamp>,
+    /// A shard has applied a command since garbage was last collected.
+    may_have_garbage: bool,
+    /// Total rows processed by the shards.
+    pub rows_processed: u64,
+}
+
+/// A job, and the round that a shard is holding back, if any.
+#[derive(Clone, Debug)]
+struct Task {
+    job: Job,
+    round: Option<Round>,
+}
+
+/// The result of running a statement as far as possible.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Progress {
+    Done(SqlResult<Reply>),
+    /// Waiting for another session.
+    Blocked,
+}
+
+impl Cluster {
+    /// Creates an empty cluster of at least one shard.
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        let shards = settings.shards.max(1);
+        let gateway = Gateway::new(
+            Settings { shards, ..settings },
+            /* index */ 0,
+            /* incarnation */ 0,
+        );
+        Self::from_parts(
+            gateway,
+            Rc::new(Metadata::new(shards)),
+            vec![ShardStore::default(); shards],
+        )
+    }
+
+    /// The number of bytes that one statement may hold on one node.
+    #[must_use]
+    pub fn memory_limit(&self) -> u64 {
+        self.gateway.settings.memory_limit
+    }
+
+    /// Changes `Settings::memory_limit` for later statements, and returns the previous limit.
+    pub fn set_memory_limit(&mut self, bytes: u64) -> u64 {
+        core::mem::replace(&mut self.gateway.settings.memory_limit, bytes)
+    }
+
+    /// Continues from copies of a networked cluster's state, as if its controller had failed over.
+    #[must_use]
+    pub fn from_parts(
+        mut gateway: Gateway,
+        metadata: Rc<Metadata>,
+        shards: Vec<ShardStore>,
+    ) -> Self {
+        let latest = shards.iter().map(ShardStore::closed_timestamp).fold(gateway.now, Ord::max);
+        (gateway.index, gateway.stale_snapshot) = (0, None);
+        let service = MetadataService::new(SERVICE_CONFIG, metadata, latest.term + 1, Time::ZERO);
+        Self {
+            gateway,
+            service,
+            shards,
+            blocked: Vec::new(),
+            orphaned_tables: Vec::new(),
+            may_have_garbage: false,
+            rows_processed: 0,
+        }
+    }
+
+    /// Makes all nodes report their processed rows to `budget`, which may cancel the statement.
+    pub fn set_budget(&mut self, budget: BudgetRef) {
+        self.gateway.settings.budget = budget;
+    }
+
+    /// Sets `now()`, as an offset from the start of 2026, for the transactions that begin later.
+    pub fn set_wall_clock(&mut self, wall: Time) {
+        self.gateway.wall_clock = wall;
+    }
+
+    /// Forces row-at-a-time execution, for differential tests of the vectorized executor.
+    pub fn disable_vectorization(&mut self) {
+        self.shards.iter_mut().for_each(|store| store.row_at_a_time = true);
+    }
+
+    #[must_use]
+    pub fn gateway(&self) -> &Gateway {
+        &self.gateway
+    }
+
+    #[must_use]
+    pub fn shards(&self) -> &[ShardStore] {
+        &self.shards
+    }
+
+    /// Whether no transaction is open or prepared.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.gateway.sessions.values().all(|it| !it.txn.in_block && it.txn.id.is_none())
+            && self.service.durable().prepared_names().next().is_none()
+            && self.shards.iter().all(|it| it.active_txns().next().is_none())
+    }
+
+    /// Runs a script in session 0, stopping at the first error.
+    pub fn run(&mut self, text: &str) -> SqlResult<Vec<Reply>> {
+        let statements = parse(text, self.gateway.settings.dialect)?;
+        statements.into_iter().map(|(statement, _)| self.run_statement(statement)).collect()
+    }
+
+    /// Runs a statement in session 0. Fails instead of blocking.
+    pub fn run_statement(&mut self, statement: Statement) -> SqlResult<Reply> {
+        let Progress::Done(reply) = self.start_owned(0, statement) else {
+            self.cancel(0);
+            return Err(SqlError::new(
+                SqlState::LockNotAvailable,
+                "statement would block on another session",
+            ));
+        };
+        reply
+    }
+
+    /// Starts a statement. The session must not be blocked.
+    pub fn start(&mut self, session: u32, statement: &Statement) -> Progress {
+        self.start_owned(session, statement.clone())
+    }
+
+    fn start_owned(&mut self, session: u32, statement: Statement) -> Progress {
+        self.drop_orphaned_tables();
+        self.start_job(session, Job::new(session, Rc::new(statement)))
+    }
+
+    pub(super) fn start_job(&mut self, session: u32, job: Job) -> Progress {
+        let mut task = Task { job, round: None };
+        let progress = self.drive(&mut task);
+        if matches!(progress, Progress::Blocked) {
+            self.blocked.push((session, task));
+        }
+        self.collect_garbage();
+        progress
+    }
+
+    /// Retries blocked statements in order and returns the session and result of the first to
+    /// finish.
+    pub fn resume_next_blocked(&mut self) -> Option<(u32, SqlResult<Reply>)> {
+        let mut index = 0;
+        while index < self.blocked.len() {
+            let (session, mut task) = self.blocked.remove(index);
+            let is_woken = task.round.as_ref().is_some_and(|round| !self.must_wait(round));
+            if let Progress::Done(reply) = self.drive(&mut task) {
+                return Some((session, reply));
+            }
+            self.blocked.insert(index, (session, task));
+            // Before it blocked again, the statement may have released a lock to an earlier one.
+            index = if is_woken { 0 } else { index + 1 };
+        }
+        None
+    }
+
+    #[must_use]
+    pub fn is_blocked(&self, session: u32) -> bool {
+        self.blocked.iter().any(|(other, _)| *other == session)
+    }
+
+    /// Cancels the session's blocked statement.
+    pub fn cancel(&mut self, session: u32) {
+        if let Some(index) = self.blocked.iter().position(|(other, _)| *other == session) {
+            let (_, mut task) = self.blocked.remove(index);
+            task.job.cancel(&mut self.gateway);
+            self.run_background_jobs();
+        }
+    }
+
+    /// Steps a job and delivers its rounds until it finishes or has to wait.
+    fn drive(&mut self, task: &mut Task) -> Progress {
+        loop {
+            let responses = match &task.round {
+                Some(round) if self.must_wait(round) => return Progress::Blocked,
+                Some(round) => self.deliver(round),
+                None => Responses::default(),
+            };
+            task.round = None;
+            let step = task.job.step(&mut self.gateway, responses);
+            self.run_background_jobs();
+            match step {
+                Ok(JobStep::Send(round)) => task.round = Some(round),
+                Ok(JobStep::Sleep) => return Progress::Blocked,
+                Ok(JobStep::Done(reply)) => return Progress::Done(Ok(reply)),
+                Err(error) => return Progress::Done(Err(error)),
+            }
+        }
+    }
+
+    pub(super) fn run_background_jobs(&mut self) {
+        while let Some(job) = self.gateway.take_background_job() {
+            self.drive(&mut Task { job, round: None });
+        }
+    }
+
+    /// Whether any shard cannot answer its request yet. The whole round is then held back.
+    fn must_wait(&self, round: &Round) -> bool {
+        round.shards.iter().any(|(shard, request)| {
+            self.shards.get(*shard).is_some_and(|it| it.must_wait(&round.context, request))
+        })
+    }
+
+    fn deliver(&mut self, round: &Round) -> Responses {
+        let metadata =
+            round.metadata.iter().map(|it| self.service.handle(it, Time::ZERO)).collect();
+        self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
+        let mut shards = Vec::with_capacity(round.shards.len());
+        for (shard, request) in &round.shards {
+            let store = &mut self.shards[*shard];
+            let (response, rows_processed) = if request.is_read() {
+                store.read(&round.context, request)
+            } else {
+                self.may_have_garbage = true;
+                store.close(self.service.clock());
+                let mut effects = Effects::without_lists();
+                let response = store.apply_into(&round.context, request, &mut effects);
+                (response, effects.rows_processed)
+            };
+            self.rows_processed += rows_processed;
+            shards.push(response);
+        }
+        Responses { shards, metadata }
+    }
+
+    /// Removes the row versions that are no longer needed. No timer sends heartbeats in process, so
+    /// this first reports the running transactions to the metadata service.
+    fn collect_garbage(&mut self) {
+        if !core::mem::take(&mut self.may_have_garbage) {
+            return;
+        }
+        self.gateway.observe(&self.service.handle(&MetadataRequest::Timestamp, Time::ZERO));
+        self.service
+            .handle(&MetadataRequest::Heartbeat(Rc::new(self.gateway.report())), Time::ZERO);
+        let horizon = self.service.gc_horizon(Time::ZERO);
+        for store in self.shards.iter_mut().filter(|it| it.has_garbage(&horizon)) {
+            store.collect_garbage(&horizon);
+        }
+    }
+}

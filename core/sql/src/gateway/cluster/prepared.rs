@@ -1,0 +1,128 @@
+//! Prepared point lookups for the in-process `Cluster`. Like Citus's fast path, they skip the
+//! planner: the parameter selects the shard and probes an index there. If the column is not the
+//! shard key, every shard's index is probed. The statements of SQL's PREPARE are in
+//! `prepared_statement`.
+
+use crate::gateway::{Cluster, PreparedStatement};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_syntax::ast::{ExprKind, SelectItem};
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+
+/// A query with one integer parameter, `$1`.
+#[derive(Clone, Debug)]
+pub struct PreparedQuery {
+    statement: PreparedStatement,
+    fast_path: Option<FastPath>,
+}
+
+/// The index and the columns that answer a point lookup without a plan.
+#[derive(Clone, Debug)]
+struct FastPath {
+    /// Compared by pointer to detect schema changes.
+    table: Rc<Table>,
+    /// Position among the table's indexes.
+    index_position: usize,
+    /// Whether the parameter is the shard key.
+    is_shard_key: bool,
+    /// The positions of the table columns to return.
+    projection: Vec<usize>,
+}
+
+impl Cluster {
+    /// Prepares a query, which `execute` runs in the cluster's default SQL session.
+    pub fn prepare(&mut self, text: &str) -> SqlResult<PreparedQuery> {
+        let statement = self.describe(0, text, &[])?;
+        let Statement::Query(query) = statement.bind(&[Value::Integer(0)])? else {
+            return Err(SqlError::new(
+                SqlState::FeatureNotSupported,
+                "only a single query can be prepared",
+            ));
+        };
+        // A point lookup has only one operand that can be the parameter.
+        let fast_path = crate::gateway::queries::plan_cache::PointLookup::from_query(&query)
+            .and_then(|lookup| {
+                let table = self
+                    .gateway
+                    .catalog
+                    .tables
+                    .get(&lookup.table.text)
+                    .filter(|table| !table.is_temporary)?;
+                let column = table.column_position(&lookup.column.text)?;
+                // An index with a backing table is global: its entries may be on another shard.
+                let index_position = table.indexes.iter().position(|index| {
+                    index.columns.first() == Some(&column)
+                        && index.backing_table.is_none()
+                        && index.predicate.is_none()
+                })?;
+                let mut projection = Vec::new();
+                for item in &lookup.select.items {
+                    match item {
+                        // `*` without a table qualifier.
+                        SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
+                        SelectItem::Expr(expr, _) => match &expr.kind {
+                            ExprKind::Column { table: None, name } => {
+                                projection.push(table.column_position(&name.text)?);
+                            }
+                            _ => return None,
+                        },
+                        SelectItem::Star(..) => return None,
+                    }
+                }
+                let is_shard_key = table.sharding.columns == [column];
+                // As in `FROM t AS u (a, b)`, which would change what the column names refer to.
+                let has_column_aliases = !lookup.select.from[0].first.column_aliases.is_empty();
+                let is_eligible =
+                    table.columns[column].data_type.is_integer() && !has_column_aliases;
+                is_eligible.then(|| FastPath {
+                    table: Rc::clone(table),
+                    index_position,
+                    is_shard_key,
+                    projection,
+                })
+            });
+        Ok(PreparedQuery { statement, fast_path })
+    }
+
+    /// Runs a prepared query. Falls back to the planner inside a transaction block, if scatter is
+    /// off, or if the schema has changed.
+    pub fn execute(&mut self, prepared: &PreparedQuery, parameter: i64) -> SqlResult<Vec<Row>> {
+        let (gateway, value) = (&self.gateway, Value::Integer(parameter));
+        let fast_path = prepared.fast_path.as_ref().filter(|fast_path| {
+            let table = gateway.catalog.tables.get(&fast_path.table.name);
+            table.is_some_and(|it| Rc::ptr_eq(it, &fast_path.table))
+                && gateway
+                    .sessions
+                    .get(&0)
+                    .is_none_or(|it| !it.txn.in_block && !it.options.rejects_scatter)
+        });
+        let Some(FastPath { table, index_position, is_shard_key, projection }) = fast_path else {
+            return Ok(self.run_statement(prepared.statement.bind(&[value])?)?.rows);
+        };
+        let stores = match &table.sharding.rule {
+            // Every shard has a full copy of a reference table.
+            ShardingRule::Reference => &self.shards[..1],
+            rule if *is_shard_key => core::slice::from_ref(
+                &self.shards[rule.shard(core::slice::from_ref(&value), gateway.settings.shards)],
+            ),
+            _ => &self.shards[..gateway.settings.shards],
+        };
+        let mut rows = Vec::new();
+        for store in stores {
+            let (partition, key) =
+                (store.require_partition(&table.name)?, core::slice::from_ref(&value));
+            for (_, row) in partition.index_range(
+                *index_position,
+                key,
+                /* low */ None,
+                /* high */ None,
+            )? {
+                rows.push(projection.iter().map(|position| row[*position].clone()).collect());
+            }
+        }
+        Ok(rows)
+    }
+}

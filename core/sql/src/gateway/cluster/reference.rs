@@ -1,0 +1,95 @@
+//! Support for checkers, which compare a simulated cluster's results with those of a simpler
+//! database. That reference database is a single-shard `Cluster`, which a checker fills with rows
+//! directly and on which it replays statements. A checker can also evaluate a table's expressions
+//! on rows that it holds itself.
+
+use crate::gateway::dml::plan::Continuation;
+use crate::gateway::job::Owner;
+use crate::gateway::state::JobState;
+use crate::gateway::{Cluster, Gateway, Job, Progress};
+use crate::metadata::Metadata;
+use crate::shard::{SchemaOp, ShardStore};
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_query::plan::{ColumnInfo, LogicalPlan};
+use shardlab_sql_query::storage::{Sharding, ShardingRule};
+use shardlab_sql_syntax::statement::{IndexScope, Prepare, Statement};
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{Row, SqlResult};
+
+/// Keeps the IDs of inserted rows apart from those of loaded ones.
+const MIN_ROW_ID: i64 = 1 << 60;
+
+impl Cluster {
+    /// One empty shard with the tables and views of `catalog`. All indexes become local.
+    #[must_use]
+    pub fn unsharded(catalog: &Catalog) -> Self {
+        let (tables, views) = (catalog.tables.clone(), catalog.views.clone());
+        let (sequences, types) = (catalog.sequences.clone(), catalog.types.clone());
+        let mut catalog = Catalog { tables, sequences, types, views, ..Catalog::new(1) };
+        let (mut gateway, mut store) =
+            (Gateway::new(Settings::default(), 0, 0), ShardStore::default());
+        for shared in catalog.tables.values_mut() {
+            let table = Rc::make_mut(shared);
+            table.sharding = Sharding::by_column(0, ShardingRule::Hash);
+            table.min_row_id = MIN_ROW_ID;
+            // One partition accepts the same rows, and does not repeat a mistake in pruning.
+            if let Some(partitions) = &mut table.time_partitions {
+                partitions.width = partitions.end - partitions.start;
+            }
+            for index in &mut table.indexes {
+                (index.scope, index.backing_table) = (IndexScope::Local, None);
+            }
+            store.apply_schema_op(&SchemaOp::Define(Rc::clone(shared)));
+        }
+        Rc::make_mut(&mut gateway.estimates).change_catalog(&gateway.catalog, &catalog);
+        gateway.committed_catalog = Rc::new(catalog.clone());
+        // One session replays the statements of all, so it owns all temporary relations.
+        let names = catalog.relation_names().chain(catalog.sequences.keys().map(|name| &**name));
+        gateway.sessions.entry(0).or_default().temporaries =
+            names.filter_map(|name| catalog.temporary_id(name)).collect();
+        gateway.catalog = catalog;
+        let mut metadata = Metadata::new(1);
+        metadata.catalog = Rc::clone(&gateway.committed_catalog);
+        Self::from_parts(gateway, Rc::new(metadata), vec![store])
+    }
+
+    /// Sets or deletes rows of an `unsharded` cluster by ID, bypassing transactions and
+    /// constraints.
+    pub fn overwrite_rows(&mut self, table: &str, rows: &[(i64, Option<&Row>)]) -> SqlResult<()> {
+        let count = self.shards[0].overwrite_rows(table, rows, self.gateway.settings.budget)?;
+        let estimates = Rc::make_mut(&mut self.gateway.estimates);
+        estimates.row_counts.insert(table.into(), vec![count as u64]);
+        let written: Vec<Row> = rows.iter().filter_map(|(_, row)| row.cloned()).collect();
+        estimates.sketches.entry(table.into()).or_default().observe(&written);
+        Ok(())
+    }
+
+    /// The statement that the EXECUTE statement `execute` runs after `prepare`, with its arguments.
+    pub fn expand_execute(
+        &mut self,
+        prepare: &Prepare,
+        execute: Rc<Statement>,
+    ) -> SqlResult<Rc<Statement>> {
+        self.gateway.with_session(0, |gateway| {
+            gateway.session.statements.clear();
+            gateway.prepare_statement(prepare)?;
+            gateway.expand_execute(execute)
+        })
+    }
+
+    /// Evaluates a bound query, or an uncorrelated part of one, in session 0.
+    pub fn run_plan(&mut self, plan: LogicalPlan, columns: &[ColumnInfo]) -> SqlResult<Vec<Row>> {
+        let names = plan.columns.iter().map(|id| columns[*id as usize].name.clone()).collect();
+        let read = self.gateway.plan_read(plan, columns, /* is_explain */ false)?;
+        let read = JobState::Read(read.into(), Continuation::Return(names));
+        let state = self.gateway.with_session(0, |gateway| gateway.take_snapshot(read));
+        match self.start_job(0, Job::in_state(Owner::Client(0), state)) {
+            Progress::Done(reply) => Ok(reply?.rows),
+            Progress::Blocked => Err(protocol_error()),
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! SQL cursors: DECLARE, FETCH, MOVE and CLOSE. DECLARE runs its query to completion, and the
+//! transaction holds the rows at the gateway. FETCH and MOVE only change a position in those rows,
+//! so the shards keep no state for a cursor.
+
+use crate::gateway::Reply;
+use crate::gateway::transactions::control::no_transaction_error;
+use crate::gateway::transactions::transaction::Transaction;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::cursor::{CursorCommand, FetchDirection};
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::limits::MAX_CURSORS;
+use shardlab_sql_value::memory::row_bytes;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type};
+
+/// The cursors of one transaction, by name.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Cursors {
+    open: BTreeMap<String, Cursor>,
+    /// The cursor whose query is running.
+    pending: Option<(String, Cursor)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Cursor {
+    result: Rc<Reply>,
+    /// The memory of `result`.
+    bytes: u64,
+    /// The current row, counting from 1. The cursor can also be just before the first row or just
+    /// after the last.
+    position: i64,
+    can_scroll: bool,
+    /// The number of savepoints that precede the declaration.
+    savepoint_count: usize,
+}
+
+fn tagged(command_tag: &str) -> Reply {
+    Reply { command_tag: command_tag.into(), ..Reply::default() }
+}
+
+impl Cursor {
+    /// Moves the cursor. Returns all rows passed for `Forward`, whose count is negative when going
+    /// backward, and only the row at the new position otherwise.
+    fn fetch(&mut self, direction: FetchDirection) -> SqlResult<Vec<Row>> {
+        let (start, end) = (self.position, self.result.rows.len() as i64 + 1);
+        let target = match direction {
+            FetchDirection::Forward(count) | FetchDirection::Relative(count) => {
+                start.saturating_add(count)
+            }
+            FetchDirection::Absolute(position @ ..0) => end + position,
+            FetchDirection::Absolute(position) => position,
+        };
+        if target <= start && !self.can_scroll {
+            return Err(SqlError::new(
+                SqlState::ObjectNotInPrerequisiteState,
+                "cursor can only scan forward",
+            ));
+        }
+        self.position = target.clamp(0, end);
+        let row =
+            |position: i64| self.result.rows.get(usize::try_from(position - 1).ok()?).cloned();
+        Ok(match direction {
+            FetchDirection::Forward(0..) => (start + 1..=self.position).filter_map(row).collect(),
+            FetchDirection::Forward(_) => (self.position..start).rev().filter_map(row).collect(),
+            _ => row(self.position).into_iter().collect(),
+        })
+    }
+}
+
+impl Transaction {
+    /// Directs the result of the next query into a new cursor.
+    pub(crate) fn declare_cursor(&mut self, name: &Ident, can_scroll: bool) -> SqlResult<()> {
+        if !self.in_block {
+            return Err(no_transaction_error("DECLARE CURSOR"));
+        }
+        if self.cursors.open.contains_key(&name.text) {
+            let message = format!("cursor \"{}\" already exists", name.text);
+            return Err(SqlError::at(SqlState::DuplicateCursor, name.span, message));
+        }
+        if self.cursors.open.len() >= MAX_CURSORS {
+            let message = format!("transaction has {MAX_CURSORS} open cursors");
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        }
+        let cursor =
+            Cursor { can_scroll, savepoint_count: self.savepoints.len(), ..Cursor::default() };
+        self.cursors.pending = Some((name.text.clone(), cursor));
+        Ok(())
+    }
+}
+
+impl Cursors {
+    /// Returns the client's reply to a statement that has produced `result`. If the statement was a
+    /// DECLARE, the rows go into the new cursor instead of the reply.
+    pub(crate) fn capture(&mut self, result: Reply) -> Reply {
+        let Some((name, cursor)) = self.pending.take() else { return result };
+        let reply = Reply { traffic: result.traffic, ..tagged("DECLARE CURSOR") };
+        let bytes = result.rows.iter().map(|row| row_bytes(row)).sum();
+        self.open.insert(name, Cursor { result: result.into(), bytes, ..cursor });
+        reply
+    }
+
+    /// The memory of all open cursors, which later statements of the transaction cannot use.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.open.values().map(|cursor| cursor.bytes).sum()
+    }
+
+    /// Applies ROLLBACK TO or RELEASE of the savepoint at `position`.
+    pub(crate) fn end_savepoint(&mut self, position: usize, roll_back: bool) {
+        self.pending = None;
+        self.open.retain(|_, it| !roll_back || it.savepoint_count <= position);
+        self.open.values_mut().for_each(|it| it.savepoint_count = it.savepoint_count.min(position));
+    }
+
+    /// The names and types of a cursor's columns; empty if no such cursor is open.
+    pub(crate) fn columns(&self, name: &Ident) -> Vec<(String, Type)> {
+        let Some(Cursor { result, .. }) = self.open.get(&name.text) else { return Vec::new() };
+        result.columns.iter().cloned().zip(result.column_types.iter().copied()).collect()
+    }
+
+    fn get_mut(&mut self, Ident { text, span }: &Ident) -> SqlResult<&mut Cursor> {
+        self.open.get_mut(text).ok_or_else(|| {
+            SqlError::at(
+                SqlState::InvalidCursorName,
+                *span,
+                format!("cursor \"{text}\" does not exist"),
+            )
+        })
+    }
+
+    /// Runs FETCH, MOVE or CLOSE. DECLARE goes through `declare_cursor` and `capture` instead.
+    pub(crate) fn run(&mut self, command: &CursorCommand) -> SqlResult<Reply> {
+        Ok(match command {
+            CursorCommand::Declare { .. } => return Err(protocol_error()),
+            CursorCommand::Fetch(name, direction) => {
+                let rows = self.get_mut(name)?.fetch(*direction)?;
+                let (columns, column_types) = self.columns(name).into_iter().unzip();
+                let reply = tagged(&format!("FETCH {}", rows.len()));
+                Reply { columns, column_types, rows, ..reply }
+            }
+            CursorCommand::Move(name, direction) => {
+                tagged(&format!("MOVE {}", self.get_mut(name)?.fetch(*direction)?.len()))
+            }
+            CursorCommand::Close(Some(name)) => {
+                self.get_mut(name)?;
+                self.open.remove(&name.text);
+                tagged("CLOSE CURSOR")
+            }
+            CursorCommand::Close(None) => {
+                self.open.clear();
+                tagged("CLOSE CURSOR ALL")
+            }
+        })
+    }
+}

@@ -1,0 +1,191 @@
+//! Finds the parameter and result types of a statement by planning it without arguments.
+//!
+//! A client that prepares a statement needs these types before it sends any values. Planning
+//! records in each parameter the type that its context requires, and the plan is then discarded. In
+//! `UPDATE t SET balance = $1`, for example, `$1` takes the type of `balance`.
+
+use crate::gateway::dml::plan::Continuation;
+use crate::gateway::dml::write::WriteOptions;
+use crate::gateway::queries::change_feed::FETCH_COLUMNS;
+use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, PreparedStatement};
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::{SubstatementMode, Substatements, writing_cte};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::plan::{ColumnId, ColumnInfo};
+use shardlab_sql_syntax::ast::{Expr, Parameter, QueryTerm, SelectItem};
+use shardlab_sql_syntax::cursor::CursorCommand;
+use shardlab_sql_syntax::parse_with_parameters;
+use shardlab_sql_syntax::statement::{Assignment, Insert, SessionCommand, Statement};
+use shardlab_sql_value::{SqlResult, Type};
+
+/// The types of `columns`. As in PostgreSQL, an unknown type resolves to TEXT.
+pub(crate) fn column_types(columns: &[ColumnId], column_info: &[ColumnInfo]) -> Vec<Type> {
+    let data_type = |id: &ColumnId| column_info.get(*id as usize)?.data_type;
+    columns.iter().map(|id| data_type(id).unwrap_or(Type::Text)).collect()
+}
+
+impl WriteOptions {
+    fn result_columns(&self) -> (&[String], &[Type]) {
+        self.returning.as_ref().map_or((&[], &[]), |it| (&it.output_names, &it.output_types))
+    }
+}
+
+impl JobState {
+    /// The result columns of a statement that has just been planned. Hidden columns have a type but
+    /// no name.
+    pub(crate) fn result_columns(&self) -> (&[String], &[Type]) {
+        match self {
+            Self::Done(reply) => (&reply.columns, &reply.column_types),
+            Self::Insert(insert) => insert.options.result_columns(),
+            Self::Read(read, next) => match next.final_consumer() {
+                Continuation::Return(names) => (names, &read.column_types),
+                Continuation::LockingSelect(lock) => (&lock.column_names, &read.column_types),
+                Continuation::Insert { options, .. }
+                | Continuation::Update { options, .. }
+                | Continuation::Delete(_, options) => options.result_columns(),
+                _ => (&[], &[]),
+            },
+            _ => (&[], &[]),
+        }
+    }
+}
+
+impl Gateway {
+    /// Parses one statement and infers its types. `declared` gives the types of any leading
+    /// parameters.
+    pub(crate) fn describe(
+        &mut self,
+        text: &str,
+        declared: &[Option<Type>],
+    ) -> SqlResult<PreparedStatement> {
+        let dialect = self.settings.dialect;
+        let declared =
+            declared.iter().map(|it| Parameter::new(it.map(Type::without_precision), None));
+        let (statement, parameters) = parse_with_parameters(text, dialect, declared.collect())?;
+        let parameter_types = || parameters.iter().map(|it| it.data_type.get()).collect::<Vec<_>>();
+        let initial_types = parameter_types();
+        let mut columns = self.describe_statement(&statement)?;
+        // A result column may use a parameter before the context that determines its type.
+        if !columns.is_empty() && parameter_types() != initial_types {
+            columns = self.describe_statement(&statement)?;
+        }
+        Ok(PreparedStatement {
+            text: text.into(),
+            dialect,
+            parameter_types: parameter_types(),
+            schema_version: self.catalog.version,
+            columns,
+        })
+    }
+
+    fn describe_statement(&mut self, statement: &Statement) -> SqlResult<Vec<(String, Type)>> {
+        match statement {
+            Statement::Query(_)
+            | Statement::Insert(_)
+            | Statement::Update(_)
+            | Statement::Delete(_)
+            | Statement::ShowColumns(_)
+            | Statement::ShowTables
+            | Statement::ShowSnapshot
+            | Statement::Session(SessionCommand::Show(_)) => self.describe_by_planning(statement),
+            Statement::Explain(_, inner) => {
+                self.describe_statement(inner).map(|_| vec![("plan".into(), Type::Text)])
+            }
+            Statement::Session(SessionCommand::Cursor(command)) => match command {
+                CursorCommand::Declare { query, .. } => {
+                    self.describe_statement(query).map(|_| Vec::new())
+                }
+                CursorCommand::Fetch(name, _) => Ok(self.session.txn.cursors.columns(name)),
+                _ => Ok(Vec::new()),
+            },
+            Statement::OnShard(_, inner) => self.describe_statement(inner),
+            Statement::Execute(execute) => {
+                Ok(self.session.statements.get(&execute.name.text)?.columns.clone())
+            }
+            Statement::FetchChanges { .. } => {
+                Ok(FETCH_COLUMNS.map(|it| (it.into(), Type::Text)).into())
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Plans the data-modifying CTEs, which may determine parameter types too, and then the
+    /// statement. Returns the statement's result columns.
+    fn describe_by_planning(&mut self, statement: &Statement) -> SqlResult<Vec<(String, Type)>> {
+        let ctes = statement.ctes();
+        let writes: Vec<_> = (0..ctes.len()).filter_map(|it| writing_cte(ctes, it)).collect();
+        let mut state = JobState::Exit;
+        for part in writes.iter().map(Rc::as_ref).chain([statement]) {
+            self.infer_assigned_parameters(part);
+            state = self.plan_without_effects(part)?;
+        }
+        let (names, types) = state.result_columns();
+        Ok(names.iter().cloned().zip(types.iter().copied()).collect())
+    }
+
+    /// Plans a statement that will not run. Undoes any `set_config`, and ignores requests for
+    /// substatements.
+    fn plan_without_effects(&mut self, statement: &Statement) -> SqlResult<JobState> {
+        let saved = (Rc::clone(&self.session.variables), self.session.options);
+        self.session.txn.compound.get_or_insert_default();
+        self.catalog.substatements.mode = SubstatementMode::Run;
+        let state = self.plan_statement(statement);
+        (self.session.txn.compound, self.catalog.substatements) = (None, Substatements::default());
+        (self.session.variables, self.session.options) = saved;
+        state
+    }
+
+    /// A parameter that is assigned to a column takes the column's type.
+    fn infer_assigned_parameters(&self, statement: &Statement) {
+        match statement {
+            Statement::Insert(insert) if let Ok(table) = self.resolve_target(&insert.table) => {
+                infer_inserted(&table, insert);
+            }
+            Statement::Update(update) if let Ok(table) = self.resolve_target(&update.table) => {
+                infer_assigned(&table, &update.assignments);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn infer_from_column(table: &Table, position: Option<usize>, expr: &Expr) {
+    if let Some(column) = position.and_then(|it| table.columns.get(it)) {
+        expr.infer_parameter(column.data_type);
+    }
+}
+
+fn infer_assigned(table: &Table, assignments: &[Assignment]) {
+    for (name, expr) in assignments {
+        infer_from_column(table, table.column_position(&name.text), expr);
+    }
+}
+
+fn infer_inserted(table: &Table, insert: &Insert) {
+    let infer = |(index, expr): (usize, &Expr)| {
+        let position =
+            insert.columns.get(index).map_or(Some(index), |it| table.column_position(&it.text));
+        infer_from_column(table, position, expr);
+    };
+    match insert.rows.as_ref().map(|it| &it.first) {
+        Some(QueryTerm::Values(rows, _)) => {
+            rows.iter().flat_map(|row| row.iter().enumerate()).for_each(infer);
+        }
+        Some(QueryTerm::Select(select)) => {
+            let exprs = select.items.iter().map_while(|item| match item {
+                SelectItem::Expr(expr, _) => Some(expr),
+                _ => None,
+            });
+            exprs.enumerate().for_each(infer);
+        }
+        _ => {}
+    }
+    if let Some((assignments, _)) = insert.on_conflict.as_ref().and_then(|it| it.do_update.as_ref())
+    {
+        infer_assigned(table, assignments);
+    }
+}

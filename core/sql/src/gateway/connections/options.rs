@@ -1,0 +1,77 @@
+//! Session options, such as `SET scatter = off`, which control how statements are planned and
+//! routed. They are this engine's own, whereas `variables` holds PostgreSQL's settings. Unlike
+//! those, they are not undone by ROLLBACK.
+
+use super::session_commands::on_off;
+use crate::gateway::Gateway;
+use crate::gateway::ddl::views_and_indexes::parse_choice;
+use crate::gateway::queries::read::QueryExecution;
+use shardlab_sql_query::distributed_planner::{JoinStrategy, Rewrites};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// The error message for a statement that `SET scatter = off` rejects.
+pub const SCATTER_DISABLED_MESSAGE: &str =
+    "statement would read from all shards, but scatter is off";
+
+/// The options of one session. Flags are named so that `false` is their default.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SessionOptions {
+    /// Reject statements that read from all shards.
+    pub(crate) rejects_scatter: bool,
+    /// Read from leaders even if the cluster allows stale reads from followers.
+    pub(crate) leader_reads: bool,
+    /// The join strategy that the session asks for; `None` leaves the choice to the planner.
+    pub(crate) forced_join: Option<JoinStrategy>,
+    /// The optional query rewrites that the planner applies.
+    pub(crate) rewrites: Rewrites,
+}
+
+impl SessionOptions {
+    /// The option's value as SHOW prints it; `None` if `name` is not an option.
+    pub(crate) fn get(&self, name: &str) -> Option<&'static str> {
+        Some(match name {
+            "scatter" => on_off(!self.rejects_scatter),
+            "follower_reads" => on_off(!self.leader_reads),
+            "semi_join" => on_off(self.rewrites.semi_join),
+            "eager_aggregate" => on_off(self.rewrites.eager_aggregate),
+            "join_strategy" => JoinStrategy::ALL.iter().find(|it| it.1 == self.forced_join)?.0,
+            _ => return None,
+        })
+    }
+
+    /// Sets one of `OPTION_NAMES`; without a value, to its default.
+    pub(crate) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<()> {
+        let parse_on_off_or = |default| {
+            value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
+        };
+        match name.text.as_str() {
+            "scatter" => self.rejects_scatter = !parse_on_off_or(true)?,
+            "follower_reads" => self.leader_reads = !parse_on_off_or(true)?,
+            "semi_join" => self.rewrites.semi_join = parse_on_off_or(false)?,
+            "eager_aggregate" => self.rewrites.eager_aggregate = parse_on_off_or(false)?,
+            // `join_strategy`
+            _ => {
+                self.forced_join =
+                    value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Gateway {
+    /// Enforces `SET scatter = off` before any request is sent. Returns whether the plan scatters.
+    pub(crate) fn check_scatter(&self, read: &QueryExecution) -> SqlResult<bool> {
+        let scatters = read.distributed_plan().scatters(self.settings.shards);
+        if scatters && self.session.options.rejects_scatter {
+            let hint = "filter on the shard key, create a GLOBAL index, or SET scatter = on";
+            return Err(SqlError::new(
+                SqlState::ProhibitedSqlStatementAttempted,
+                SCATTER_DISABLED_MESSAGE,
+            )
+            .hint(hint));
+        }
+        Ok(scatters)
+    }
+}

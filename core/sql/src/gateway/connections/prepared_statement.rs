@@ -1,0 +1,142 @@
+//! Prepared statements. Preparing stores only the text and the inferred types. Each execution is
+//! parsed and planned anew with its arguments, like a custom plan in PostgreSQL, because the
+//! arguments determine the shards.
+
+use crate::gateway::Gateway;
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::state::JobState;
+use crate::txn::Timestamp;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_syntax::ast::Parameter;
+use shardlab_sql_syntax::parse_with_parameters;
+use shardlab_sql_syntax::statement::{Execute, Prepare, Statement};
+use shardlab_sql_value::limits::MAX_SESSION_OBJECTS;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
+
+/// The text of a statement, with the types of its parameters and result columns.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct PreparedStatement {
+    pub text: String,
+    pub dialect: Dialect,
+    /// The version of the catalog that the types were inferred from; zero if no table existed.
+    pub schema_version: Timestamp,
+    /// The type of each parameter, or `None` if no context determines it. The argument then acts as
+    /// a literal would.
+    pub parameter_types: Vec<Option<Type>>,
+    /// The name and type of each result column; empty if the statement has no result set.
+    pub columns: Vec<(String, Type)>,
+}
+
+impl PreparedStatement {
+    /// The statement with `arguments` for its parameters. Text is converted to a parameter's type
+    /// when the statement runs.
+    pub fn bind(&self, arguments: &[Value]) -> SqlResult<Statement> {
+        let (expected, found) = (self.parameter_types.len(), arguments.len());
+        if expected != found {
+            let message = format!("wrong number of parameters: expected {expected}, found {found}");
+            return Err(SqlError::new(SqlState::SyntaxError, message));
+        }
+        let parameters = self.parameter_types.iter().zip(arguments);
+        let parameters = parameters.map(|(it, value)| Parameter::new(*it, Some(value.clone())));
+        Ok(parse_with_parameters(&self.text, self.dialect, parameters.collect())?.0)
+    }
+}
+
+/// A session's statements by name, shared by PREPARE and the wire protocol.
+#[derive(Clone, Debug, Default)]
+pub struct PreparedStatements(BTreeMap<String, Rc<PreparedStatement>>);
+
+impl PreparedStatements {
+    /// Stores a statement. Only the unnamed statement, whose name is empty, can be replaced. It
+    /// is never refused, because a driver needs it for any query, even for DEALLOCATE.
+    pub fn insert(&mut self, name: &str, statement: PreparedStatement) -> SqlResult<()> {
+        if !name.is_empty() && self.0.contains_key(name) {
+            let message = format!("prepared statement \"{name}\" already exists");
+            return Err(SqlError::new(SqlState::DuplicatePreparedStatement, message));
+        }
+        if !name.is_empty() && self.0.len() >= MAX_SESSION_OBJECTS {
+            let message = format!("session has {MAX_SESSION_OBJECTS} prepared statements");
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        }
+        self.0.insert(name.into(), Rc::new(statement));
+        Ok(())
+    }
+
+    pub fn get(&self, name: &str) -> SqlResult<Rc<PreparedStatement>> {
+        self.0.get(name).cloned().ok_or_else(|| unknown_statement(name))
+    }
+
+    pub fn remove(&mut self, name: &str) -> SqlResult<()> {
+        self.0.remove(name).map(drop).ok_or_else(|| unknown_statement(name))
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
+fn unknown_statement(name: &str) -> SqlError {
+    let message = format!("prepared statement \"{name}\" does not exist");
+    SqlError::new(SqlState::InvalidSqlStatementName, message)
+}
+
+impl Gateway {
+    pub(crate) fn prepare_statement(&mut self, prepare: &Prepare) -> SqlResult<JobState> {
+        let declared = prepare
+            .parameter_types
+            .iter()
+            .map(|it| Ok(Some(self.catalog.resolve_type(it)?.data_type)));
+        let declared = declared.collect::<SqlResult<Vec<_>>>()?;
+        // The position of an error would be relative to the inner statement.
+        let statement = self
+            .describe(&prepare.text, &declared)
+            .map_err(|it| it.with_span(prepare.name.span))?;
+        self.session.statements.insert(&prepare.name.text, statement)?;
+        Ok(command_complete("PREPARE"))
+    }
+
+    /// Fails if a schema change has invalidated the statement or altered its result columns.
+    pub(crate) fn revalidate(&mut self, name: &str) -> SqlResult<Rc<PreparedStatement>> {
+        let prepared = self.session.statements.get(name)?;
+        if prepared.schema_version == self.catalog.version
+            || prepared.schema_version == Timestamp::ZERO
+        {
+            return Ok(prepared);
+        }
+        let current = Rc::new(self.describe(&prepared.text, &prepared.parameter_types)?);
+        if current.columns != prepared.columns {
+            return Err(SqlError::new(
+                SqlState::FeatureNotSupported,
+                "cached plan must not change result type",
+            ));
+        }
+        self.session.statements.0.insert(name.into(), Rc::clone(&current));
+        Ok(current)
+    }
+
+    /// Replaces EXECUTE with the statement that it runs.
+    pub(crate) fn expand_execute(&mut self, statement: Rc<Statement>) -> SqlResult<Rc<Statement>> {
+        match &*statement {
+            Statement::Execute(execute) => self.bind_execute(execute).map(Rc::new),
+            Statement::Explain(options, inner) if let Statement::Execute(execute) = &**inner => {
+                Ok(Rc::new(Statement::Explain(*options, self.bind_execute(execute)?.into())))
+            }
+            _ => Ok(statement),
+        }
+    }
+
+    fn bind_execute(&mut self, execute: &Execute) -> SqlResult<Statement> {
+        let prepared = self.revalidate(&execute.name.text)?;
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let arguments = execute.arguments.iter().enumerate().map(|(position, argument)| {
+            binder
+                .eval_argument(argument, prepared.parameter_types.get(position).copied().flatten())
+        });
+        prepared.bind(&arguments.collect::<SqlResult<Vec<_>>>()?)
+    }
+}

@@ -1,0 +1,209 @@
+//! Commands that act on the session rather than on data: SET, RESET, SHOW, DEALLOCATE, DISCARD and
+//! `set_config`. As in PostgreSQL, variables are transactional: they are saved at BEGIN and at each
+//! savepoint, and a rollback restores them.
+
+use super::options::SessionOptions;
+use super::show::show;
+use crate::gateway::Gateway;
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::state::JobState;
+use crate::gateway::transactions::transaction::{Session, TxnStatus};
+use alloc::borrow::Cow;
+use alloc::rc::Rc;
+use alloc::vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::variables::{OPTION_NAMES, Variables, display_name};
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectItem};
+use shardlab_sql_syntax::statement::{
+    IsolationLevel, SessionCommand, TransactionControl, TransactionModes,
+};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, cast};
+
+pub(crate) fn on_off(is_on: bool) -> &'static str {
+    if is_on { "on" } else { "off" }
+}
+
+impl Session {
+    /// Sets a sharding option or a variable. A `value` of `None` restores the default.
+    fn set(&mut self, name: &Ident, value: Option<&Ident>, is_local: bool) -> SqlResult<()> {
+        if !OPTION_NAMES.contains(&&*name.text) {
+            let (variables, value) = (Rc::make_mut(&mut self.variables), value.map(|it| &*it.text));
+            return variables
+                .set(&name.text, value, is_local)
+                .map_err(|it| it.with_span(name.span));
+        }
+        if is_local {
+            let message = "SET LOCAL is not supported for sharding options";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
+        }
+        let value = value.map(|it| Ident { text: it.text.to_lowercase(), span: it.span });
+        self.options.set(name, value.as_ref())
+    }
+
+    fn get(&self, name: &Ident) -> SqlResult<Value> {
+        self.options
+            .get(&name.text)
+            .map_or_else(|| self.variables.get(&name.text), Ok)
+            .map(Value::text)
+    }
+
+    /// Stores the given modes as the defaults of the session's later transactions.
+    fn set_characteristics(&mut self, modes: TransactionModes) -> SqlResult<()> {
+        let settings = [
+            ("default_transaction_read_only", modes.read_only.map(on_off)),
+            ("default_transaction_deferrable", modes.deferrable.map(on_off)),
+            ("default_transaction_isolation", modes.level.map(IsolationLevel::name)),
+        ];
+        settings.into_iter().filter(|it| it.1.is_some()).try_for_each(|(name, value)| {
+            Rc::make_mut(&mut self.variables).set(name, value, /* is_local */ false)
+        })
+    }
+
+    /// Drops the saved variables after the statement that ends a block. They are needed until then,
+    /// because a COMMIT or PREPARE TRANSACTION that fails rolls the block back.
+    pub(crate) fn release_saved_variables(&mut self, is_rolled_back: bool) {
+        if self.txn.in_block {
+            return;
+        }
+        if let Some(saved) = self.saved_variables.first().filter(|_| is_rolled_back) {
+            Rc::make_mut(&mut self.variables).restore(saved);
+        }
+        self.saved_variables.clear();
+    }
+
+    fn reset_all(&mut self) {
+        self.options = SessionOptions::default();
+        Rc::make_mut(&mut self.variables).restore(&Variables::default());
+        self.publish_modes();
+    }
+
+    /// Copies the transaction's modes into the variables through which SHOW reports them.
+    fn publish_modes(&mut self) {
+        let TransactionModes { level, read_only, .. } = self.txn.modes;
+        if let Some(level) = level {
+            Rc::make_mut(&mut self.variables)
+                .set_transaction_mode("transaction_isolation", level.name());
+        }
+        if let Some(read_only) = read_only {
+            Rc::make_mut(&mut self.variables)
+                .set_transaction_mode("transaction_read_only", on_off(read_only));
+        }
+    }
+}
+
+impl Gateway {
+    pub(crate) fn run_session_command(&mut self, command: &SessionCommand) -> SqlResult<JobState> {
+        let session = &mut *self.session;
+        Ok(command_complete(match command {
+            SessionCommand::Show(name) => {
+                return Ok(show(
+                    &[display_name(&name.text)],
+                    vec![Row::from([session.get(name)?])],
+                ));
+            }
+            SessionCommand::Set { name, value, is_local } => {
+                session.set(name, value.as_ref(), *is_local).map(|()| "SET")?
+            }
+            SessionCommand::SetCharacteristics(modes) => {
+                session.set_characteristics(*modes).map(|()| "SET")?
+            }
+            SessionCommand::Reset(Some(name)) => {
+                session.set(name, None, /* is_local */ false).map(|()| "RESET")?
+            }
+            SessionCommand::Reset(None) => {
+                session.reset_all();
+                "RESET"
+            }
+            SessionCommand::Deallocate(Some(name)) => {
+                session.statements.remove(&name.text).map(|()| "DEALLOCATE")?
+            }
+            SessionCommand::Deallocate(None) => {
+                session.statements.clear();
+                "DEALLOCATE ALL"
+            }
+            SessionCommand::DiscardAll if session.txn.in_block => {
+                return Err(crate::gateway::transactions::control::in_transaction_error(
+                    "DISCARD ALL",
+                ));
+            }
+            SessionCommand::DiscardAll => {
+                session.reset_all();
+                session.statements.clear();
+                "DISCARD ALL"
+            }
+            SessionCommand::Cursor(command) => {
+                return session.txn.cursors.run(command).map(JobState::Done);
+            }
+            SessionCommand::DiscardPlans => "DISCARD PLANS",
+        }))
+    }
+
+    /// Runs a transaction control statement, and saves or restores the variables accordingly.
+    pub(crate) fn control_transaction(
+        &mut self,
+        control: &TransactionControl,
+    ) -> SqlResult<JobState> {
+        let rolls_back = self.session.txn.status == TxnStatus::Failed
+            || matches!(control, TransactionControl::Rollback | TransactionControl::RollbackTo(_));
+        let state = self.run_transaction_control(control)?;
+        let Session { txn, variables, saved_variables, .. } = &mut *self.session;
+        if let Some(saved) = saved_variables.get(txn.savepoints.len()).filter(|_| rolls_back) {
+            Rc::make_mut(variables).restore(saved);
+        }
+        if !txn.in_block {
+            return Ok(state);
+        }
+        if saved_variables.is_empty() {
+            txn.modes.level = txn.modes.level.or(variables.default_isolation());
+        }
+        saved_variables.resize(txn.savepoints.len() + 1, Rc::clone(variables));
+        self.session.publish_modes();
+        Ok(state)
+    }
+
+    /// Runs the calls in `SELECT set_config(...), ...` and replaces them with their results. The
+    /// binder refuses any other call, which might not run exactly once.
+    pub(crate) fn apply_set_config<'q>(&mut self, query: &'q Query) -> SqlResult<Cow<'q, Query>> {
+        let runs_once = matches!(&query.first, QueryTerm::Select(it)
+            if it.from.is_empty() && it.filter.is_none() && it.having.is_none());
+        if !runs_once || query.limit.is_some() {
+            return Ok(Cow::Borrowed(query));
+        }
+        let mut query = query.clone();
+        if let QueryTerm::Select(select) = &mut query.first {
+            for item in &mut select.items {
+                if let SelectItem::Expr(expr, alias) = item
+                    && let ExprKind::Call(call) = &expr.kind
+                    && let ("set_config", [name, value, is_local]) =
+                        (&*call.name.text, &call.arguments[..])
+                {
+                    alias.get_or_insert_with(|| call.name.clone());
+                    expr.kind = ExprKind::Literal(self.set_config(name, value, is_local)?);
+                }
+            }
+        }
+        Ok(Cow::Owned(query))
+    }
+
+    fn set_config(&mut self, name: &Expr, value: &Expr, is_local: &Expr) -> SqlResult<Value> {
+        let (mut binder, dialect) =
+            (Binder::new(&self.catalog, &self.settings), self.settings.dialect);
+        is_local.infer_parameter(Type::Boolean);
+        let is_local = cast(&binder.eval_constant(is_local)?, Type::Boolean, dialect)?;
+        let mut text = |expr: &Expr| {
+            expr.infer_parameter(Type::Text);
+            let value = Some(binder.eval_constant(expr)?).filter(|it| !it.is_null());
+            SqlResult::Ok(value.map(|it| Ident { text: it.to_text(dialect), span: expr.span }))
+        };
+        let (name, value) = (text(name)?, text(value)?);
+        if binder.has_placeholders() {
+            return Ok(Value::Null);
+        }
+        let name = name.ok_or_else(|| {
+            SqlError::new(SqlState::NullValueNotAllowed, "SET requires parameter name")
+        })?;
+        self.session.set(&name, value.as_ref(), is_local == Value::Boolean(true))?;
+        self.catalog.variables = Some(Rc::clone(&self.session.variables));
+        self.session.get(&name)
+    }
+}

@@ -1,0 +1,240 @@
+//! ALTER TABLE. This module applies the statement's actions in turn and implements ADD and RENAME.
+//! Most other actions are passed on to the sibling modules for columns, constraints and partitions.
+
+use super::SchemaEdit;
+use super::columns::check_new_column;
+use super::constraints::drop_constraint;
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::dml::plan::column_position;
+use crate::gateway::state::JobState;
+use crate::shard::{ColumnName, SchemaOp};
+use alloc::{format, rc::Rc, vec, vec::Vec};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::schema::{AlterTable, AlterTableAction as Action, ColumnAction};
+use shardlab_sql_syntax::statement::CreateTable;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+impl SchemaEdit<'_> {
+    pub(super) fn alter_table(&mut self, alter: &AlterTable) -> SqlResult<JobState> {
+        let (name, kind) = (&alter.name, self.gateway.catalog.relation_kind(&alter.name.text));
+        self.gateway.check_visible(&name.text)?;
+        let mut actions: Vec<_> =
+            alter.actions.iter().filter(|_| kind.is_some() || !alter.if_exists).collect();
+        // As in PostgreSQL, drops come first.
+        actions
+            .sort_by_key(|it| !matches!(it, Action::DropColumn(..) | Action::DropConstraint(..)));
+        for action in actions {
+            if alter.is_only {
+                self.check_only(name, action)?;
+            }
+            match action {
+                Action::NoOp if kind.is_some() => {}
+                Action::Rename(new) => self.rename(name, new)?,
+                Action::Attach(child, bound) => self.attach_partition(name, child, bound)?,
+                Action::Detach(child) => self.detach_partition(name, child)?,
+                Action::Partitions(action, bound) => {
+                    self.gateway.alter_partitions(name, *action, bound)?;
+                }
+                Action::Add(element) if self.repeats_key_of_root(element) => {}
+                _ => self.alter_definition(name, action, alter.actions.len() == 1)?,
+            }
+        }
+        if let Some(view) = self.gateway.affected_views().first() {
+            let message = format!("cannot alter the columns used by view \"{view}\"");
+            return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
+                .hint("drop that view first"));
+        }
+        Ok(command_complete(&format!("ALTER {}", kind.unwrap_or("table").to_uppercase())))
+    }
+
+    /// Refuses most uses of ONLY on a partitioned table, because partitions share their root's
+    /// definition and cannot be exempted. Keys and defaults are allowed, since `pg_dump` adds them
+    /// with ONLY and then repeats them on each partition.
+    fn check_only(&self, name: &Ident, action: &Action) -> SqlResult<()> {
+        let is_allowed = match action {
+            Action::Add(element) => {
+                element.columns.is_empty() && !element.unique_constraints.is_empty()
+            }
+            _ => matches!(
+                action,
+                Action::NoOp
+                    | Action::Attach(..)
+                    | Action::Detach(_)
+                    | Action::Rename(_)
+                    | Action::AlterColumn(_, ColumnAction::SetDefault(_))
+            ),
+        };
+        let has_partitions = self
+            .gateway
+            .catalog
+            .table(&name.text)
+            .is_some_and(|it| !it.partitions.partitions.is_empty());
+        if has_partitions && !is_allowed {
+            Err(unsupported("this ALTER TABLE ONLY on a partitioned table"))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn alter_definition(
+        &mut self,
+        name: &Ident,
+        action: &Action,
+        is_only_action: bool,
+    ) -> SqlResult<()> {
+        let mut table = Table::clone(&*self.gateway.resolve_table(name)?);
+        match action {
+            Action::Add(element) => self.add_element(&mut table, element, is_only_action)?,
+            Action::Reserve(element) => self.reserve_column(&mut table, element, is_only_action)?,
+            Action::DropColumn(column, options) => {
+                self.remove_column(&mut table, column, *options)?;
+            }
+            Action::DropConstraint(name, options) => drop_constraint(&mut table, name, *options)?,
+            Action::ValidateConstraint(name) => self.validate_constraint(&table, name)?,
+            Action::AlterColumn(column, action) => self.alter_column(&mut table, column, action)?,
+            Action::RenameColumn(old, new) => self.rename_column(&mut table, old, new)?,
+            Action::RenameConstraint(old, new) => self.rename_constraint(&mut table, old, new)?,
+            _ => {}
+        }
+        self.store(table);
+        match action {
+            Action::DropColumn(_, options) | Action::DropConstraint(_, options) => {
+                self.drop_dependents(options.cascade)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds a column or a table constraint, which the parser represents as a `CreateTable`. In the
+    /// simplest case the shards append one constant to each row. Otherwise the gateway computes the
+    /// new column's values and rewrites the table.
+    fn add_element(
+        &mut self,
+        table: &mut Table,
+        element: &CreateTable,
+        is_only_action: bool,
+    ) -> SqlResult<()> {
+        let Some(spec) = element.columns.first() else {
+            return self.add_constraints(table, element);
+        };
+        if element.if_not_exists && table.column_position(&spec.name.text).is_some() {
+            return Ok(());
+        }
+        let (position, settings) = (table.columns.len(), self.gateway.settings);
+        self.add_columns(table, &element.columns)?;
+        if let Some(value) = self
+            .uniform_default(table, position)
+            .filter(|_| is_only_action && !element.has_constraints() && !table.has_index_tables())
+        {
+            self.shard_ops.push(SchemaOp::AddColumns(Rc::new(table.clone()), vec![value]));
+            return Ok(());
+        }
+        let mut rows = self.read(table);
+        for row in &mut rows {
+            let mut values = row.to_vec();
+            values.insert(position, self.next_default(&table.columns[position])?);
+            *row = table.coerce_and_validate(values, &settings, &self.gateway.session.memory)?;
+        }
+        *self.rewrite(table) = rows;
+        self.add_constraints(table, element)
+    }
+
+    /// The value of a new column, if it is valid and the same in all rows.
+    fn uniform_default(&self, table: &Table, position: usize) -> Option<Value> {
+        let (column, settings) = (&table.columns[position], &self.gateway.settings);
+        let default = column
+            .default_value(settings)
+            .ok()
+            .filter(|_| !column.is_identity && column.generated.is_none())?;
+        table.coerce_value(position, &default, settings.dialect).ok()
+    }
+
+    /// Adds a column to the catalog but marks it as absent on the shards, so that it can be added
+    /// shard by shard afterwards.
+    fn reserve_column(
+        &mut self,
+        table: &mut Table,
+        element: &CreateTable,
+        is_only_action: bool,
+    ) -> SqlResult<()> {
+        self.add_element(table, element, is_only_action)?;
+        if self.shard_ops.is_empty() {
+            let message =
+                "cannot reserve a column in a table with a global index, or among other actions";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, element.name.span, message));
+        }
+        self.shard_ops.push(SchemaOp::Reserve(ColumnName::new(table, table.columns.len() - 1)));
+        Ok(())
+    }
+
+    fn rename_column(&mut self, table: &mut Table, old: &Ident, new: &Ident) -> SqlResult<()> {
+        let position = column_position(table, old)?;
+        check_new_column(table, &new.text)?;
+        table.columns[position].name.clone_from(&new.text);
+        for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
+            let names = &mut partition.columns_without_default;
+            names.retain(|name| *name != new.text);
+            names
+                .iter_mut()
+                .filter(|name| **name == old.text)
+                .for_each(|name| name.clone_from(&new.text));
+        }
+        let owner = Some((table.created_at, old.text.clone()));
+        for sequence in self.gateway.catalog.sequences.values_mut().filter(|it| it.owner == owner) {
+            Rc::make_mut(sequence).owner = Some((table.created_at, new.text.clone()));
+        }
+        if table.has_index_tables() {
+            self.rewrite(table);
+        }
+        Ok(())
+    }
+
+    /// Renames a view, sequence, index, table or partition, whichever has the name `old`.
+    fn rename(&mut self, old: &Ident, new: &Ident) -> SqlResult<()> {
+        self.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
+        let catalog = &mut self.gateway.catalog;
+        if let Some(view) = catalog.views.remove(&old.text) {
+            catalog.views.insert(new.text.clone(), view);
+        } else if catalog.sequences.contains_key(&old.text) {
+            self.rename_sequence(&old.text, &new.text)?;
+        } else if let Some(table) = catalog.table_of_index(&old.text) {
+            let mut table = Table::clone(table);
+            let owned = Rc::make_mut(&mut table.partitions)
+                .partitions
+                .values_mut()
+                .flat_map(|it| &mut it.indexes);
+            let names = table.indexes.iter_mut().map(|it| &mut it.name).chain(owned);
+            names.filter(|it| **it == old.text).for_each(|it| it.clone_from(&new.text));
+            if table.has_index_tables() {
+                self.rewrite(&table);
+            }
+            self.store(table);
+        } else {
+            self.rename_table(old, &new.text)?;
+        }
+        Ok(())
+    }
+
+    fn rename_table(&mut self, old: &Ident, new: &str) -> SqlResult<()> {
+        let mut table = Table::clone(&*self.gateway.resolve_target(old)?);
+        if self.gateway.catalog.feeds.values().any(|it| it.table == old.text) {
+            return Err(unsupported("renaming a table with a change feed"));
+        }
+        if self.gateway.catalog.tables.remove(&old.text).is_some() {
+            table.name = new.into();
+            self.rewrite(&table);
+        } else {
+            Rc::make_mut(&mut table.partitions).rename(&old.text, new);
+        }
+        self.store(table);
+        for child in self.gateway.catalog.tables.values_mut().filter(|it| it.references(&old.text))
+        {
+            let keys = Rc::make_mut(child).foreign_keys.iter_mut();
+            keys.filter(|it| it.referenced_table == old.text)
+                .for_each(|it| it.referenced_table = new.into());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,282 @@
+//! Column definitions for CREATE TABLE and ALTER TABLE: adding columns, and changing their types,
+//! defaults, nullability and identity. A type change converts every row at the gateway and rewrites
+//! the table.
+
+use super::SchemaEdit;
+use crate::gateway::dml::plan::column_position;
+use alloc::format;
+use alloc::rc::Rc;
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_query::clock::StoredExpr;
+use shardlab_sql_query::constraints::references;
+use shardlab_sql_query::executor::{Executor, PhysicalExpr};
+use shardlab_sql_query::optimizer::has_volatile_call;
+use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_syntax::TypeName;
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
+use shardlab_sql_syntax::schema::{ColumnAction, ColumnDefault};
+use shardlab_sql_syntax::statement::ColumnDef;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::memory::value_bytes;
+use shardlab_sql_value::{CastContext, SqlError, SqlResult, SqlState, Type, Value, limits};
+
+/// Fails if the table already has a column with this name.
+pub(super) fn check_new_column(table: &Table, name: &str) -> SqlResult<()> {
+    match table.column_position(name) {
+        Some(_) => Err(SqlError::new(
+            SqlState::DuplicateColumn,
+            format!("column \"{name}\" specified more than once"),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// The reason why `action` does not apply to the column, if there is one.
+fn objection(
+    table: &Table,
+    position: usize,
+    action: &ColumnAction,
+) -> Option<(SqlState, &'static str)> {
+    use ColumnAction::{AlterIdentity, DropIdentity, SetDefault, SetNotNull};
+    let (column, state) = (&table.columns[position], SqlState::ObjectNotInPrerequisiteState);
+    match action {
+        SetDefault(Some(ColumnDefault::Identity(..))) => {
+            (!column.not_null || column.default_source.is_some() || column.generated.is_some())
+                .then_some((state, "must be NOT NULL and have no default"))
+        }
+        SetDefault(Some(ColumnDefault::Generated(_))) => {
+            Some((SqlState::SyntaxError, "cannot become a generated column"))
+        }
+        SetDefault(_) | SetNotNull(false) if column.identity.is_some() => {
+            Some((SqlState::SyntaxError, "is an identity column"))
+        }
+        SetDefault(_) | ColumnAction::SetType(_, Some(_)) if column.generated.is_some() => {
+            Some((SqlState::SyntaxError, "is a generated column"))
+        }
+        SetNotNull(false)
+            if table.indexes.iter().any(|it| it.primary && it.columns.contains(&position)) =>
+        {
+            Some((SqlState::InvalidTableDefinition, "is in a primary key"))
+        }
+        AlterIdentity(..) | DropIdentity { if_exists: false } if column.identity.is_none() => {
+            Some((state, "is not an identity column"))
+        }
+        _ => None,
+    }
+}
+
+impl SchemaEdit<'_> {
+    /// Appends columns to the table's definition. The caller must extend any existing rows.
+    pub(super) fn add_columns(&mut self, table: &mut Table, specs: &[ColumnDef]) -> SqlResult<()> {
+        let (first, count) = (table.columns.len(), table.columns.len() + specs.len());
+        if count > limits::MAX_COLUMNS {
+            let message = format!(
+                "table has {count} columns, but tables can have at most {}",
+                limits::MAX_COLUMNS
+            );
+            return Err(SqlError::new(SqlState::TooManyColumns, message));
+        }
+        for spec in specs {
+            check_new_column(table, &spec.name.text).map_err(|it| it.with_span(spec.name.span))?;
+            let declared = self.gateway.catalog.resolve_type(&spec.data_type)?;
+            table
+                .columns
+                .push(Column { not_null: spec.not_null, ..Column::new(&spec.name.text, declared) });
+        }
+        (first..).zip(specs).try_for_each(|(position, spec)| {
+            self.set_default(table, position, spec.default.as_ref())
+        })?;
+        let generated = || {
+            table.columns.iter().enumerate().filter_map(|(i, it)| Some((i, it.generated.as_ref()?)))
+        };
+        if generated().any(|(position, _)| generated().any(|(_, expr)| references(expr, position)))
+        {
+            return Err(SqlError::new(
+                SqlState::InvalidObjectDefinition,
+                "a generated column cannot reference another",
+            ));
+        }
+        Ok(())
+    }
+
+    fn set_default(
+        &mut self,
+        table: &mut Table,
+        position: usize,
+        default: Option<&ColumnDefault>,
+    ) -> SqlResult<()> {
+        // A new default applies to all partitions, including the attached ones.
+        for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
+            partition.columns_without_default.retain(|name| *name != table.columns[position].name);
+        }
+        match default {
+            None => self.set_default_expr(&mut table.columns[position], None),
+            Some(ColumnDefault::Expr(expr)) => {
+                self.set_default_expr(&mut table.columns[position], Some(expr))
+            }
+            Some(ColumnDefault::Generated(expr)) => {
+                table.columns[position].generated =
+                    Some(self.binder().bind_row_expr(table, expr)?.0);
+                Ok(())
+            }
+            Some(default) => self.add_column_sequence(table, position, default),
+        }
+    }
+
+    /// Binds `expr` as the column's default. Without one, the default of the column's domain
+    /// applies, or else NULL.
+    pub(super) fn set_default_expr(
+        &self,
+        column: &mut Column,
+        expr: Option<&Expr>,
+    ) -> SqlResult<()> {
+        column.default_source = expr.or(column.refinement.domain_default()).cloned().map(Rc::new);
+        column.default = match &column.default_source {
+            Some(expr) => {
+                self.binder().check_default(expr, column)?;
+                self.binder().bind_default(expr)?
+            }
+            None => StoredExpr::constant(Value::Null),
+        };
+        self.gateway.session.memory.charge(column.default.expr.literal().map_or(0, value_bytes))?;
+        column.is_identity = has_volatile_call(&column.default.expr);
+        Ok(())
+    }
+
+    pub(super) fn alter_column(
+        &mut self,
+        table: &mut Table,
+        name: &Ident,
+        action: &ColumnAction,
+    ) -> SqlResult<()> {
+        let position = column_position(table, name)?;
+        if let Some((state, reason)) = objection(table, position, action) {
+            return Err(SqlError::at(
+                state,
+                name.span,
+                format!("column \"{}\" {reason}", name.text),
+            ));
+        }
+        let column = &mut table.columns[position];
+        match action {
+            ColumnAction::SetNotNull(false) => column.not_null = false,
+            ColumnAction::SetNotNull(true) => self.set_not_null(table, position)?,
+            ColumnAction::SetDefault(default) => {
+                self.set_default(table, position, default.as_ref())?;
+            }
+            ColumnAction::SetType(type_name, using) => {
+                self.set_type(table, name, type_name, using.as_ref())?;
+            }
+            ColumnAction::AlterIdentity(identity, options) => {
+                column.identity = identity.or(column.identity);
+                column.sequences().iter().try_for_each(|it| self.alter_sequence(it, options))?;
+            }
+            ColumnAction::DropIdentity { .. } => {
+                if column.identity.take().is_some() {
+                    self.gateway
+                        .catalog
+                        .sequences
+                        .retain(|name, _| !column.sequences().contains(name));
+                    self.set_default_expr(column, None)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_not_null(&mut self, table: &mut Table, position: usize) -> SqlResult<()> {
+        table.columns[position].not_null = true;
+        self.stored_rows(table)
+            .iter()
+            .try_for_each(|row| table.check_not_null(position, &row[position]))
+    }
+
+    /// Changes a column's type, computing each new value from USING or else from the old value.
+    fn set_type(
+        &mut self,
+        table: &mut Table,
+        name: &Ident,
+        type_name: &TypeName,
+        using: Option<&Expr>,
+    ) -> SqlResult<()> {
+        let (position, target) =
+            (column_position(table, name)?, self.gateway.catalog.resolve_type(type_name)?);
+        let itself = Expr {
+            kind: ExprKind::Column { table: None, name: name.clone() },
+            span: name.span,
+            height: 1,
+        };
+        let using = using.unwrap_or(&itself);
+        let (expr, source) = self.binder().bind_if_immutable(table, using)?.ok_or_else(|| {
+            unsupported("ALTER COLUMN TYPE with a USING expression that is not immutable")
+                .with_span(using.span)
+                .hint("convert with an immutable expression, and then UPDATE the column")
+        })?;
+        if expr.literal().is_none()
+            && !source.can_cast_to(target.data_type, CastContext::Assignment)
+        {
+            let message = format!(
+                "column \"{}\" cannot be cast automatically to type {}",
+                name.text,
+                target.name()
+            );
+            return Err(SqlError::at(SqlState::DatatypeMismatch, name.span, message)
+                .hint("add a USING clause"));
+        }
+        check_type_change(table, position, target.data_type)?;
+        let column = &mut table.columns[position];
+        (column.data_type, column.refinement) = (target.data_type, target.refinement);
+        self.retype_identity(column)?;
+        let default = column.default_source.clone();
+        self.set_default_expr(column, default.as_deref())?;
+        let (settings, meter) = (self.gateway.settings, self.gateway.settings.meter());
+        let mut rows = core::mem::take(self.rewrite(table));
+        let memory = &self.gateway.session.memory;
+        for row in &mut rows {
+            let value = Executor::scalar(settings.dialect, &meter).evaluate(&expr, row)?;
+            *row = table.updated_row(row, &[position], &[value], &settings, memory)?;
+        }
+        *self.rewrite(table) = rows;
+        self.validate_keys(table)
+    }
+}
+
+/// Refuses a type change that would affect a partition key, a stored expression or a vendor's hash
+/// function. Compiled expressions are not bound again, so they must keep their meaning.
+fn check_type_change(table: &Table, position: usize, target: Type) -> SqlResult<()> {
+    if table.time_partitions.is_some_and(|it| it.column == position)
+        || table
+            .partitions
+            .keys
+            .values()
+            .flat_map(|it| &it.exprs)
+            .any(|it| references(it, position))
+    {
+        return Err(SqlError::new(
+            SqlState::InvalidTableDefinition,
+            "cannot alter a column of the partition key",
+        ));
+    }
+    let indexed = table.indexes.iter().flat_map(|it| {
+        it.key_exprs
+            .iter()
+            .filter(|it| !matches!(it, PhysicalExpr::Column(_)))
+            .chain(it.predicate.iter().map(|it| &it.condition))
+    });
+    let is_compiled = table
+        .checks
+        .iter()
+        .map(|it| &it.condition.expr)
+        .chain(indexed)
+        .any(|it| references(it, position))
+        || table.sharding.columns.contains(&position)
+            && matches!(table.sharding.rule.declared(), ShardingRule::Vendor(..));
+    if is_compiled && !table.columns[position].data_type.has_same_representation(target)
+        || table.columns.iter().flat_map(|it| &it.generated).any(|it| references(it, position))
+    {
+        return Err(unsupported(
+            "changing the type of a column that a stored expression or hash function uses",
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,125 @@
+//! DROP of tables, partitions, views, indexes, sequences and change feeds. The named objects are
+//! removed first, and the catalog is then searched for whatever that has broken. Such dependents
+//! are dropped under CASCADE, and are an error otherwise.
+
+use super::SchemaEdit;
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::state::JobState;
+use alloc::{format, rc::Rc};
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::statement::DropStatement;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// Reports that `dependent` blocks the drop, unless the statement has CASCADE.
+pub(super) fn require_cascade(cascade: bool, kind: &str, dependent: &str) -> SqlResult<()> {
+    if cascade {
+        return Ok(());
+    }
+    let message = format!("cannot drop the object because {kind} \"{dependent}\" references it");
+    Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
+        .hint(format!("drop that {kind} first")))
+}
+
+impl SchemaEdit<'_> {
+    pub(super) fn drop_objects(&mut self, statement: &DropStatement) -> SqlResult<JobState> {
+        let DropStatement { kind, options, .. } = *statement;
+        for name @ Ident { text, span } in &statement.names {
+            let is_visible = self.gateway.check_visible(text).is_ok();
+            match self.gateway.committed_catalog.relation_kind(text).filter(|_| is_visible) {
+                Some(actual) if actual == kind => self.drop_object(name, options.cascade)?,
+                Some(actual) => {
+                    let hint = format!("use DROP {} to remove a {actual}", actual.to_uppercase());
+                    return Err(self.gateway.catalog.not_a(kind, text).with_span(*span).hint(hint));
+                }
+                None if options.if_exists => {}
+                None => {
+                    let state = if matches!(kind, "index" | "changefeed") {
+                        SqlState::UndefinedObject
+                    } else {
+                        SqlState::UndefinedTable
+                    };
+                    return Err(SqlError::at(
+                        state,
+                        *span,
+                        format!("{kind} \"{text}\" does not exist"),
+                    ));
+                }
+            }
+        }
+        self.drop_dependents(options.cascade)?;
+        Ok(command_complete(&format!("DROP {}", kind.to_uppercase())))
+    }
+
+    fn drop_object(&mut self, Ident { text: name, .. }: &Ident, cascade: bool) -> SqlResult<()> {
+        let catalog = &mut self.gateway.catalog;
+        catalog.tables.remove(name);
+        catalog.views.remove(name);
+        catalog.sequences.remove(name);
+        catalog.feeds.remove(name);
+        if let Some(partition) = catalog.table(name) {
+            return self.drop_partition(&partition, cascade);
+        }
+        let Some(mut table) = catalog.table_of_index(name).map(|it| Table::clone(it)) else {
+            return Ok(());
+        };
+        if table.indexes.iter().any(|it| it.name == *name && it.is_constraint) {
+            let message = "cannot drop the index of a primary key or unique constraint";
+            return Err(SqlError::new(SqlState::DependentObjectsStillExist, message)
+                .hint("use ALTER TABLE ... DROP CONSTRAINT"));
+        }
+        table.indexes.retain(|it| it.name != *name);
+        Rc::make_mut(&mut table.partitions)
+            .partitions
+            .values_mut()
+            .for_each(|it| it.indexes.retain(|it| it != name));
+        self.store(table);
+        Ok(())
+    }
+
+    /// Drops the sequences that have lost their owners and, under CASCADE, whatever else is broken.
+    pub(super) fn drop_dependents(&mut self, cascade: bool) -> SqlResult<()> {
+        let catalog = &mut self.gateway.catalog;
+        catalog.sequences.retain(|_, sequence| {
+            sequence.owner.as_ref().is_none_or(|(table, column)| {
+                catalog
+                    .tables
+                    .values()
+                    .any(|it| it.created_at == *table && it.column_position(column).is_some())
+            })
+        });
+        self.drop_dangling_keys(cascade)?;
+        self.update_dangling_defaults(|edit, column| {
+            require_cascade(cascade && column.identity.is_none(), "column", &column.name)?;
+            edit.set_default_expr(column, None)
+        })?;
+        // SQLite keeps a view whose table is gone. Dropping a view can break further ones.
+        while !self.gateway.settings.dialect.is_sqlite()
+            && let Some(view) = self.gateway.affected_views().pop()
+        {
+            require_cascade(cascade, "view", &view)?;
+            self.gateway.catalog.views.remove(&view);
+        }
+        Ok(())
+    }
+
+    /// Applies `update` to each column whose default names a sequence that is gone.
+    pub(super) fn update_dangling_defaults(
+        &mut self,
+        update: impl Fn(&Self, &mut Column) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        let mut tables = self.gateway.catalog.tables.clone();
+        let is_dangling = |column: &Column| {
+            column.sequences().iter().any(|it| !self.gateway.catalog.sequences.contains_key(it))
+        };
+        for table in tables.values_mut().filter(|it| it.columns.iter().any(is_dangling)) {
+            Rc::make_mut(table)
+                .columns
+                .iter_mut()
+                .filter(|it| is_dangling(it))
+                .try_for_each(|it| update(self, it))?;
+        }
+        self.gateway.catalog.tables = tables;
+        Ok(())
+    }
+}

@@ -1,0 +1,254 @@
+//! Plans CREATE TABLE, ALTER TABLE, DROP and sequence DDL as edits of the catalog.
+//!
+//! Some edits need a table's rows, to validate or rewrite them, but planning cannot wait for the
+//! network. A statement therefore first runs with all tables taken to be empty. If it asks for
+//! rows, the gateway discards the edit, reads the table while other transactions are held back, and
+//! runs the statement again. Once a run lacks nothing, the shards' steps follow from the difference
+//! between the old catalog and the new one, and `schema_change` commits them.
+//!
+//! For example, the first run of `ALTER TABLE t ADD CHECK (n > 0)` finds no violation, but records
+//! that it wanted the rows of `t`. The second run has those rows, and fails if one has n = 0.
+//! CREATE TABLE AS gets the rows of its query in the same way, so the table appears together with
+//! them or not at all.
+//!
+//! The submodules add methods to `SchemaEdit`. Statements enter through `create_table`,
+//! `alter_table`, `drop` and `sequences`, which use `columns`, `constraints`, `drop_column` and
+//! `partitions` for the parts of a table.
+
+mod alter_table;
+mod columns;
+mod constraints;
+mod create_table;
+mod drop;
+mod drop_column;
+mod partitions;
+mod sequences;
+
+pub(crate) use constraints::choose_name;
+pub(crate) use drop_column::drop_column;
+
+use super::schema_change::SchemaOps;
+use crate::gateway::Gateway;
+use crate::gateway::dml::global_index::global_index_table;
+use crate::gateway::dml::plan::Continuation;
+use crate::gateway::queries::read::QueryExecution;
+use crate::gateway::state::JobState;
+use crate::shard::SchemaOp;
+use crate::txn::Timestamp;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_syntax::ast::Query;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{Row, SqlResult};
+
+/// The rows of several tables, keyed by `Table::created_at`, which a rename preserves.
+type TableRows = BTreeMap<Timestamp, Vec<Row>>;
+
+/// The rows that have been read for a statement so far.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct EditInputs {
+    tables: TableRows,
+    /// The result of the query of CREATE TABLE AS.
+    query_rows: Option<Vec<Row>>,
+}
+
+/// A DDL statement that waits for a read to finish, and will then run again from the start.
+#[derive(Clone, Debug)]
+pub(crate) struct PendingEdit {
+    statement: Statement,
+    inputs: EditInputs,
+    /// The table being read, or `None` for the statement's query.
+    awaited: Option<Timestamp>,
+}
+
+impl PendingEdit {
+    /// Adds the rows that were awaited to the inputs, and runs the statement again.
+    pub(crate) fn resume(
+        mut self,
+        gateway: &mut Gateway,
+        mut rows: Vec<Row>,
+    ) -> SqlResult<JobState> {
+        if let Some(table) = self.awaited {
+            // Sort by row ID, the last value, so that the order does not depend on the sharding.
+            rows.sort_by(|a, b| a.last().cmp(&b.last()));
+            self.inputs.tables.insert(table, rows);
+        } else {
+            self.inputs.query_rows = Some(rows);
+        }
+        gateway.edit_schema(&self.statement, self.inputs)
+    }
+}
+
+/// One run of a DDL statement, which modifies the gateway's working copy of the catalog.
+struct SchemaEdit<'g> {
+    gateway: &'g mut Gateway,
+    /// The rows of the tables that this run has used, including its modifications of them.
+    rows: TableRows,
+    query_rows: Option<&'g [Row]>,
+    /// A query whose rows are needed but have not been read.
+    unread_query: Option<Query>,
+    /// A table whose rows were requested but have not been read.
+    unread: Option<Rc<Table>>,
+    /// The tables that the shards must drop and load again from `rows`.
+    rewritten: BTreeSet<Timestamp>,
+    /// Steps with which the shards add a column themselves.
+    shard_ops: Vec<SchemaOp>,
+}
+
+impl Gateway {
+    /// The views that the edit has invalidated, or whose columns it has changed. This can happen
+    /// because views are bound on every use.
+    pub(crate) fn affected_views(&self) -> Vec<String> {
+        let Self { catalog, committed_catalog, settings, .. } = self;
+        let affected = catalog.views.iter().filter(|(_, view)| {
+            let columns =
+                |catalog: &Catalog| Binder::new(catalog, settings).view_columns(view).ok();
+            columns(catalog) != columns(committed_catalog)
+        });
+        affected.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Plans a scan of all columns and the row ID.
+    pub(crate) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let plan = binder.bind_scan(table)?;
+        self.plan_read(plan, &binder.columns, /* is_explain */ false)
+    }
+
+    /// Runs a DDL statement once with the rows read so far. Returns the state that commits the edit
+    /// or reads a missing input, or the statement's reply if nothing changed.
+    pub(crate) fn edit_schema(
+        &mut self,
+        statement: &Statement,
+        inputs: EditInputs,
+    ) -> SqlResult<JobState> {
+        let mut edit = SchemaEdit {
+            gateway: self,
+            rows: inputs.tables.clone(),
+            query_rows: inputs.query_rows.as_deref(),
+            unread_query: None,
+            unread: None,
+            rewritten: BTreeSet::new(),
+            shard_ops: Vec::new(),
+        };
+        let next = edit.run(statement);
+        let (unread, unread_query) = (edit.unread.take(), edit.unread_query.take());
+        if next.is_ok() && unread.is_none() && unread_query.is_none() && edit.has_changes() {
+            let ops = edit.into_ops();
+            return Ok(self.change_schema_then(ops, next?));
+        }
+        self.catalog = (*self.committed_catalog).clone();
+        let next = next?;
+        let resume = |awaited| {
+            let pending = PendingEdit { statement: statement.clone(), inputs, awaited };
+            Continuation::EditSchema(pending.into())
+        };
+        match (unread_query, unread) {
+            (Some(query), _) => self.plan_source_query(&query, resume(None)),
+            (None, Some(table)) => {
+                let read = self.plan_full_scan(&table)?;
+                Ok(JobState::Read(read.into(), resume(Some(table.created_at))))
+            }
+            (None, None) => Ok(next),
+        }
+    }
+}
+
+impl SchemaEdit<'_> {
+    /// Applies the statement to the catalog, and returns the state to enter after the commit.
+    fn run(&mut self, statement: &Statement) -> SqlResult<JobState> {
+        match statement {
+            Statement::CreateTable(create) => self.create_table(create),
+            Statement::AlterTable(alter) => self.alter_table(alter),
+            Statement::DefineSequence(define) => self.define_sequence(define),
+            Statement::Drop(drop) => self.drop_objects(drop),
+            _ => Err(protocol_error()),
+        }
+    }
+
+    fn binder(&self) -> Binder<'_> {
+        Binder::new(&self.gateway.catalog, &self.gateway.settings)
+    }
+
+    /// Puts an edited table definition into the working catalog.
+    fn store(&mut self, table: Table) {
+        self.gateway
+            .catalog
+            .tables
+            .insert(table.name.clone(), Rc::new(Table { target_partition: None, ..table }));
+    }
+
+    /// The table's rows. If an existing table has not been read yet, returns no rows and notes the
+    /// table in `unread`, so that the statement runs again.
+    fn stored_rows(&mut self, table: &Table) -> &mut Vec<Row> {
+        self.rows.entry(table.created_at).or_insert_with(|| {
+            let old = self
+                .gateway
+                .committed_catalog
+                .tables
+                .values()
+                .find(|it| it.created_at == table.created_at);
+            self.unread = self.unread.take().or(old.cloned());
+            Vec::new()
+        })
+    }
+
+    fn read(&mut self, table: &Table) -> Vec<Row> {
+        self.stored_rows(table).clone()
+    }
+
+    /// Marks the table to be rebuilt with its indexes, and returns the rows that it will contain.
+    fn rewrite(&mut self, table: &Table) -> &mut Vec<Row> {
+        self.rewritten.insert(table.created_at);
+        self.stored_rows(table)
+    }
+
+    /// Once rows have been read, the change must commit even if it only validated them.
+    fn has_changes(&self) -> bool {
+        let (new, old) = (&self.gateway.catalog, &self.gateway.committed_catalog);
+        !self.rows.is_empty()
+            || new.tables.values().map(Rc::as_ptr).ne(old.tables.values().map(Rc::as_ptr))
+            || new.views.keys().ne(old.views.keys())
+            || (&new.sequences, &new.feeds) != (&old.sequences, &old.feeds)
+    }
+
+    /// Derives the shards' steps: drop the tables that are gone or rewritten, load the rewritten
+    /// ones again, and redefine those whose definition alone has changed.
+    fn into_ops(mut self) -> SchemaOps {
+        let adds_column = !self.shard_ops.is_empty();
+        let mut ops = self.gateway.schema_ops(self.shard_ops);
+        let (new, old) = (&mut self.gateway.catalog, &self.gateway.committed_catalog);
+        let kept: BTreeSet<_> = new
+            .stored_tables()
+            .filter(|it| !self.rewritten.contains(&it.created_at))
+            .map(|it| &it.name)
+            .collect();
+        for table in old.stored_tables().filter(|it| !kept.contains(&it.name)) {
+            ops.push_to_all(&SchemaOp::Drop(table.name.clone()));
+        }
+        for table in new.tables.values_mut() {
+            if self.rewritten.contains(&table.created_at) {
+                for position in 0..table.indexes.len() {
+                    Rc::make_mut(table).indexes[position].backing_table =
+                        global_index_table(&new.layout, table, &table.indexes[position]);
+                }
+                let rows = self.rows.remove(&table.created_at).unwrap_or_default();
+                ops.load(table, rows.iter().cloned());
+                table.indexes.iter().for_each(|index| ops.backfill(table, index, &rows));
+                // Rebuilt asynchronous indexes get new feeds, without the changes in the old
+                // layout.
+                new.feeds.retain(|_, feed| !feed.is_for_index || feed.table != table.name);
+            } else if !adds_column
+                && old.tables.get(&table.name).is_none_or(|it| !Rc::ptr_eq(it, table))
+            {
+                ops.push_to_all(&SchemaOp::Define(Rc::clone(table)));
+            }
+        }
+        ops
+    }
+}

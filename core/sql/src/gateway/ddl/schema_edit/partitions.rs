@@ -1,0 +1,398 @@
+//! Creates, attaches, detaches and drops declarative partitions.
+//!
+//! A partition has no storage of its own. It is a named predicate on its *root* table, which stores
+//! and shards all rows. Attaching a table therefore merges its rows into the root, and detaching or
+//! dropping a partition rewrites the root without that partition's rows.
+//!
+//! In this module, a partition is passed around as a copy of the root's `Table` whose
+//! `target_partition` names it.
+
+use super::SchemaEdit;
+use super::drop::require_cascade;
+use crate::gateway::ddl::time_partitions::check_partitioned_index;
+use crate::gateway::dml::plan::{as_row_id, column_positions};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_sql_query::catalog::{Column, ForeignKeyConstraint, Index, Table};
+use shardlab_sql_query::executor::Executor;
+use shardlab_sql_query::partitions::{
+    Bound, Partition, PartitionKey, PartitionTree, ROOT, RangeValue,
+};
+use shardlab_sql_query::storage::VendorHash;
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
+use shardlab_sql_syntax::schema::{BoundSpec, PartitionStrategy};
+use shardlab_sql_syntax::statement::CreateTable;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::memory::value_bytes;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, limits};
+
+fn invalid(message: &str) -> SqlError {
+    SqlError::new(SqlState::InvalidObjectDefinition, message)
+}
+
+impl SchemaEdit<'_> {
+    /// Binds the PARTITION BY key of a new table or partition, if the statement has one.
+    pub(super) fn add_partition_key(
+        &self,
+        table: &mut Table,
+        create: &CreateTable,
+    ) -> SqlResult<()> {
+        let Some((strategy, keys)) = &create.partition_key else { return Ok(()) };
+        let max_keys = if *strategy == PartitionStrategy::List {
+            1
+        } else {
+            limits::MAX_PARTITION_KEY_COLUMNS
+        };
+        if keys.len() > max_keys {
+            return Err(invalid(&format!(
+                "this partition key can have at most {max_keys} column(s)"
+            )));
+        }
+        let (exprs, types): (Vec<_>, Vec<Type>) = keys
+            .iter()
+            .map(|it| self.binder().bind_row_expr(table, it))
+            .collect::<SqlResult<_>>()?;
+        if exprs.iter().any(|it| it.literal().is_some()) {
+            return Err(invalid("cannot use constant expression as partition key"));
+        }
+        if let Some(data_type) = types.iter().find(|it| {
+            *strategy == PartitionStrategy::Hash && VendorHash::Postgres.key_type(**it).is_none()
+        }) {
+            return Err(unsupported(format_args!(
+                "PARTITION BY HASH on type {}",
+                data_type.name()
+            )));
+        }
+        let node = table.tree_node().into();
+        Rc::make_mut(&mut table.partitions)
+            .keys
+            .insert(node, PartitionKey { strategy: *strategy, exprs, types });
+        table.indexes.iter().try_for_each(|index| check_partitioned_index(table, index))
+    }
+
+    pub(super) fn create_partition(
+        &mut self,
+        create: &CreateTable,
+        parent: &Ident,
+        bound: &BoundSpec,
+    ) -> SqlResult<()> {
+        if create.sharding.is_some() || create.partition_by.is_some() || create.query.is_some() {
+            return Err(unsupported("SHARD BY, EVERY or AS on a partition"));
+        }
+        let mut partition =
+            self.add_partition(parent, &create.name.text, bound, create.is_temporary)?;
+        self.add_partition_key(&mut partition, create)?;
+        self.store(partition);
+        Ok(())
+    }
+
+    /// Checks a new partition's bound against its siblings. Returns the root, with the new
+    /// partition as its target.
+    fn add_partition(
+        &mut self,
+        parent: &Ident,
+        name: &str,
+        spec: &BoundSpec,
+        is_temporary: bool,
+    ) -> SqlResult<Table> {
+        let parent = self.gateway.resolve_target(parent)?;
+        let key = parent.partition_key().ok_or_else(|| {
+            invalid(&format!("\"{}\" is not partitioned", parent.relation_name()))
+        })?;
+        if parent.is_temporary != is_temporary {
+            return Err(SqlError::new(
+                SqlState::WrongObjectType,
+                "cannot mix temporary and permanent relations in a partition tree",
+            ));
+        }
+        let (bound, siblings) =
+            (self.bind_bound(key, spec)?, || parent.partitions.children(parent.tree_node()));
+        if let Some((other, _)) = siblings().find(|(_, it)| it.conflicts_with(&bound)) {
+            return Err(invalid(&format!(
+                "partition \"{name}\" conflicts with partition \"{other}\""
+            )));
+        }
+        let mut table = Table { target_partition: Some(name.into()), ..Table::clone(&parent) };
+        let partition = Partition {
+            parent: parent.tree_node().into(),
+            bound,
+            indexes: Vec::new(),
+            columns_without_default: parent.columns_without_default().to_vec(),
+        };
+        Rc::make_mut(&mut table.partitions).partitions.insert(name.into(), partition);
+        if table.partitions.partitions.len() > limits::MAX_PARTITIONS {
+            return Err(SqlError::new(
+                SqlState::ProgramLimitExceeded,
+                format!("tables can have at most {} partitions", limits::MAX_PARTITIONS),
+            ));
+        }
+        if siblings().any(|(_, it)| *it == Bound::Default) && !self.split_rows(&table)?.0.is_empty()
+        {
+            let message = format!("the default partition has rows that belong in \"{name}\"");
+            return Err(SqlError::new(SqlState::CheckViolation, message));
+        }
+        Ok(table)
+    }
+
+    /// Evaluates a FOR VALUES or DEFAULT clause, which must suit the strategy of the parent's key.
+    fn bind_bound(&self, key: &PartitionKey, spec: &BoundSpec) -> SqlResult<Bound> {
+        use PartitionStrategy::{Hash, List, Range};
+        match (key.strategy, spec) {
+            (Range | List, BoundSpec::Default) => Ok(Bound::Default),
+            (Hash, &BoundSpec::Hash { modulus, remainder })
+                if (0..modulus).contains(&remainder) =>
+            {
+                Ok(Bound::Hash { modulus: modulus as u64, remainder: remainder as u64 })
+            }
+            (List, BoundSpec::List(exprs)) => {
+                let mut values = exprs
+                    .iter()
+                    .map(|it| self.eval_bound(it, key.types[0]))
+                    .collect::<SqlResult<Vec<_>>>()?;
+                values.sort();
+                Ok(Bound::List(values))
+            }
+            (Range, BoundSpec::Range(from, to))
+                if [from.len(), to.len()] == [key.types.len(); 2] =>
+            {
+                let (from, to) =
+                    (self.bind_range_limit(key, from)?, self.bind_range_limit(key, to)?);
+                if from < to {
+                    Ok(Bound::Range(from, to))
+                } else {
+                    Err(invalid("empty range bound specified for partition"))
+                }
+            }
+            _ => Err(SqlError::new(
+                SqlState::InvalidTableDefinition,
+                "invalid bound specification for the partition key",
+            )),
+        }
+    }
+
+    fn eval_bound(&self, expr: &Expr, data_type: Type) -> SqlResult<Value> {
+        let value = self.binder().eval_constant(expr)?;
+        self.gateway.session.memory.charge(value_bytes(&value))?;
+        self.binder().cast_value(&value, data_type)
+    }
+
+    fn bind_range_limit(&self, key: &PartitionKey, exprs: &[Expr]) -> SqlResult<Vec<RangeValue>> {
+        let values = exprs.iter().zip(&key.types).map(|(expr, data_type)| match &expr.kind {
+            ExprKind::Column { name, .. } if name.text == "minvalue" => Ok(RangeValue::Min),
+            ExprKind::Column { name, .. } if name.text == "maxvalue" => Ok(RangeValue::Max),
+            _ => match self.eval_bound(expr, *data_type)? {
+                Value::Null => Err(invalid("cannot specify NULL in range bound")),
+                value => Ok(RangeValue::Finite(value)),
+            },
+        });
+        let values = values.collect::<SqlResult<Vec<_>>>()?;
+        if values
+            .windows(2)
+            .any(|pair| !matches!(pair[0], RangeValue::Finite(_)) && pair[0] != pair[1])
+        {
+            return Err(SqlError::new(
+                SqlState::DatatypeMismatch,
+                "every bound following MINVALUE or MAXVALUE must repeat it",
+            ));
+        }
+        Ok(values)
+    }
+
+    /// The rows of the root that are in `partition`, and the others.
+    fn split_rows(&mut self, partition: &Table) -> SqlResult<(Vec<Row>, Vec<Row>)> {
+        let (meter, tree) = (self.gateway.settings.meter(), &partition.partitions);
+        let (executor, mut inside, mut outside) =
+            (Executor::scalar(self.gateway.settings.dialect, &meter), Vec::new(), Vec::new());
+        for row in self.read(partition) {
+            let is_inside = tree.is_within(tree.route(&row, &executor)?, partition.tree_node());
+            if is_inside { inside.push(row) } else { outside.push(row) }
+        }
+        Ok((inside, outside))
+    }
+
+    /// Turns a standalone table into a partition, moving its rows and its own partitions to the
+    /// root.
+    pub(super) fn attach_partition(
+        &mut self,
+        parent: &Ident,
+        name: &Ident,
+        bound: &BoundSpec,
+    ) -> SqlResult<()> {
+        let child = self.gateway.resolve_target(name)?;
+        if child.target_partition.is_some()
+            || child.name == self.gateway.resolve_target(parent)?.name
+        {
+            return Err(SqlError::at(
+                SqlState::WrongObjectType,
+                name.span,
+                format!("\"{}\" is already in a partition tree", name.text),
+            ));
+        }
+        let mut root = self.add_partition(parent, &name.text, bound, child.is_temporary)?;
+        self.check_attachable(&child, &root)?;
+        let mut subtree = PartitionTree::clone(&child.partitions);
+        subtree.rename(ROOT, &child.name);
+        let without_default = child.columns.iter().filter(|column| column.default_source.is_none());
+        let without_default: Vec<_> = without_default.map(|column| column.name.clone()).collect();
+        for partition in subtree.partitions.values_mut() {
+            partition.columns_without_default.extend_from_slice(&without_default);
+        }
+        let tree = Rc::make_mut(&mut root.partitions);
+        tree.partitions
+            .entry(child.name.clone())
+            .and_modify(|partition| partition.columns_without_default = without_default);
+        tree.keys.append(&mut subtree.keys);
+        tree.partitions.append(&mut subtree.partitions);
+        root.indexes.iter().try_for_each(|index| check_partitioned_index(&root, index))?;
+        self.gateway.catalog.tables.remove(&child.name);
+        let (rows, settings) = (self.read(&child), self.gateway.settings);
+        if rows.is_empty() {
+            self.store(root);
+            return Ok(());
+        }
+        // Generated row IDs are positive, so the attached rows get negative ones.
+        let mut merged = core::mem::take(self.rewrite(&root));
+        let memory = &self.gateway.session.memory;
+        let lowest = merged.iter().filter_map(|it| it.last()).map(as_row_id).fold(0, i64::min);
+        for (row, row_id) in rows.iter().zip(lowest.saturating_sub(rows.len() as i64)..) {
+            let values = row[..root.columns.len()].iter().cloned().chain([Value::Integer(row_id)]);
+            merged.push(root.coerce_and_validate(values.collect(), &settings, memory)?);
+        }
+        *self.rewrite(&root) = merged;
+        self.validate_keys(&root)
+    }
+
+    /// A partition shares the definition of its root, so the table must add nothing to it.
+    fn check_attachable(&self, child: &Table, root: &Table) -> SqlResult<()> {
+        let matches = |column: &Column| {
+            root.columns.iter().any(|it| {
+                (&it.name, it.declared_type()) == (&column.name, column.declared_type())
+                    && (column.not_null || !it.not_null)
+            })
+        };
+        if child.columns.len() != root.columns.len()
+            || !child.columns.iter().all(matches)
+            || child.checks.len() < root.checks.len()
+        {
+            let message = format!(
+                "table \"{}\" does not have the columns and constraints of its parent",
+                child.name
+            );
+            return Err(SqlError::new(SqlState::DatatypeMismatch, message));
+        }
+        let (catalog, mut columns) =
+            (&self.gateway.catalog, child.columns.iter().zip(&root.columns));
+        if columns.clone().any(|(a, b)| a.name != b.name) {
+            return Err(unsupported("attaching a table whose columns are in a different order"));
+        }
+        let is_implied = |index: &Index| {
+            !index.unique
+                || root.indexes.iter().any(|it| it.is_unique_key() && it.columns == index.columns)
+        };
+        let is_inherited = |key: &ForeignKeyConstraint| {
+            let mut inherited = root.foreign_keys.iter().cloned();
+            inherited
+                .any(|other| *key == ForeignKeyConstraint { created_at: key.created_at, ..other })
+        };
+        let adds_nothing = columns.all(|(a, b)| {
+            (a.not_null, &a.generated) == (b.not_null, &b.generated)
+                && (a.default_source.is_none() || a.default == b.default)
+        }) && child.indexes.iter().all(is_implied)
+            && child
+                .checks
+                .iter()
+                .all(|check| root.checks.iter().any(|it| it.condition == check.condition))
+            && child.foreign_keys.iter().all(is_inherited)
+            && catalog.referencing(&child.name).next().is_none()
+            && catalog.feeds.values().all(|it| it.table != child.name);
+        if adds_nothing {
+            Ok(())
+        } else {
+            Err(unsupported("a partition with its own constraints, defaults or change feeds"))
+        }
+    }
+
+    /// Removes a partition from its root, and returns its descendants and rows.
+    fn remove_partition(&mut self, partition: &Table) -> SqlResult<(PartitionTree, Vec<Row>)> {
+        let (mut root, (inside, outside)) = (partition.clone(), self.split_rows(partition)?);
+        let subtree = Rc::make_mut(&mut root.partitions).split_off(partition.tree_node());
+        root.indexes.retain(|it| !subtree.owns_index(&it.name));
+        if !inside.is_empty() {
+            *self.rewrite(&root) = outside;
+        }
+        self.validate_keys(&root)?;
+        Ok((subtree, inside))
+    }
+
+    pub(super) fn drop_partition(&mut self, partition: &Table, cascade: bool) -> SqlResult<()> {
+        if let Some((child, _)) = self.gateway.catalog.referencing(&partition.name).next() {
+            require_cascade(cascade, "table", &child.name)?;
+            return Err(unsupported("DROP ... CASCADE of a partition of a referenced table"));
+        }
+        self.remove_partition(partition).map(drop)
+    }
+
+    /// Turns a partition into a standalone table, with its rows and copies of the root's indexes.
+    pub(super) fn detach_partition(&mut self, parent: &Ident, name: &Ident) -> SqlResult<()> {
+        let (parent, partition) =
+            (self.gateway.resolve_target(parent)?, self.gateway.resolve_target(name)?);
+        if parent.partitions.children(parent.tree_node()).all(|(it, _)| *it != name.text) {
+            let message = format!(
+                "relation \"{}\" is not a partition of \"{}\"",
+                name.text,
+                parent.relation_name()
+            );
+            return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
+        }
+        let (mut subtree, rows) = self.remove_partition(&partition)?;
+        if partition.indexes.iter().any(|it| it.unique && subtree.owns_index(&it.name)) {
+            return Err(unsupported("detaching a partition with its own unique index"));
+        }
+        subtree.partitions.remove(&name.text);
+        subtree.rename(&name.text, ROOT);
+        let min_row_id = rows
+            .iter()
+            .filter_map(|it| it.last())
+            .map(as_row_id)
+            .fold(0, i64::max)
+            .saturating_add(1);
+        let mut table = Table {
+            name: name.text.clone(),
+            indexes: Vec::new(),
+            partitions: subtree.into(),
+            min_row_id,
+            created_at: self.gateway.txn_id(),
+            ..Table::clone(&Rc::clone(&partition).with_partition_defaults())
+        };
+        self.gateway.claim_if(table.is_temporary);
+        self.copy_indexes(&mut table, &partition);
+        for column in table.columns.iter_mut().filter(|it| it.identity.is_some()) {
+            column.identity = None;
+            self.set_default_expr(column, None)?;
+        }
+        *self.rewrite(&table) = rows;
+        self.store(table);
+        Ok(())
+    }
+
+    /// Whether `element` adds a key to a partition whose root already has it, as `pg_dump` does.
+    pub(super) fn repeats_key_of_root(&self, element: &CreateTable) -> bool {
+        let partition = self
+            .gateway
+            .catalog
+            .table(&element.name.text)
+            .filter(|it| it.target_partition.is_some());
+        let (Some(table), [key], []) =
+            (partition, &element.unique_constraints[..], &element.columns[..])
+        else {
+            return false;
+        };
+        column_positions(&table, &key.columns).is_ok_and(|columns| {
+            table
+                .indexes
+                .iter()
+                .any(|it| it.is_constraint && it.primary == key.primary && it.columns == columns)
+        })
+    }
+}

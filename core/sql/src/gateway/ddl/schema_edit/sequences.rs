@@ -1,0 +1,200 @@
+//! CREATE and ALTER SEQUENCE, and the sequences that serial and identity columns create implicitly.
+//! This module edits only their definitions in the catalog; `gateway::sequence_calls` hands out
+//! their values.
+
+use super::{SchemaEdit, choose_name};
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::dml::plan::column_position;
+use crate::gateway::state::JobState;
+use alloc::format;
+use alloc::rc::Rc;
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_query::executor::Executor;
+use shardlab_sql_query::plan::{Expr, Function};
+use shardlab_sql_query::sequence::{Sequence, has_call};
+use shardlab_sql_syntax::schema::{ColumnDefault, DefineSequence, SequenceOptions};
+use shardlab_sql_syntax::{SequenceFunction, parse_expression, quote_regclass};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+/// The default CACHE of a column's sequence, which spares most inserts a round trip.
+const COLUMN_CACHE: i64 = 1_000;
+
+/// Fails unless the column's default is just a call of `nextval`, cast to the column's type.
+fn require_plain_nextval(column: &Column) -> SqlResult<()> {
+    match &column.default.expr {
+        Expr::Cast(call, _)
+            if matches!(**call, Expr::Call(Function::Sequence(SequenceFunction::Next), _)) =>
+        {
+            Ok(())
+        }
+        _ => Err(unsupported(format_args!(
+            "this change to the computed default of \"{}\"",
+            column.name
+        ))),
+    }
+}
+
+impl SchemaEdit<'_> {
+    pub(super) fn define_sequence(&mut self, define: &DefineSequence) -> SqlResult<JobState> {
+        let DefineSequence { name, options, .. } = define;
+        if !define.is_new {
+            self.gateway.check_visible(&name.text)?;
+            if !define.is_conditional || self.gateway.catalog.relation_kind(&name.text).is_some() {
+                self.alter_sequence(&name.text, options)?;
+            }
+            return Ok(command_complete("ALTER SEQUENCE"));
+        }
+        self.gateway.check_persistence(name, define.is_temporary)?;
+        if !self.gateway.check_name_conflict(name, define.is_conditional)? {
+            let mut sequence = Sequence::new((self.gateway.txn_id(), name.text.clone()), options)?;
+            sequence.is_temporary = self.gateway.claim_if(define.is_temporary).is_some();
+            self.store_sequence(&name.text, sequence, options)?;
+        }
+        Ok(command_complete("CREATE SEQUENCE"))
+    }
+
+    pub(super) fn alter_sequence(
+        &mut self,
+        name: &str,
+        options: &SequenceOptions,
+    ) -> SqlResult<()> {
+        let mut sequence = Sequence::clone(self.gateway.catalog.sequence(name)?);
+        sequence.alter(options)?;
+        self.gateway.check_position(&sequence)?;
+        self.store_sequence(name, sequence, options)
+    }
+
+    /// Applies any OWNED BY option, and puts the sequence into the catalog.
+    fn store_sequence(
+        &mut self,
+        name: &str,
+        mut sequence: Sequence,
+        options: &SequenceOptions,
+    ) -> SqlResult<()> {
+        let mut identities = self
+            .gateway
+            .catalog
+            .tables
+            .values()
+            .flat_map(|it| &it.columns)
+            .filter(|it| it.identity.is_some());
+        match &options.owner {
+            None => {}
+            Some(_) if identities.any(|it| it.sequences() == [name]) => {
+                return Err(unsupported("changing the owner of an identity sequence"));
+            }
+            Some(None) => sequence.owner = None,
+            Some(Some((table, column))) => {
+                let table = self.gateway.resolve_table(table)?;
+                column_position(&table, column)?;
+                sequence.owner = Some((table.created_at, column.text.clone()));
+            }
+        }
+        self.gateway.catalog.sequences.insert(name.into(), Rc::new(sequence));
+        Ok(())
+    }
+
+    /// Creates the sequence behind a serial or identity column.
+    pub(super) fn add_column_sequence(
+        &mut self,
+        table: &mut Table,
+        position: usize,
+        default: &ColumnDefault,
+    ) -> SqlResult<()> {
+        let (column, mut options) = (&mut table.columns[position], SequenceOptions::default());
+        if let ColumnDefault::Identity(identity, declared) = default {
+            (column.identity, options) = (Some(*identity), (**declared).clone());
+        }
+        if options.data_type.replace(column.data_type).is_some() {
+            return Err(SqlError::new(SqlState::SyntaxError, "conflicting or redundant options"));
+        }
+        options.cache.get_or_insert(COLUMN_CACHE);
+        let name = match &options.name {
+            Some(name) => {
+                self.gateway.check_name_conflict(name, false).map(|_| name.text.clone())?
+            }
+            None => choose_name(&self.gateway.catalog, table, &[position], "seq"),
+        };
+        let sequence = Sequence::new((self.gateway.txn_id(), name), &options)?;
+        self.attach_sequence(table, position, sequence)
+    }
+
+    /// Gives an identity column copied by LIKE its own sequence, restarted from the beginning.
+    pub(super) fn copy_identity(
+        &mut self,
+        table: &mut Table,
+        position: usize,
+        source: &Table,
+    ) -> SqlResult<()> {
+        let mut sequence = Sequence::clone(
+            self.gateway.catalog.sequence(&source.columns[position].sequences().concat())?,
+        );
+        sequence.id =
+            (self.gateway.txn_id(), choose_name(&self.gateway.catalog, table, &[position], "seq"));
+        sequence.alter(&SequenceOptions { restart: Some(None), ..SequenceOptions::default() })?;
+        self.attach_sequence(table, position, sequence)
+    }
+
+    /// Stores a sequence as owned by the column, and makes it the source of the column's default.
+    fn attach_sequence(
+        &mut self,
+        table: &mut Table,
+        position: usize,
+        mut sequence: Sequence,
+    ) -> SqlResult<()> {
+        let (column, name) = (&mut table.columns[position], sequence.id.1.clone());
+        sequence.owner = Some((table.created_at, column.name.clone()));
+        self.gateway.catalog.sequences.insert(name.clone(), Rc::new(sequence));
+        self.set_generator(column, &name)
+    }
+
+    fn set_generator(&self, column: &mut Column, sequence: &str) -> SqlResult<()> {
+        let call = parse_expression(&format!("nextval({})", quote_regclass(sequence)))?;
+        self.set_default_expr(column, Some(&call))
+    }
+
+    /// Makes the sequence of an identity column follow a change of the column's type.
+    pub(super) fn retype_identity(&mut self, column: &Column) -> SqlResult<()> {
+        let options =
+            SequenceOptions { data_type: Some(column.data_type), ..SequenceOptions::default() };
+        column
+            .sequences()
+            .iter()
+            .filter(|_| column.identity.is_some())
+            .try_for_each(|it| self.alter_sequence(it, &options))
+    }
+
+    pub(super) fn rename_sequence(&mut self, old: &str, new: &str) -> SqlResult<()> {
+        let sequence = self.gateway.catalog.sequences.remove(old);
+        self.gateway.catalog.sequences.extend(sequence.map(|it| (new.into(), it)));
+        self.update_dangling_defaults(|edit, column| {
+            require_plain_nextval(column).and_then(|()| edit.set_generator(column, new))
+        })
+    }
+
+    /// The value of a new column in the next existing row. A sequence must have been created by
+    /// this same statement, so that values can be drawn by advancing its initial position.
+    pub(super) fn next_default(&mut self, column: &Column) -> SqlResult<Value> {
+        if !has_call(&column.default.expr) {
+            let settings = self.gateway.settings;
+            let meter = settings.meter().with_random_seed(self.gateway.next_random_seed());
+            return Executor::scalar(settings.dialect, &meter)
+                .evaluate(&*column.default.resolve(&settings)?, &[]);
+        }
+        require_plain_nextval(column)?;
+        let txn = self.gateway.txn_id();
+        let sequence = self
+            .gateway
+            .catalog
+            .sequences
+            .get_mut(&column.sequences().concat())
+            .filter(|it| it.id.0 == txn);
+        let sequence = Rc::make_mut(
+            sequence
+                .ok_or_else(|| unsupported("filling a new column from an existing sequence"))?,
+        );
+        sequence.initial = sequence.next(sequence.initial)?;
+        Ok(Value::Integer(sequence.initial.value))
+    }
+}

@@ -1,0 +1,42 @@
+//! Temporary tables, views and sequences.
+//!
+//! All relations share one catalog and one namespace. A temporary one is identified by the
+//! transaction that created it, and each session remembers its own such transactions. To any other
+//! session the relation does not exist, except that its name is taken: where PostgreSQL would let
+//! two relations have that name, we refuse to create the second.
+
+use crate::gateway::Gateway;
+use crate::txn::Timestamp;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::error::unsupported;
+
+impl Gateway {
+    /// Fails if `name` is a temporary relation of another session.
+    pub(crate) fn check_visible(&self, name: &str) -> SqlResult<()> {
+        self.catalog.check_owned(name, &self.session.temporaries)
+    }
+
+    /// Refuses a new relation whose name PostgreSQL would keep in a different schema.
+    pub(crate) fn check_persistence(&self, name: &Ident, is_temporary: bool) -> SqlResult<()> {
+        let is_same_schema = match self.catalog.temporary_id(&name.text) {
+            Some(id) => is_temporary && self.session.temporaries.contains(&id),
+            None => !is_temporary || self.catalog.relation_kind(&name.text).is_none(),
+        };
+        if is_same_schema {
+            return Ok(());
+        }
+        Err(unsupported("a temporary relation that shares its name with another")
+            .with_span(name.span))
+    }
+
+    /// If the running statement creates a temporary relation, makes the session its owner and
+    /// returns its ID.
+    pub(crate) fn claim_if(&mut self, is_temporary: bool) -> Option<Timestamp> {
+        let id = is_temporary.then_some(self.txn_id())?;
+        if !self.session.temporaries.contains(&id) {
+            self.session.temporaries.push(id);
+        }
+        Some(id)
+    }
+}

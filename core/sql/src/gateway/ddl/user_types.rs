@@ -1,0 +1,297 @@
+//! Plans CREATE, ALTER and DROP of enum types and domains. Columns and domains embed the
+//! definitions of the types that they use, so a change must also update those copies. The edited
+//! catalog goes to `type_change`, which checks stored values if necessary and commits it.
+
+use super::type_change::PendingTypeChange;
+use crate::gateway::Gateway;
+use crate::gateway::state::JobState;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_query::types::{Domain, EnumType, UserType, UserTypeKind};
+use shardlab_sql_syntax::TypeName;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::type_ddl::{
+    DomainChange, LabelPosition, TypeAction, TypeChange, TypeStatement,
+};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{EnumId, SqlError, SqlResult, SqlState, Type, limits};
+
+impl Gateway {
+    pub(crate) fn plan_type_statement(&mut self, statement: &TypeStatement) -> SqlResult<JobState> {
+        let (mut catalog, is_domain) = (self.catalog.clone(), statement.is_domain);
+        let (verb, definition) = match &statement.action {
+            TypeAction::CreateEnum(name, labels) => {
+                ("CREATE", Some(self.define_enum(name, labels)?))
+            }
+            TypeAction::CreateDomain(name, base, clauses) => {
+                ("CREATE", Some(self.define_domain(name, base, clauses)?))
+            }
+            TypeAction::Alter(name, change) => {
+                let old = remove_type(&mut catalog, name, is_domain)?;
+                ("ALTER", Some(self.altered_type(old, change)?))
+            }
+            TypeAction::Drop { names, if_exists, cascade } => {
+                let names = names
+                    .iter()
+                    .filter(|it| !if_exists || self.catalog.types.contains_key(&it.text));
+                let dropped: SqlResult<Vec<_>> =
+                    names.map(|it| remove_type(&mut catalog, it, is_domain)).collect();
+                dropped?
+                    .iter()
+                    .try_for_each(|it| self.drop_type_dependents(&mut catalog, it, *cascade))?;
+                ("DROP", None)
+            }
+        };
+        let tables = definition.map(|it| install_type(&mut catalog, it.into())).unwrap_or_default();
+        if verb == "ALTER"
+            && let Some(view) = self.view_broken_by(&catalog)
+        {
+            return Err(unsupported(format_args!(
+                "renaming a type or label used by view \"{view}\""
+            )));
+        }
+        let command_tag = format!("{verb} {}", if is_domain { "DOMAIN" } else { "TYPE" });
+        let unchecked =
+            if adds_constraint(&statement.action) { tables.clone() } else { Vec::new() };
+        self.continue_type_change(
+            PendingTypeChange { catalog, tables, unchecked, command_tag }.into(),
+        )
+    }
+
+    /// Returns the name, unless a built-in type, another type or a relation already has it.
+    fn new_type_name(&self, name: &Ident) -> SqlResult<String> {
+        let text = &name.text;
+        if Type::from_name(text, self.settings.dialect).is_some() {
+            return Err(unsupported(format_args!("redefining the built-in type {text}"))
+                .with_span(name.span));
+        }
+        if self.catalog.types.contains_key(text)
+            || self.catalog.relation_names().any(|it| it == text)
+        {
+            return Err(SqlError::at(
+                SqlState::DuplicateObject,
+                name.span,
+                format!("type \"{text}\" already exists"),
+            ));
+        }
+        Ok(text.clone())
+    }
+
+    fn next_type_id(&self) -> EnumId {
+        self.catalog.types.values().map(|it| it.id + 1).max().unwrap_or(0)
+    }
+
+    fn define_enum(&self, name: &Ident, labels: &[String]) -> SqlResult<UserType> {
+        let (id, mut definition) = (self.next_type_id(), EnumType::default());
+        labels.iter().try_for_each(|it| definition.add(id, it, &LabelPosition::Last))?;
+        Ok(UserType { id, name: self.new_type_name(name)?, kind: UserTypeKind::Enum(definition) })
+    }
+
+    fn define_domain(
+        &self,
+        name: &Ident,
+        base: &TypeName,
+        clauses: &[DomainChange],
+    ) -> SqlResult<UserType> {
+        let (name, base) = (self.new_type_name(name)?, self.catalog.resolve_type(base)?);
+        if base.refinement.domains().count() >= limits::MAX_DOMAIN_DEPTH {
+            let message =
+                format!("domains are nested more than {} levels deep", limits::MAX_DOMAIN_DEPTH);
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        }
+        let default = base.refinement.domain_default().cloned();
+        let mut domain = Domain { base, not_null: false, default, checks: Vec::new() };
+        clauses.iter().try_for_each(|it| self.change_domain(&mut domain, &name, it))?;
+        Ok(UserType { id: self.next_type_id(), name, kind: UserTypeKind::Domain(domain) })
+    }
+
+    fn altered_type(&self, mut user_type: UserType, change: &TypeChange) -> SqlResult<UserType> {
+        match (change, &mut user_type.kind) {
+            (TypeChange::Owner, _) => {}
+            (TypeChange::Rename(name), _) => user_type.name = self.new_type_name(name)?,
+            (
+                TypeChange::AddValue { label, if_not_exists, position },
+                UserTypeKind::Enum(labels),
+            ) => {
+                if !if_not_exists || labels.find(label).is_none() {
+                    labels.add(user_type.id, label, position)?;
+                }
+            }
+            (TypeChange::RenameValue { old, new }, UserTypeKind::Enum(labels)) => {
+                labels.rename(old, new)?;
+            }
+            (TypeChange::Domain(change), UserTypeKind::Domain(domain)) => {
+                self.change_domain(domain, &user_type.name, change)?;
+            }
+            _ => {
+                return Err(SqlError::new(
+                    SqlState::WrongObjectType,
+                    format!("{} is not an enum", user_type.name),
+                ));
+            }
+        }
+        if let Some(action) = action_on_stored_data(change)
+            && let Some(user) = dependent_object(&self.catalog, user_type.id)
+        {
+            return Err(unsupported(format_args!("{action} on a type used by \"{user}\"")));
+        }
+        Ok(user_type)
+    }
+
+    fn change_domain(
+        &self,
+        domain: &mut Domain,
+        domain_name: &str,
+        change: &DomainChange,
+    ) -> SqlResult<()> {
+        let binder = Binder::new(&self.catalog, &self.settings);
+        match change {
+            DomainChange::NotNull(not_null) => domain.not_null = *not_null,
+            DomainChange::Default(default) => domain.default.clone_from(default),
+            DomainChange::AddCheck { name, condition, .. } => {
+                let name = new_check_name(domain, domain_name, name.as_ref())?;
+                domain
+                    .checks
+                    .push((name, binder.bind_domain_check(condition, domain.base.data_type)?));
+            }
+            DomainChange::DropCheck { name, if_exists } => {
+                if !if_exists {
+                    check_position(domain, name)?;
+                }
+                domain.checks.retain(|(it, _)| *it != name.text);
+            }
+            DomainChange::RenameCheck { old, new } => {
+                let position = check_position(domain, old)?;
+                domain.checks[position].0 = new_check_name(domain, domain_name, Some(new))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The name of a view that binds in the current catalog but not in `changed`.
+    fn view_broken_by(&self, changed: &Catalog) -> Option<&String> {
+        self.catalog.views.iter().find_map(|(name, view)| {
+            let binds = |catalog| Binder::new(catalog, &self.settings).bind(&view.query).is_ok();
+            (!binds(changed) && binds(&self.catalog)).then_some(name)
+        })
+    }
+
+    /// Fails if anything still uses a dropped type. CASCADE removes dependent domains, but not
+    /// columns or views.
+    fn drop_type_dependents(
+        &self,
+        remaining: &mut Catalog,
+        dropped: &UserType,
+        cascade: bool,
+    ) -> SqlResult<()> {
+        if cascade {
+            remaining.types.retain(|_, it| {
+                it.domain().is_none_or(|it| !it.base.refinement.depends_on(dropped.id))
+            });
+        }
+        match dependent_object(remaining, dropped.id).or_else(|| self.view_broken_by(remaining)) {
+            None => Ok(()),
+            Some(user) if cascade => {
+                Err(unsupported(format_args!("DROP ... CASCADE of a type used by \"{user}\"")))
+            }
+            Some(user) => {
+                let message =
+                    format!("cannot drop type {} because \"{user}\" depends on it", dropped.name);
+                Err(SqlError::new(SqlState::DependentObjectsStillExist, message))
+            }
+        }
+    }
+}
+
+/// Whether the action tightens a domain, so that stored values must be checked.
+fn adds_constraint(action: &TypeAction) -> bool {
+    let TypeAction::Alter(_, TypeChange::Domain(change)) = action else { return false };
+    matches!(change, DomainChange::NotNull(true) | DomainChange::AddCheck { .. })
+}
+
+/// Names a change that is supported only while the type is unused.
+fn action_on_stored_data(change: &TypeChange) -> Option<&'static str> {
+    match change {
+        TypeChange::RenameValue { .. } => Some("RENAME VALUE"),
+        TypeChange::Domain(DomainChange::Default(_)) => Some("changing the default"),
+        TypeChange::Domain(DomainChange::AddCheck { not_valid: true, .. }) => Some("NOT VALID"),
+        _ => None,
+    }
+}
+
+/// The position of the named CHECK constraint in the domain's list.
+fn check_position(domain: &Domain, name: &Ident) -> SqlResult<usize> {
+    domain.checks.iter().position(|(it, _)| *it == name.text).ok_or_else(|| {
+        SqlError::at(
+            SqlState::UndefinedObject,
+            name.span,
+            format!("constraint \"{}\" does not exist", name.text),
+        )
+    })
+}
+
+fn new_check_name(domain: &Domain, domain_name: &str, name: Option<&Ident>) -> SqlResult<String> {
+    match name {
+        Some(name) if check_position(domain, name).is_ok() => Err(SqlError::at(
+            SqlState::DuplicateObject,
+            name.span,
+            format!("constraint \"{}\" already exists", name.text),
+        )),
+        Some(name) => Ok(name.text.clone()),
+        None => {
+            // Dropped constraints leave gaps in the numbering, which PostgreSQL fills first.
+            let (mut candidate, mut number) = (format!("{domain_name}_check"), 0);
+            while domain.checks.iter().any(|(taken, _)| *taken == candidate) {
+                number += 1;
+                candidate = format!("{domain_name}_check{number}");
+            }
+            Ok(candidate)
+        }
+    }
+}
+
+fn uses_type(table: &Table, id: EnumId) -> bool {
+    table.columns.iter().any(|it| it.refinement.depends_on(id))
+}
+
+/// The name of a table or domain that uses the type.
+fn dependent_object(catalog: &Catalog, id: EnumId) -> Option<&String> {
+    let tables = catalog.tables.values().filter(|it| uses_type(it, id));
+    let domains = catalog
+        .types
+        .values()
+        .filter(|it| it.domain().is_some_and(|it| it.base.refinement.depends_on(id)));
+    tables.map(|it| &it.name).chain(domains.map(|it| &it.name)).next()
+}
+
+fn remove_type(catalog: &mut Catalog, name: &Ident, must_be_domain: bool) -> SqlResult<UserType> {
+    let user_type = UserType::clone(catalog.user_type(name)?);
+    if must_be_domain && user_type.domain().is_none() {
+        return Err(SqlError::at(
+            SqlState::WrongObjectType,
+            name.span,
+            format!("\"{}\" is not a domain", name.text),
+        ));
+    }
+    catalog.types.remove(&name.text);
+    Ok(user_type)
+}
+
+/// Adds a definition to the catalog and updates the copies that columns and domains embed. Returns
+/// the tables that changed.
+fn install_type(catalog: &mut Catalog, user_type: Rc<UserType>) -> Vec<Rc<Table>> {
+    let mut tables = Vec::new();
+    for table in catalog.tables.values_mut().filter(|it| uses_type(it, user_type.id)) {
+        Rc::make_mut(table).columns.iter_mut().for_each(|it| it.refinement.update(&user_type));
+        tables.push(Rc::clone(table));
+    }
+    for later in catalog.types.values_mut().filter(|it| it.id > user_type.id) {
+        UserType::update(later, &user_type);
+    }
+    catalog.types.insert(user_type.name.clone(), user_type);
+    tables
+}

@@ -1,0 +1,299 @@
+//! Plans CREATE VIEW and CREATE INDEX. `schema_change` makes each take effect atomically.
+//!
+//! A *local* index covers each shard's own rows, whereas a *global* index is stored in a separately
+//! sharded backing table.
+
+use super::schema_edit::choose_name;
+use super::time_partitions::check_partitioned_index;
+use crate::gateway::dml::global_index::global_index_table;
+use crate::gateway::dml::plan::{Continuation, column_positions};
+use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, Reply};
+use crate::shard::SchemaOp;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::catalog::{Index, Table, View};
+use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::partial_index::IndexPredicate;
+use shardlab_sql_query::partitions::Bound;
+use shardlab_sql_syntax::ast::{Expr, Ident};
+use shardlab_sql_syntax::quote_identifier;
+use shardlab_sql_syntax::statement::{CreateIndex, CreateView, IndexScope, Statement};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
+
+/// The final state of a statement that returns only a command tag, such as `CREATE VIEW`.
+pub(crate) fn command_complete(tag: &str) -> JobState {
+    JobState::Done(Reply { command_tag: tag.into(), ..Reply::default() })
+}
+
+/// Returns the value that `choices` gives for `keyword`, or an error that lists the choices.
+pub(crate) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
+    let chosen = choices.iter().find(|(name, _)| *name == keyword.text);
+    chosen.map(|(_, value)| *value).ok_or_else(|| {
+        let keywords: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
+        SqlError::at(
+            SqlState::InvalidParameterValue,
+            keyword.span,
+            format!("unrecognized option \"{}\"", keyword.text),
+        )
+        .hint(format!("expected one of: {}", keywords.join(", ")))
+    })
+}
+
+impl Gateway {
+    /// Returns false if the name is free. If it is taken, returns true under IF NOT EXISTS, so that
+    /// the caller skips the statement, and fails otherwise.
+    pub(crate) fn check_name_conflict(&self, name: &Ident, if_not_exists: bool) -> SqlResult<bool> {
+        let Some(object_kind) = self.catalog.relation_kind(&name.text) else { return Ok(false) };
+        if if_not_exists {
+            return Ok(true);
+        }
+        Err(SqlError::at(
+            SqlState::DuplicateTable,
+            name.span,
+            format!("{object_kind} \"{}\" already exists", name.text),
+        ))
+    }
+
+    pub(crate) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
+        self.check_persistence(&create.name, create.is_temporary)?;
+        let is_replaced = create.or_replace && self.catalog.views.contains_key(&create.name.text);
+        if !is_replaced && self.check_name_conflict(&create.name, create.if_not_exists)? {
+            return Ok(command_complete("CREATE VIEW"));
+        }
+        // Bind the query now to reject an invalid view at creation.
+        let bound = Binder::new(&self.catalog, &self.settings).bind(&create.query)?;
+        if let Some(extra) = create.column_aliases.get(bound.output_names.len()) {
+            return Err(SqlError::at(
+                SqlState::SyntaxError,
+                extra.span,
+                "CREATE VIEW specifies more column names than columns",
+            ));
+        }
+        let view = View {
+            column_aliases: create.column_aliases.clone(),
+            query: create.query.clone(),
+            temporary_id: self.claim_if(create.is_temporary),
+        };
+        self.check_view_columns(&create.name, &view)?;
+        self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
+        if is_replaced && let Some(view) = self.affected_views().first() {
+            self.catalog = (*self.committed_catalog).clone();
+            return Err(unsupported(format_args!(
+                "replacing a view in a way that alters view \"{view}\""
+            )));
+        }
+        Ok(self.change_schema(self.schema_ops([]), "CREATE VIEW"))
+    }
+
+    /// Binds the WHERE clause of a partial index or of an ON CONFLICT target.
+    pub(crate) fn bind_index_predicate(
+        &self,
+        table: &Rc<Table>,
+        alias: Option<&Ident>,
+        filter: Option<&Expr>,
+    ) -> SqlResult<Option<IndexPredicate>> {
+        let Some(filter) = filter else { return Ok(None) };
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let (plan, scope) = binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
+        // The scan's last column is the hidden row ID, which is left out.
+        let (condition, column_ids) =
+            (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
+        if binder.reads_clock {
+            let message = "functions in index predicate must be marked IMMUTABLE";
+            return Err(SqlError::at(SqlState::InvalidObjectDefinition, filter.span, message));
+        }
+        IndexPredicate::new(&condition, column_ids, self.settings.dialect)
+            .map(Some)
+            .map_err(|it| it.with_span(filter.span))
+    }
+
+    /// Column names must be distinct, and a replacement may only append columns.
+    fn check_view_columns(&self, name: &Ident, view: &View) -> SqlResult<()> {
+        let columns = |view| Binder::new(&self.catalog, &self.settings).view_columns(view);
+        let (new, old) =
+            (columns(view)?, self.catalog.views.get(&name.text).and_then(|it| columns(it).ok()));
+        if !self.settings.dialect.is_sqlite()
+            && (1..new.len()).any(|i| new[..i].iter().any(|it| it.0 == new[i].0))
+        {
+            return Err(SqlError::at(
+                SqlState::DuplicateColumn,
+                name.span,
+                "a view column is specified more than once",
+            ));
+        }
+        if old.is_some_and(|old| !new.starts_with(&old)) {
+            return Err(SqlError::at(
+                SqlState::InvalidTableDefinition,
+                name.span,
+                "cannot drop or change the columns of a view",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Builds an index definition, as yet without a backing table. Its key is either a list of
+    /// columns or a list of expressions, never both.
+    fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
+        let keys = create
+            .keys
+            .iter()
+            .map(|it| Ok(Binder::new(&self.catalog, &self.settings).bind_row_expr(table, it)?.0));
+        let mut key_exprs = keys.collect::<SqlResult<Vec<_>>>()?;
+        let mut columns: Vec<usize> = key_exprs
+            .iter()
+            .map_while(|key| match key {
+                PhysicalExpr::Column(ColumnSlot::Local(it)) => Some(*it),
+                _ => None,
+            })
+            .collect();
+        let name = create.name.as_ref().map_or_else(
+            || choose_name(&self.catalog, table, &columns, "idx"),
+            |it| it.text.clone(),
+        );
+        // Unless the index is unique, its leading columns are all that matters.
+        if create.is_searchable && columns.len() >= if create.unique { key_exprs.len() } else { 1 }
+        {
+            key_exprs.clear();
+        } else if create.scope == IndexScope::Local && !self.settings.dialect.is_sqlite() {
+            columns.clear();
+        } else {
+            return Err(unsupported("an expression index that is global or in the SQLite dialect"));
+        }
+        Ok(Index {
+            name,
+            columns,
+            key_exprs,
+            included: column_positions(table, &create.included)?,
+            unique: create.unique,
+            primary: false,
+            is_constraint: false,
+            scope: create.scope,
+            backing_table: None,
+            predicate: self.bind_index_predicate(
+                table,
+                /* alias */ None,
+                create.filter.as_ref(),
+            )?,
+        })
+    }
+
+    /// Turns an index on a partition into a partial index on its root.
+    fn restrict_to_partition(&self, table: &mut Table, index: &mut Index) -> SqlResult<()> {
+        let Some(name) = table.target_partition.take() else { return Ok(()) };
+        let tree = Rc::make_mut(&mut table.partitions);
+        if index.unique && tree.path(&name).any(|it| it.bound == Bound::Default) {
+            return Err(unsupported("a unique index on a default partition"));
+        }
+        index.predicate = Some(IndexPredicate::restrict(
+            index.predicate.take(),
+            tree.condition(&name),
+            table.columns.len(),
+            self.settings.dialect,
+        ));
+        tree.partitions.entry(name).and_modify(|it| it.indexes.push(index.name.clone()));
+        Ok(())
+    }
+
+    /// Plans CREATE INDEX. If the existing rows must be checked or copied, a query reads them first
+    /// and passes its result to `finish_create_index`.
+    pub(crate) fn create_index(&mut self, create: &CreateIndex) -> SqlResult<JobState> {
+        let table = self.resolve_target(&create.table)?;
+        if let Some(name) = &create.name
+            && self.check_name_conflict(name, create.if_not_exists)?
+        {
+            return Ok(command_complete("CREATE INDEX"));
+        }
+        let (mut new_table, mut index) = ((*table).clone(), self.bind_index(&table, create)?);
+        self.restrict_to_partition(&mut new_table, &mut index)?;
+        check_partitioned_index(&new_table, &index)?;
+        let name = index.name.clone();
+        let keys: Vec<String> =
+            index.columns.iter().map(|it| quote_identifier(&table.columns[*it].name)).collect();
+        if create.scope != IndexScope::Local {
+            let global_indexes = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
+            if global_indexes.count() >= limits::MAX_GLOBAL_INDEXES {
+                let message = format!(
+                    "tables can have at most {} global indexes",
+                    limits::MAX_GLOBAL_INDEXES
+                );
+                return Err(SqlError::at(
+                    SqlState::ProgramLimitExceeded,
+                    create.table.span,
+                    message,
+                ));
+            }
+        }
+        index.backing_table = global_index_table(&self.catalog.layout, &new_table, &index);
+        let needs_rows = is_built_from_rows(&index);
+        new_table.indexes.push(index);
+        if needs_rows {
+            return Ok(JobState::Read(
+                self.plan_full_scan(&table)?.into(),
+                Continuation::CreateIndex { table: Rc::new(new_table), index_name: name },
+            ));
+        }
+        if !create.unique {
+            return self.finish_create_index(Rc::new(new_table), &name, /* rows */ &[]);
+        }
+        // Duplicates may be on different shards, so finding them takes a distributed query.
+
+        let not_null: Vec<String> = keys.iter().map(|it| format!("{it} IS NOT NULL")).collect();
+        let text = format!(
+            "SELECT {0} FROM {1} WHERE {2} GROUP BY {0} HAVING count(*) > 1 LIMIT 1",
+            keys.join(", "),
+            quote_identifier(&table.name),
+            not_null.join(" AND "),
+        );
+        let statements = shardlab_sql_syntax::parse(&text, self.settings.dialect)?;
+        let Some((Statement::Query(query), _)) = statements.first() else {
+            return Err(SqlError::new(
+                SqlState::InternalError,
+                "could not build the query for duplicate keys",
+            ));
+        };
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let plan = binder.bind(query)?.plan;
+        let is_explain = false;
+        let read = self.plan_read(plan, &binder.columns, is_explain)?;
+        Ok(JobState::Read(
+            read.into(),
+            Continuation::CreateIndex { table: Rc::new(new_table), index_name: name },
+        ))
+    }
+
+    /// Installs and backfills a new index, unless `rows` reveal a unique violation.
+    ///
+    /// If `is_built_from_rows` holds for the index, `rows` is the whole table. Otherwise it holds
+    /// the duplicate keys found.
+    pub(crate) fn finish_create_index(
+        &mut self,
+        table: Rc<Table>,
+        name: &str,
+        rows: &[Row],
+    ) -> SqlResult<JobState> {
+        let index = table.indexes.iter().find(|it| it.name == name);
+        let mut ops = self.schema_ops([SchemaOp::Define(Rc::clone(&table))]);
+        if let Some(index) = index.filter(|it| is_built_from_rows(it)) {
+            // Fail now if an expression raises an error on an existing row.
+            for row in rows {
+                self.session.memory.charge(table.index_entry_bytes(index, row)?)?;
+            }
+            table.check_unique(index, rows)?;
+            ops.backfill(&table, index, rows);
+        } else if let (Some(row), Some(index)) = (rows.first(), index) {
+            return Err(table.index_build_violation(index, row));
+        }
+        self.catalog.tables.insert(table.name.clone(), table);
+        Ok(self.change_schema(ops, "CREATE INDEX"))
+    }
+}
+
+/// The gateway reads the whole table to fill a global index or to check an index's expressions.
+fn is_built_from_rows(index: &Index) -> bool {
+    index.backing_table.is_some() || index.predicate.is_some() || !index.key_exprs.is_empty()
+}

@@ -1,0 +1,106 @@
+//! Replaces the DEFAULT keyword with the column's default value before binding.
+//!
+//! This module also enforces GENERATED ALWAYS, and applies the OVERRIDING clause of an INSERT to
+//! identity columns.
+
+use alloc::borrow::Cow;
+use alloc::format;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Query, QueryTerm};
+use shardlab_sql_syntax::schema::{Identity, Overriding};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
+
+/// The target position of a value that OVERRIDING USER VALUE discards.
+const DISCARDED: usize = usize::MAX;
+
+fn is_discarded(column: &Column, overriding: Option<Overriding>) -> bool {
+    column.identity.is_some() && overriding == Some(Overriding::User)
+}
+
+/// Fails if the column accepts only DEFAULT.
+pub(crate) fn check_writable(column: &Column, overriding: Option<Overriding>) -> SqlResult<()> {
+    if column.generated.is_none()
+        && (column.identity != Some(Identity::Always) || overriding.is_some())
+    {
+        return Ok(());
+    }
+    let message =
+        format!("column \"{}\" is GENERATED ALWAYS and accepts only DEFAULT", column.name);
+    Err(SqlError::new(SqlState::GeneratedAlways, message))
+}
+
+/// Checks the target columns of an INSERT from `source`, and marks the values to discard.
+pub(crate) fn check_targets(
+    source: &Query,
+    table: &Table,
+    positions: &mut [usize],
+    overriding: Option<Overriding>,
+) -> SqlResult<()> {
+    for (i, position) in positions.iter_mut().enumerate() {
+        let column = &table.columns[*position];
+        let is_default = matches!(&source.first, QueryTerm::Values(rows, _) if rows.iter().all(|row| row.get(i).is_some_and(|it| it.kind == ExprKind::Default)));
+        if !is_default {
+            check_writable(column, overriding)?;
+        }
+        if is_discarded(column, overriding) {
+            *position = DISCARDED;
+        }
+    }
+    Ok(())
+}
+
+/// The replacement for one DEFAULT keyword. A default that differs in each row, such as
+/// `nextval()`, stays an expression. Any other is evaluated now.
+fn default_expr(keyword: &Expr, column: &Column, settings: &Settings) -> SqlResult<Expr> {
+    match &column.default_source {
+        Some(source) if column.is_identity => {
+            Ok(Expr { span: keyword.span, ..Expr::clone(source) })
+        }
+        _ => Ok(Expr { kind: ExprKind::Literal(column.default_value(settings)?), ..*keyword }),
+    }
+}
+
+/// Expands the right side of an assignment.
+pub(crate) fn expand_expr<'e>(
+    expr: &'e Expr,
+    table: &Table,
+    position: usize,
+    settings: &Settings,
+) -> SqlResult<Cow<'e, Expr>> {
+    match expr.kind {
+        ExprKind::Default => default_expr(expr, &table.columns[position], settings).map(Cow::Owned),
+        _ => check_writable(&table.columns[position], None).map(|()| Cow::Borrowed(expr)),
+    }
+}
+
+/// Expands DEFAULT in the VALUES list of an INSERT into the columns at `positions`.
+pub(crate) fn expand_values<'q>(
+    query: &'q Query,
+    table: &Table,
+    positions: &[usize],
+    overriding: Option<Overriding>,
+    settings: &Settings,
+) -> SqlResult<Cow<'q, Query>> {
+    let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
+    // Only a plain VALUES list qualifies, not one combined with UNION or another set operation.
+    let (QueryTerm::Values(rows, span), true) = (&query.first, query.set_operations.is_empty())
+    else {
+        return Ok(Cow::Borrowed(query));
+    };
+    if !rows.iter().flatten().any(is_default) {
+        return Ok(Cow::Borrowed(query));
+    }
+    let mut rows = rows.clone();
+    for row in &mut rows {
+        for (expr, position) in row.iter_mut().zip(positions).filter(|(it, _)| is_default(it)) {
+            match &table.columns[*position] {
+                column if is_discarded(column, overriding) => {
+                    expr.kind = ExprKind::Literal(Value::Null);
+                }
+                column => *expr = default_expr(expr, column, settings)?,
+            }
+        }
+    }
+    Ok(Cow::Owned(Query { first: QueryTerm::Values(rows, *span), ..query.clone() }))
+}

@@ -1,0 +1,480 @@
+//! Foreign key checks and referential actions.
+//!
+//! As in PostgreSQL, both run as generated statements in the same transaction. Inserting a child
+//! row locks its parent FOR KEY SHARE, which blocks a concurrent delete.
+//!
+//! The order matters, because one action can repair or break what another checks. A write queues
+//! the actions of the keys that reference its table, oldest constraint first, and then the checks
+//! of its own keys. The queue is first in, first out, so cascades spread one level at a time.
+//!
+//! For example, let `r` reference `id` of the same table with ON UPDATE CASCADE. The statement
+//! `SET r = id, id = id + 20` turns the row (1, NULL) into (21, 1), and the cascade into (21, 21).
+//! The check for parent 1 runs afterwards and finds none. That is no violation, because no row
+//! refers to 1 any more: a missing parent is an error only while it has a child.
+
+use super::write::RowChanges;
+use crate::gateway::Gateway;
+use crate::gateway::state::JobState;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::catalog::{ForeignKeyConstraint, Table};
+use shardlab_sql_query::executor::KeyInterner;
+use shardlab_sql_syntax::ast::{
+    Expr, ExprKind, FunctionCall, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm,
+    Select, SelectItem, TableRef, TableRefKind, TableWithJoins,
+};
+use shardlab_sql_syntax::schema::Deferral;
+use shardlab_sql_syntax::statement::{Delete, ReferentialAction, Statement, Update};
+use shardlab_sql_value::error::Span;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
+
+/// A generated statement that checks a foreign key or cascades a write.
+#[derive(Clone, Debug)]
+pub(crate) struct ForeignKeyAction {
+    pub(crate) statement: Statement,
+    /// The result that the statement must have; `None` if it is not a check.
+    pub(crate) check: Option<ForeignKeyCheck>,
+    /// The check waits until the transaction commits.
+    pub(crate) is_deferred: bool,
+}
+
+impl ForeignKeyAction {
+    /// An action that runs `statement` without deferring it or checking its result.
+    pub(crate) fn run(statement: Statement) -> Self {
+        Self { statement, check: None, is_deferred: false }
+    }
+}
+
+/// The required result of a generated query, and the error to raise if the result differs.
+#[derive(Clone, Debug)]
+pub(crate) struct ForeignKeyCheck {
+    /// The keys that must each have a row. If there are none, the query must return no row.
+    keys: Vec<Vec<Value>>,
+    /// The table to search for references to a missing key. `None` if the keys are certain to be
+    /// still in use, so that a missing one is an error at once.
+    children: Option<Children>,
+    error: SqlError,
+}
+
+/// The referencing side of a foreign key.
+#[derive(Clone, Debug)]
+struct Children {
+    table: Rc<Table>,
+    columns: Vec<usize>,
+    /// The expressions that equal the parent's key, one per column.
+    operands: Vec<Expr>,
+}
+
+impl ForeignKeyCheck {
+    pub(crate) fn expected_rows(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Checks the query's `rows`. If parents are missing but may no longer be needed, returns a
+    /// further check that they have no children.
+    pub(crate) fn verify(mut self, rows: &[Row]) -> SqlResult<Option<ForeignKeyAction>> {
+        if rows.len() == self.keys.len() {
+            return Ok(None);
+        }
+        let Some(children) = self.children else { return Err(self.error) };
+        let mut found = KeyInterner::default();
+        for row in rows {
+            found.intern(row);
+        }
+        self.keys.retain(|key| found.find(key).is_none());
+        Ok(Some(forbid_children(children, &self.keys, self.error)))
+    }
+}
+
+/// A check that fails with `error` if any child row refers to one of `keys`.
+fn forbid_children(children: Children, keys: &[Vec<Value>], error: SqlError) -> ForeignKeyAction {
+    let Children { table, columns, operands } = children;
+    let filter = key_predicate(operands, keys);
+    ForeignKeyAction {
+        check: Some(ForeignKeyCheck { keys: Vec::new(), children: None, error }),
+        ..ForeignKeyAction::run(select_for_key_share(&table, &columns, filter, Some(1)))
+    }
+}
+
+fn ident(text: &str) -> Ident {
+    Ident { text: text.into(), span: Span::default() }
+}
+
+/// Upper bound on the height of a generated expression: IN, `rtrim`, column.
+const GENERATED_EXPR_HEIGHT: u16 = 3;
+
+fn expr(kind: ExprKind) -> Expr {
+    Expr { kind, span: Span::default(), height: GENERATED_EXPR_HEIGHT }
+}
+
+fn column(table: &Table, position: usize) -> Expr {
+    expr(ExprKind::Column { table: None, name: ident(&table.columns[position].name) })
+}
+
+/// Builds the predicate `(operands) IN (keys)`.
+fn key_predicate(operands: Vec<Expr>, keys: &[Vec<Value>]) -> Expr {
+    expr(ExprKind::InKeys(operands, keys.concat().into()))
+}
+
+/// Builds `SELECT columns FROM table WHERE filter LIMIT limit FOR KEY SHARE`.
+fn select_for_key_share(
+    table: &Table,
+    columns: &[usize],
+    filter: Expr,
+    limit: Option<i64>,
+) -> Statement {
+    let span = Span::default();
+    let kind = TableRefKind::Named(ident(&table.name));
+    let source = TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span };
+    let select = Select {
+        distinct: false,
+        distinct_on: Vec::new(),
+        items: columns
+            .iter()
+            .map(|position| SelectItem::Expr(column(table, *position), None))
+            .collect(),
+        from: vec![TableWithJoins { first: source, joins: Vec::new() }],
+        filter: Some(filter),
+        group_by: Vec::new(),
+        grouping_sets: Vec::new(),
+        having: None,
+        windows: Vec::new(),
+        span,
+    };
+    let (strength, wait_policy) = (LockMode::KeyShare, LockWaitPolicy::Wait);
+    Statement::Query(Query {
+        with: Vec::new(),
+        first: QueryTerm::Select(select.into()),
+        set_operations: Vec::new(),
+        order_by: Vec::new(),
+        limit: limit.map(|limit| expr(ExprKind::Literal(Value::Integer(limit)))),
+        offset: None,
+        takes_locks: true,
+        locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy }],
+    })
+}
+
+fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> Statement {
+    Statement::Update(Update {
+        with: Vec::new(),
+        table: ident(&table.name),
+        alias: None,
+        assignments,
+        from: Vec::new(),
+        filter: Some(filter),
+        conflict_resolution: shardlab_sql_syntax::statement::ConflictResolution::Fail,
+        returning: Vec::new(),
+    })
+}
+
+/// Returns the distinct keys without NULLs, as a list and as a set.
+pub(crate) fn distinct_keys<'r>(
+    rows: impl Iterator<Item = &'r Row>,
+    columns: &[usize],
+) -> (Vec<Vec<Value>>, KeyInterner) {
+    let (mut keys, mut seen) = (Vec::new(), KeyInterner::default());
+    for row in rows {
+        let key: Vec<Value> = columns.iter().map(|position| row[*position].clone()).collect();
+        if key.iter().any(Value::is_null) {
+            continue;
+        }
+        let (_, is_new) = seen.intern(&key);
+        if is_new {
+            keys.push(key);
+        }
+    }
+    (keys, seen)
+}
+
+pub(crate) fn missing_parent_error(child: &Table, key: &ForeignKeyConstraint) -> SqlError {
+    let message = format!(
+        "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
+        child.name, key.name
+    );
+    SqlError::new(SqlState::ForeignKeyViolation, message)
+        .hint(format!("the key is not present in table \"{}\"", key.referenced_table))
+}
+
+/// A foreign key with its two tables.
+struct Link<'c> {
+    child: &'c Rc<Table>,
+    parent: &'c Table,
+    key: &'c ForeignKeyConstraint,
+    /// Another part of the statement may yet restore a removed parent key.
+    is_compound: bool,
+    is_deferred: bool,
+    /// SQLite's CHAR is ordinary text.
+    is_sqlite: bool,
+}
+
+impl Link<'_> {
+    /// Whether the key's column `index` has trailing spaces in the child, which the parent's CHAR
+    /// ignores.
+    fn needs_trimming(&self, index: usize) -> bool {
+        let parent = self.parent.columns[self.key.referenced_columns[index]].data_type;
+        let child = self.child.columns[self.key.columns[index]].data_type;
+        !self.is_sqlite && matches!((parent, child), (Type::Char(_), Type::Text | Type::Varchar(_)))
+    }
+
+    fn children(&self) -> Children {
+        let operand = |index: usize| {
+            let value = column(self.child, self.key.columns[index]);
+            if self.needs_trimming(index) {
+                expr(ExprKind::Call(FunctionCall::new(ident("rtrim"), vec![value]).into()))
+            } else {
+                value
+            }
+        };
+        Children {
+            table: Rc::clone(self.child),
+            columns: self.key.columns.clone(),
+            operands: (0..self.key.columns.len()).map(operand).collect(),
+        }
+    }
+
+    /// Turns the keys of children into the distinct keys of their parents.
+    fn trim_keys(&self, keys: &mut Vec<Vec<Value>>) {
+        for index in (0..self.key.columns.len()).filter(|index| self.needs_trimming(*index)) {
+            let mut seen = KeyInterner::default();
+            keys.retain_mut(|key| {
+                if let Value::Text(text) = &key[index] {
+                    let trimmed = Value::text(text.trim_end_matches(' '));
+                    key[index] = trimmed;
+                }
+                let (_, is_new) = seen.intern(&key[..]);
+                is_new
+            });
+        }
+    }
+
+    /// The check that the keys newly written to the child table have parents.
+    fn after_child_write(&self, change: &RowChanges) -> Vec<ForeignKeyAction> {
+        // A key that the old rows also had has been checked already.
+        let (_, old_keys) = distinct_keys(change.before_update.iter(), &self.key.columns);
+        let (mut keys, _) = distinct_keys(change.inserted.iter(), &self.key.columns);
+        keys.retain(|key| old_keys.find(key).is_none());
+        self.trim_keys(&mut keys);
+        if keys.is_empty() {
+            return Vec::new();
+        }
+        // Only an update, or a later part or statement, can take a new child away again.
+        let may_be_unused =
+            self.is_deferred || self.is_compound || !change.deleted_locations.is_empty();
+        vec![self.require_parents(keys, may_be_unused, missing_parent_error(self.child, self.key))]
+    }
+
+    /// Locks the parents with these keys. Each must exist, or, if `may_be_unused`, have no child.
+    fn require_parents(
+        &self,
+        keys: Vec<Vec<Value>>,
+        may_be_unused: bool,
+        error: SqlError,
+    ) -> ForeignKeyAction {
+        let columns = &self.key.referenced_columns;
+        let operands = columns.iter().map(|position| column(self.parent, *position)).collect();
+        let filter = key_predicate(operands, &keys);
+        let children = may_be_unused.then(|| self.children());
+        ForeignKeyAction {
+            statement: select_for_key_share(self.parent, columns, filter, /* limit */ None),
+            check: Some(ForeignKeyCheck { keys, children, error }),
+            is_deferred: self.is_deferred,
+        }
+    }
+
+    fn restrict(&self, keys: &[Vec<Value>]) -> ForeignKeyAction {
+        forbid_children(self.children(), keys, self.still_referenced_error())
+    }
+
+    /// The predicate that selects the child rows which refer to `keys`.
+    fn children_of(&self, keys: &[Vec<Value>]) -> Expr {
+        key_predicate(self.children().operands, keys)
+    }
+
+    fn parent_key(&self, row: &Row) -> Vec<Value> {
+        self.key.referenced_columns.iter().map(|it| row[*it].clone()).collect()
+    }
+
+    /// The ON DELETE or ON UPDATE actions for the parent keys that `change` removes or alters.
+    fn after_parent_write(&self, change: &RowChanges, is_delete: bool) -> Vec<ForeignKeyAction> {
+        let images = change.before_update.iter().zip(&change.after_update);
+        let rekeyed: Vec<_> = images
+            .filter(|(old, new)| {
+                // Even a change from 1.0 to 1.00 is passed on to the children.
+                !Value::are_identical(&self.parent_key(old), &self.parent_key(new))
+                    && !self.parent_key(old).iter().any(Value::is_null)
+            })
+            .collect();
+        let (keys, key_set) = distinct_keys(
+            rekeyed.iter().map(|(old, _)| *old).chain(&change.deleted_rows),
+            &self.key.referenced_columns,
+        );
+        match if is_delete { self.key.on_delete } else { self.key.on_update } {
+            _ if keys.is_empty() => Vec::new(),
+            ReferentialAction::NoAction => self.check_no_action(change, keys),
+            ReferentialAction::Restrict => {
+                vec![self.restrict(&keys)]
+            }
+            ReferentialAction::SetNull => {
+                vec![self.update_children(&keys, |_| ExprKind::Literal(Value::Null))]
+            }
+            ReferentialAction::SetDefault => {
+                let update = self.update_children(&keys, |_| ExprKind::Default);
+                [update].into_iter().chain(self.check_no_action(change, keys)).collect()
+            }
+            ReferentialAction::Cascade if is_delete => vec![self.delete_children(&keys)],
+            // If one row takes another's old key, separate updates would move its children twice.
+            ReferentialAction::Cascade
+                if rekeyed.iter().any(|(_, new)| key_set.find(&self.parent_key(new)).is_some()) =>
+            {
+                vec![self.cascade_update(&rekeyed)]
+            }
+            ReferentialAction::Cascade => {
+                rekeyed.chunks(1).map(|it| self.cascade_update(it)).collect()
+            }
+        }
+    }
+
+    /// The check for NO ACTION. Unlike RESTRICT, it accepts the removal of a key if another parent
+    /// row has that key by the time of the check.
+    fn check_no_action(
+        &self,
+        change: &RowChanges,
+        mut keys: Vec<Vec<Value>>,
+    ) -> Vec<ForeignKeyAction> {
+        let (_, surviving) = distinct_keys(change.inserted.iter(), &self.key.referenced_columns);
+        keys.retain(|key| surviving.find(key).is_none());
+        if keys.is_empty() {
+            Vec::new()
+        } else if self.is_deferred || self.is_compound {
+            vec![self.require_parents(
+                keys,
+                /* may_be_unused */ true,
+                self.still_referenced_error(),
+            )]
+        } else {
+            vec![self.restrict(&keys)]
+        }
+    }
+
+    fn still_referenced_error(&self) -> SqlError {
+        let message = format!(
+            "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
+            self.parent.name, self.key.name, self.child.name
+        );
+        SqlError::new(SqlState::ForeignKeyViolation, message)
+    }
+
+    fn delete_children(&self, keys: &[Vec<Value>]) -> ForeignKeyAction {
+        ForeignKeyAction::run(Statement::Delete(Delete {
+            with: Vec::new(),
+            table: ident(&self.child.name),
+            alias: None,
+            using: Vec::new(),
+            filter: Some(self.children_of(keys)),
+            returning: Vec::new(),
+        }))
+    }
+
+    /// `value` maps the index of a key column to its new value.
+    fn update_children(
+        &self,
+        keys: &[Vec<Value>],
+        value: impl Fn(usize) -> ExprKind,
+    ) -> ForeignKeyAction {
+        let assignments = self
+            .key
+            .columns
+            .iter()
+            .enumerate()
+            .map(|(i, position)| (ident(&self.child.columns[*position].name), expr(value(i))));
+        ForeignKeyAction::run(update(self.child, assignments.collect(), self.children_of(keys)))
+    }
+
+    /// One UPDATE that moves the children of these parents, each given as its old and new row, to
+    /// the new keys. With several parents, a CASE expression chooses each child's new key.
+    fn cascade_update(&self, images: &[(&Row, &Row)]) -> ForeignKeyAction {
+        let keys: Vec<_> = images.iter().map(|(old, _)| self.parent_key(old)).collect();
+        self.update_children(&keys, |i| {
+            let value = |new: &Row| ExprKind::Literal(new[self.key.referenced_columns[i]].clone());
+            if let [(_, new)] = images {
+                return value(new);
+            }
+            let arms = keys
+                .chunks(1)
+                .zip(images)
+                .map(|(key, (_, new))| (self.children_of(key), expr(value(new))));
+            ExprKind::Case {
+                operand: None,
+                arms: arms.collect(),
+                else_result: Some(column(self.child, self.key.columns[i]).into()),
+            }
+        })
+    }
+}
+
+impl Gateway {
+    fn is_deferred(&self, key: &ForeignKeyConstraint) -> bool {
+        key.deferral != Deferral::NotDeferrable
+            && self
+                .session
+                .txn
+                .defers_constraints
+                .unwrap_or(key.deferral == Deferral::InitiallyDeferred)
+    }
+
+    /// Runs SET CONSTRAINTS ALL. IMMEDIATE runs the deferred checks now. They also stay queued,
+    /// since ROLLBACK TO may undo the writes that satisfied them.
+    pub(crate) fn set_constraints(&mut self, deferred: bool) -> JobState {
+        let txn = &mut self.session.txn;
+        txn.defers_constraints = Some(deferred);
+        JobState::Script(
+            txn.deferred_checks.iter().rev().filter(|_| !deferred).cloned().collect(),
+            "SET CONSTRAINTS",
+        )
+    }
+
+    /// Returns the checks and cascades that `change` requires, in the order in which they must
+    /// run. `command` names the statement that made the change, such as `DELETE`.
+    pub(crate) fn foreign_key_actions(
+        &self,
+        table: &Rc<Table>,
+        change: &RowChanges,
+        command: &str,
+    ) -> Vec<ForeignKeyAction> {
+        let is_compound = self.session.txn.compound.is_some();
+        // REPLACE deletes the rows that it displaces.
+        let displaced = (!change.replaced.is_empty()).then(|| RowChanges {
+            deleted_rows: change.replaced.clone(),
+            inserted: change.inserted.clone(),
+            ..RowChanges::default()
+        });
+        let parents = table.foreign_keys.iter().filter_map(|key| {
+            Some(Link {
+                child: table,
+                parent: self.catalog.tables.get(&key.referenced_table)?,
+                key,
+                is_compound,
+                is_deferred: self.is_deferred(key),
+                is_sqlite: self.settings.dialect.is_sqlite(),
+            })
+        });
+        let children = self.catalog.referencing(&table.name).map(|(child, key)| Link {
+            child,
+            parent: table,
+            key,
+            is_compound,
+            is_deferred: self.is_deferred(key),
+            is_sqlite: self.settings.dialect.is_sqlite(),
+        });
+        let mut children: Vec<_> = children.collect();
+        children.sort_by_key(|link| link.key.created_at);
+        let mut actions = Vec::new();
+        for link in children {
+            actions.extend(displaced.iter().flat_map(|rows| link.after_parent_write(rows, true)));
+            actions.extend(link.after_parent_write(change, command == "DELETE"));
+        }
+        actions.extend(parents.flat_map(|link| link.after_child_write(change)));
+        actions
+    }
+}

@@ -1,0 +1,147 @@
+//! Global secondary indexes, stored as tables sharded by the first indexed column.
+//!
+//! If `users` is sharded by `id`, a search by `email` must ask every shard's local index. A global
+//! index on `email` keeps its entries in a *backing table* that is sharded by `email`, so one shard
+//! has all entries for an address. Writes pay for this: changing an address deletes an entry on one
+//! shard and inserts one on what may be another.
+//!
+//! An entry has its row's layout and row ID (see `Index::global_entry`), so transactions, snapshots
+//! and storage treat it like any row. A synchronous index is written in the same transaction as its
+//! table. An asynchronous one follows the table's change feed.
+
+use super::plan::as_row_id;
+use super::write::RowChanges;
+use crate::gateway::Gateway;
+use crate::gateway::ddl::schema_change::SchemaOps;
+use crate::gateway::state::ShardRequests;
+use crate::shard::{RowWrite, SchemaOp, ShardRequest, TableWrite};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::storage::{Layout, Sharding, ShardingRule};
+use shardlab_sql_syntax::statement::IndexScope;
+use shardlab_sql_value::Row;
+
+/// Row writes grouped by shard and table.
+#[derive(Debug, Default)]
+pub(crate) struct WriteSet(BTreeMap<usize, Vec<TableWrite>>);
+
+impl WriteSet {
+    pub(crate) fn push(&mut self, shard: usize, table: &Table, row_id: i64, write: RowWrite) {
+        let writes = self.0.entry(shard).or_default();
+        match writes.iter_mut().find(|it| *it.table == table.name) {
+            Some(existing) => existing.rows.push((row_id, write)),
+            None => writes.push(TableWrite {
+                table: table.name.as_str().into(),
+                rows: vec![(row_id, write)],
+            }),
+        }
+    }
+
+    /// Adds a write of `row`, whose last value must be its row ID.
+    pub(crate) fn put(&mut self, shard: usize, table: &Table, row: Row) {
+        self.push(shard, table, row.last().map_or(0, as_row_id), RowWrite::Put(row));
+    }
+
+    /// The shard that receives all the writes, if there is exactly one.
+    pub(crate) fn only_shard(&self) -> Option<usize> {
+        self.0.keys().next().copied().filter(|_| self.0.len() == 1)
+    }
+
+    pub(crate) fn into_requests(
+        self,
+        request: impl Fn(Vec<TableWrite>) -> ShardRequest,
+    ) -> ShardRequests {
+        self.0.into_iter().map(|(shard, writes)| (shard, request(writes))).collect()
+    }
+}
+
+/// Defines the backing table of a global index. `None` for a local index, or if one shard has all
+/// rows of the table.
+pub(crate) fn global_index_table(
+    layout: &Layout,
+    table: &Table,
+    index: &Index,
+) -> Option<Rc<Table>> {
+    if layout.shard_count() == 1
+        || !table.sharding.rule.has_key()
+        || index.scope == IndexScope::Local
+    {
+        return None;
+    }
+    // Each shard searches its part of the backing table through a local index.
+    let local =
+        Index { unique: false, scope: IndexScope::Local, backing_table: None, ..index.clone() };
+    let sharding = Sharding::by_column(*index.columns.first()?, layout.apply(&ShardingRule::Hash));
+    Some(Rc::new(Table {
+        name: index.name.clone(),
+        indexes: vec![local],
+        sharding,
+        ..table.clone()
+    }))
+}
+
+impl Gateway {
+    /// Adds the writes that keep a table's synchronous global indexes up to date.
+    pub(crate) fn add_index_writes(
+        &self,
+        table: &Table,
+        changes: &RowChanges,
+        writes: &mut WriteSet,
+    ) {
+        for index in table.indexes.iter().filter(|it| it.scope == IndexScope::Global) {
+            let Some(index_table) = &index.backing_table else { continue };
+            // The row ID need not be last: DELETE ... USING appends the joined columns after it.
+            let entry = |row: &Row| {
+                Some((as_row_id(&row[table.columns.len()]), index.global_entry(table, row)?))
+            };
+            // Comparing the entries before and after the write avoids rewriting unchanged ones.
+            let old_rows =
+                changes.before_update.iter().chain(&changes.deleted_rows).chain(&changes.replaced);
+            let old: BTreeMap<i64, Row> = old_rows.filter_map(entry).collect();
+            let new: BTreeMap<i64, Row> = changes.inserted.iter().filter_map(entry).collect();
+            for (row_id, entry) in
+                old.iter().filter(|(row_id, entry)| new.get(row_id) != Some(entry))
+            {
+                writes.push(
+                    self.shard_of(index_table, entry),
+                    index_table,
+                    *row_id,
+                    RowWrite::Delete,
+                );
+            }
+            for (_, entry) in
+                new.into_iter().filter(|(row_id, entry)| old.get(row_id) != Some(entry))
+            {
+                writes.put(self.shard_of(index_table, &entry), index_table, entry);
+            }
+        }
+    }
+}
+
+impl SchemaOps {
+    /// Creates a table with these rows.
+    pub(crate) fn load(&mut self, table: &Rc<Table>, rows: impl Iterator<Item = Row>) {
+        let mut by_shard = vec![Vec::new(); self.0.len()];
+        for row in rows {
+            table
+                .shards_holding(&row, self.0.len())
+                .for_each(|shard| by_shard[shard].push(Rc::clone(&row)));
+        }
+        for (ops, rows) in self.0.iter_mut().zip(by_shard) {
+            ops.extend([
+                SchemaOp::Define(Rc::clone(table)),
+                SchemaOp::Load { table: table.name.clone(), rows },
+            ]);
+        }
+    }
+
+    /// Builds a global index from all rows of its table.
+    pub(crate) fn backfill(&mut self, table: &Table, index: &Index, rows: &[Row]) {
+        if let Some(index_table) = &index.backing_table {
+            self.load(index_table, rows.iter().filter_map(|row| index.global_entry(table, row)));
+        }
+    }
+}

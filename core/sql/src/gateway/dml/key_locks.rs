@@ -1,0 +1,293 @@
+//! Locks on unique keys, which keep concurrent writes from creating duplicates.
+//!
+//! Looking a key up is not enough, because two transactions could both find it absent and both
+//! insert it. A write therefore locks its new keys, and then *probes* the indexes for them. It
+//! waits for transactions that insert the same key or modify a row that has it. After acquiring any
+//! further lock, the write probes again.
+//!
+//! For example, T1 has inserted the key 7 and is still open when T2 inserts 7 too. T2 waits for the
+//! lock on that key. If T1 commits, T2's next probe finds the row, which is a conflict. If T1 rolls
+//! back, the probe finds nothing and T2 proceeds.
+//!
+//! New rows are checked in order, index by index, as if inserted one at a time, so a row that would
+//! be rejected or skipped anyway does not wait.
+
+use super::plan::as_row_id;
+use super::write::{Probe, WriteExecution};
+use crate::gateway::Gateway;
+use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::transactions::lock_wait::LockBatch;
+use crate::shard::{ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use shardlab_mvcc::LockMode;
+use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_syntax::statement::ConflictResolution;
+use shardlab_sql_value::{Row, SqlResult, Value};
+
+/// A lock target and the shard whose lock table has it.
+type LockAddress = (usize, LockTarget);
+
+/// Identifies the key of one new row in one unique index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct KeyPosition {
+    /// Position among the inserted rows.
+    row: usize,
+    /// Position among the table's indexes.
+    index: usize,
+}
+
+/// The locks that a write has taken but may still release, because it may have to wait or may skip
+/// a row.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TentativeLocks {
+    /// The sequence number of each granted lock. Rolling back that number releases the lock.
+    held: BTreeMap<LockAddress, u32>,
+    /// An entry in a wait queue, which keeps later writers from overtaking the retry.
+    queued: Option<u32>,
+}
+
+impl TentativeLocks {
+    fn release(&mut self, gateway: &mut Gateway, is_released: impl Fn(&LockAddress) -> bool) {
+        let released =
+            self.held.extract_if(.., |address, _| is_released(address)).map(|(_, seq)| seq);
+        gateway.roll_back(released.chain(self.queued.take()));
+    }
+}
+
+/// Adds the results of `base_row_probes` to the index entries in `found`.
+pub(crate) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<ProbedRow>]) {
+    let by_row_id: BTreeMap<_, _> =
+        base_rows.iter().flatten().map(|it| (it.row.last(), it)).collect();
+    for entry in found.iter_mut().flatten() {
+        if let Some(base) = by_row_id.get(&entry.row.last()) {
+            entry.has_writer |= base.has_writer;
+            entry.is_changed |= base.is_changed;
+        }
+    }
+}
+
+impl WriteExecution {
+    /// The lock on a conflicting row. Removing the row or its key must block foreign key checks.
+    fn conflict_lock_mode(&self, gateway: &Gateway) -> LockMode {
+        let table = &self.table;
+        let may_move = gateway.settings.shards > 1 && !table.is_reference();
+        let is_key = |column: &usize| {
+            may_move && table.sharding.columns.contains(column)
+                || table.indexes.iter().any(|it| it.unique && it.references_column(*column))
+        };
+        match &self.options.on_conflict {
+            _ if !self.modifies_conflicting_rows() => LockMode::Share,
+            Some(clause) if !clause.assigned_columns().iter().any(is_key) => LockMode::NoKeyUpdate,
+            _ => LockMode::Update,
+        }
+    }
+
+    /// Whether the statement can handle a duplicate key by skipping, updating or replacing a row.
+    pub(crate) fn tolerates_conflict(&self) -> bool {
+        self.options.on_conflict.is_some()
+            || self.options.default_resolution != ConflictResolution::Fail
+    }
+
+    /// The lock that guards a new row's key. Equal keys map to the same shard, even if their rows
+    /// do not. `None` for a key with NULLs, which never conflicts.
+    fn key_lock(&self, gateway: &Gateway, position: KeyPosition) -> Option<LockAddress> {
+        let (row, index) =
+            (&self.changes.inserted[position.row], &self.table.indexes[position.index]);
+        let key = Some(index.key(row)).filter(|key| !key.iter().any(Value::is_null))?;
+        let shard = match &index.backing_table {
+            Some(index_table) => gateway.shard_of(index_table, row),
+            None if self.is_shard_local_index(gateway, index) => gateway.shard_of(&self.table, row),
+            None => ShardingRule::Hash.shard(&key, gateway.settings.shards),
+        };
+        Some((
+            shard,
+            LockTarget::Key { key, index: position.index, table: self.table.name.as_str().into() },
+        ))
+    }
+
+    fn key_positions(&self) -> impl Iterator<Item = KeyPosition> {
+        (0..self.changes.inserted.len())
+            .flat_map(|row| self.unique_indexes().map(move |index| KeyPosition { row, index }))
+    }
+
+    /// The requests for the locks on those new keys that the write does not hold yet.
+    pub(crate) fn missing_key_locks(&self, gateway: &mut Gateway) -> LockBatch<KeyPosition> {
+        let mut batch = LockBatch::default();
+        for position in self.key_positions() {
+            if let Some(address) =
+                self.key_lock(gateway, position).filter(|it| !self.locks.held.contains_key(it))
+            {
+                batch.push(gateway, position, address, LockMode::Update);
+            }
+        }
+        batch
+    }
+
+    /// Records the key locks that were granted. `locks_after_probes` later decides whether the
+    /// write must wait for any of the others.
+    pub(crate) fn accept_key_locks(
+        &mut self,
+        batch: LockBatch<KeyPosition>,
+        responses: Vec<ShardResponse>,
+    ) {
+        for (lock, _) in batch.statuses(responses).filter(|(_, status)| status.blockers.is_empty())
+        {
+            self.locks.held.entry((lock.shard, lock.request.target)).or_insert(lock.request.seq);
+        }
+    }
+
+    /// Releases the tentative locks, except on the keys of the rows that are still to be inserted.
+    pub(crate) fn release_unused_locks(&mut self, gateway: &mut Gateway) {
+        if !self.locks.held.is_empty() || self.locks.queued.is_some() {
+            let used: BTreeSet<LockAddress> =
+                self.key_positions().filter_map(|it| self.key_lock(gateway, it)).collect();
+            self.locks.release(gateway, |address| !used.contains(address));
+        }
+    }
+
+    /// Probes the table for the rows that were found through global indexes. An index entry does
+    /// not show writes to its row's other columns.
+    pub(crate) fn base_row_probes(
+        &self,
+        gateway: &Gateway,
+        probes: &[Probe],
+        found: &[Vec<ProbedRow>],
+    ) -> ShardRequests {
+        let mut keys: BTreeMap<(usize, usize), Vec<Row>> = BTreeMap::new();
+        for (probe, entries) in probes.iter().zip(found) {
+            let index = &self.table.indexes[probe.index_position];
+            if index.backing_table.is_none() || self.modifies_conflicting_rows() {
+                continue;
+            }
+            for entry in entries {
+                let shard = gateway.shard_of(&self.table, &entry.row);
+                keys.entry((shard, probe.index_position))
+                    .or_default()
+                    .push(index.key(&entry.row).into());
+            }
+        }
+        let request = |((shard, index), keys)| {
+            (shard, ShardRequest::Probe { table: self.table.name.clone(), index, keys })
+        };
+        keys.into_iter().map(request).collect()
+    }
+
+    /// The locks that the write needs before it can trust its probes; empty if it can proceed.
+    pub(crate) fn locks_after_probes(
+        &mut self,
+        gateway: &mut Gateway,
+        probes: &[Probe],
+        found: &[Vec<ProbedRow>],
+    ) -> SqlResult<LockBatch<KeyPosition>> {
+        let existing = self.existing_rows(probes, found);
+        let indexes: BTreeSet<usize> = probes.iter().map(|probe| probe.index_position).collect();
+        let modifies_row = self.modifies_conflicting_rows();
+        let (mut batch, mut modified) = (LockBatch::default(), Vec::new());
+        'rows: for (row, new) in self.changes.inserted.iter().enumerate() {
+            for position in indexes.iter().map(|index| KeyPosition { row, index: *index }) {
+                let Some(old) =
+                    existing.get(&(position.index, self.table.indexes[position.index].key(new)))
+                else {
+                    if let Some(key) = self
+                        .key_lock(gateway, position)
+                        .filter(|it| !self.locks.held.contains_key(it))
+                    {
+                        batch.push(gateway, position, key, LockMode::Update);
+                        break 'rows;
+                    }
+                    continue;
+                };
+                let target = LockTarget::Row {
+                    row_id: old.row.last().map_or(0, as_row_id),
+                    table: self.table.name.as_str().into(),
+                };
+                let address = (gateway.shard_of(&self.table, &old.row), target);
+                modified.extend(modifies_row.then(|| address.clone()));
+                if (modifies_row || old.has_writer) && !self.locks.held.contains_key(&address) {
+                    batch.push(gateway, position, address, self.conflict_lock_mode(gateway));
+                }
+                // Above READ COMMITTED, a conflict may not be resolved against a row version that
+                // the snapshot cannot see.
+                let fails_serialization = old.is_changed
+                    && self.tolerates_conflict()
+                    && !gateway.session.txn.is_read_committed();
+                if fails_serialization && batch.is_empty() {
+                    return Err(ConcurrentChange::Updated.error());
+                }
+                if fails_serialization || !self.tolerates_conflict() {
+                    break 'rows;
+                }
+                // Only REPLACE goes on to displace the rows that have the new row's other keys.
+                if self.options.default_resolution != ConflictResolution::Replace {
+                    break;
+                }
+            }
+        }
+        if modifies_row {
+            batch.mark_for_write();
+        }
+        if batch.is_empty() {
+            // These locks are no longer tentative.
+            for address in &modified {
+                self.locks.held.remove(address);
+            }
+        }
+        Ok(batch)
+    }
+
+    /// The probed rows that this statement does not delete, by index position and key.
+    fn existing_rows<'r>(
+        &self,
+        probes: &[Probe],
+        found: &'r [Vec<ProbedRow>],
+    ) -> BTreeMap<(usize, Vec<Value>), &'r ProbedRow> {
+        let deleted: BTreeSet<i64> =
+            self.changes.deleted_locations.iter().map(|(_, row_id)| *row_id).collect();
+        let rows = probes
+            .iter()
+            .zip(found)
+            .flat_map(|(probe, rows)| rows.iter().map(|it| (probe.index_position, it)));
+        rows.filter(|(_, it)| !deleted.contains(&it.row.last().map_or(0, as_row_id)))
+            .map(|(index, it)| ((index, self.table.indexes[index].key(&it.row)), it))
+            .collect()
+    }
+
+    /// Handles the responses to `locks_after_probes`, and restarts the write. While it is blocked,
+    /// it keeps only the locks that row-by-row insertion would hold.
+    pub(crate) fn restart_after_locks(
+        mut self: Box<Self>,
+        gateway: &mut Gateway,
+        batch: LockBatch<KeyPosition>,
+        responses: Vec<ShardResponse>,
+    ) -> JobState {
+        for (lock, status) in batch.statuses(responses) {
+            if status.blockers.is_empty() {
+                self.locks
+                    .held
+                    .entry((lock.shard, lock.request.target))
+                    .or_insert(lock.request.seq);
+                continue;
+            }
+            // Conflict handling may yet skip the blocked row, which then needs none of its keys.
+            let first_released = if self.tolerates_conflict() {
+                KeyPosition { index: 0, ..lock.purpose }
+            } else {
+                lock.purpose
+            };
+            let earlier = self.key_positions().take_while(|position| *position < first_released);
+            let kept: BTreeSet<LockAddress> =
+                earlier.filter_map(|it| self.key_lock(gateway, it)).collect();
+            let keeps_rows = self.modifies_conflicting_rows();
+            gateway.roll_back_after(lock.request.seq);
+            self.locks.release(gateway, |address| match address {
+                (_, LockTarget::Row { .. }) => !keeps_rows,
+                key => !kept.contains(key),
+            });
+            self.locks.queued = Some(lock.request.seq);
+            return gateway.wait_for_lock(lock.shard, status.blockers, JobState::Write(self));
+        }
+        JobState::Write(self)
+    }
+}

@@ -1,0 +1,94 @@
+//! TRUNCATE, and maintenance statements such as VACUUM, which are accepted but have no effect.
+//!
+//! TRUNCATE runs as DELETE statements, so that it is transactional and reaches change feeds. Their
+//! foreign key actions run last, and find only the rows that were inserted concurrently.
+
+use super::foreign_keys::ForeignKeyAction;
+use super::plan::column_position;
+use crate::gateway::Gateway;
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::state::JobState;
+use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::schema::{Maintenance, Truncate};
+use shardlab_sql_syntax::{parse, quote_identifier, quote_regclass};
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+impl Gateway {
+    /// Checks that the named tables and columns exist, and does nothing else.
+    pub(crate) fn plan_maintenance(&self, statement: &Maintenance) -> SqlResult<JobState> {
+        for (name, columns) in &statement.targets {
+            if self.catalog.relation_kind(&name.text).is_none_or(|kind| kind == "table") {
+                let table = self.resolve_target(name)?;
+                columns.iter().try_for_each(|it| column_position(&table, it).map(drop))?;
+            }
+        }
+        Ok(command_complete(statement.command_tag))
+    }
+
+    pub(crate) fn plan_truncate(&mut self, truncate: &Truncate) -> SqlResult<JobState> {
+        let tables = self.truncated_tables(truncate)?;
+        let mut script: Vec<String> =
+            tables.keys().map(|it| format!("DELETE FROM {}", quote_identifier(it))).collect();
+        for (name, sequence) in self.catalog.sequences.iter().filter(|_| truncate.restart_identity)
+        {
+            let owner = sequence.owner.as_ref().map(|(table, _)| *table);
+            if tables
+                .values()
+                .any(|it| it.target_partition.is_none() && Some(it.created_at) == owner)
+            {
+                if self.session.txn.in_block {
+                    return Err(unsupported("RESTART IDENTITY inside a transaction block"));
+                }
+                script.push(format!(
+                    "SELECT setval({}, '{}', false)",
+                    quote_regclass(name),
+                    sequence.start
+                ));
+            }
+        }
+        self.session.txn.has_foreign_key_actions |= script.len() > 1;
+        let statements = parse(&script.join(";"), self.settings.dialect)?
+            .into_iter()
+            .map(|(it, _)| ForeignKeyAction::run(it));
+        Ok(JobState::Script(statements.collect(), "TRUNCATE TABLE"))
+    }
+
+    /// The named tables and, with CASCADE, all that reference them directly or indirectly. Without
+    /// CASCADE, a reference from a table that is not named is an error.
+    fn truncated_tables(&self, truncate: &Truncate) -> SqlResult<BTreeMap<String, Rc<Table>>> {
+        let mut tables = BTreeMap::new();
+        for name in &truncate.tables {
+            self.check_visible(&name.text)?;
+            let table = self
+                .catalog
+                .table(&name.text)
+                .ok_or_else(|| self.catalog.not_a("table", &name.text).with_span(name.span))?;
+            if table.partition_key().is_some() && truncate.only.contains(name) {
+                return Err(SqlError::at(
+                    SqlState::WrongObjectType,
+                    name.span,
+                    "cannot truncate only a partitioned table",
+                ));
+            }
+            tables.insert(name.text.clone(), table);
+        }
+        let mut unvisited: Vec<_> = tables.values().cloned().collect();
+        while let Some(parent) = unvisited.pop() {
+            for (child, _) in self.catalog.referencing(&parent.name) {
+                if tables.insert(child.name.clone(), Rc::clone(child)).is_some() {
+                    continue;
+                }
+                if !truncate.cascade {
+                    let message = "cannot truncate a table referenced in a foreign key constraint";
+                    return Err(SqlError::new(SqlState::FeatureNotSupported, message).hint(
+                        format!("truncate \"{}\" at the same time, or use CASCADE", child.name),
+                    ));
+                }
+                unvisited.push(Rc::clone(child));
+            }
+        }
+        Ok(tables)
+    }
+}

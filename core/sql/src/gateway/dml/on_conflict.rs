@@ -1,0 +1,335 @@
+//! `INSERT ... ON CONFLICT DO NOTHING` and `DO UPDATE`.
+//!
+//! As in PostgreSQL, an *arbiter* is a unique index on which conflicts are detected. The write
+//! first locks the new keys and looks them up in the arbiters (see `key_locks`). This module pairs
+//! each new row with the existing row that has its key, if any, and evaluates DO UPDATE for all
+//! pairs in one query. The outcome is a set of plain inserts and deletes, with which the write
+//! restarts.
+//!
+//! For example, a table holds (1, 10), and a statement inserts (1, 5) and (2, 7) with
+//! `ON CONFLICT (id) DO UPDATE SET n = t.n + excluded.n`. Only the first row conflicts, so the
+//! write deletes (1, 10), and inserts (1, 15) and (2, 7).
+
+use super::column_defaults;
+use super::plan::{as_row_id, column_position};
+use super::write::{Probe, WriteExecution, WritePhase};
+use crate::gateway::Gateway;
+use crate::gateway::queries::read::QueryExecution;
+use crate::shard::ProbedRow;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::{Binder, RowProjection};
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
+use shardlab_sql_query::partial_index::IndexPredicate;
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
+use shardlab_sql_syntax::statement::{self, ConflictTarget};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+
+/// A new row that has the same arbiter key as an existing row.
+#[derive(Clone, Debug)]
+pub(crate) struct RowConflict {
+    /// Position of the new row among the inserted rows.
+    new_position: usize,
+    /// The shard of the existing row.
+    shard: usize,
+    existing: Row,
+}
+
+/// An ON CONFLICT clause whose names have been resolved against the target table.
+#[derive(Clone, Debug)]
+pub(crate) struct BoundOnConflict {
+    /// Positions of the unique indexes checked for conflicts.
+    pub(crate) arbiters: Vec<usize>,
+    /// The positions of the SET columns, and a projection that computes their new values followed
+    /// by the WHERE condition, if any. `None` for DO NOTHING.
+    update: Option<(Vec<usize>, RowProjection)>,
+}
+
+impl BoundOnConflict {
+    /// The positions of the columns that DO UPDATE sets; empty for DO NOTHING.
+    pub(crate) fn assigned_columns(&self) -> &[usize] {
+        self.update.as_ref().map_or(&[], |(columns, _)| columns)
+    }
+
+    pub(crate) fn is_do_update(&self) -> bool {
+        self.update.is_some()
+    }
+}
+
+impl Gateway {
+    pub(crate) fn bind_on_conflict(
+        &self,
+        table: &Rc<Table>,
+        alias: Option<&Ident>,
+        on_conflict: &statement::OnConflictClause,
+    ) -> SqlResult<Rc<BoundOnConflict>> {
+        let predicate =
+            self.bind_index_predicate(table, alias, on_conflict.index_predicate.as_ref())?;
+        let keys = self.bind_conflict_keys(table, &on_conflict.target)?;
+        let arbiters = arbiters(table, on_conflict, &keys, predicate.as_ref())?;
+        let Some((assignments, filter)) = &on_conflict.do_update else {
+            return Ok(Rc::new(BoundOnConflict { arbiters, update: None }));
+        };
+        let mut positions = Vec::with_capacity(assignments.len());
+        let mut values = Vec::with_capacity(assignments.len());
+        for (name, expr) in assignments {
+            let position = column_position(table, name)?;
+            if positions.contains(&position) {
+                return Err(SqlError::at(
+                    SqlState::SyntaxError,
+                    name.span,
+                    format!("multiple assignments to same column \"{}\"", name.text),
+                ));
+            }
+            positions.push(position);
+            // The keyword DEFAULT stands for the column's default value.
+            values.push(column_defaults::expand_expr(expr, table, position, &self.settings)?);
+        }
+        let binder = Binder::new(&self.catalog, &self.settings);
+        let new_row_name = match &on_conflict.target {
+            ConflictTarget::AnyUniqueKey(name) => Some(name),
+            _ => None,
+        };
+        let projection =
+            binder.bind_do_update(table, alias, &values, filter.as_ref(), new_row_name)?;
+        if new_row_name.is_some() && projection.reads_assigned_column(&positions) {
+            let message = "ON DUPLICATE KEY UPDATE cannot read a column that it has just assigned";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, on_conflict.span, message));
+        }
+        Ok(Rc::new(BoundOnConflict { arbiters, update: Some((positions, projection)) }))
+    }
+
+    fn bind_conflict_keys(
+        &self,
+        table: &Table,
+        target: &ConflictTarget,
+    ) -> SqlResult<Vec<PhysicalExpr>> {
+        let ConflictTarget::Keys(keys) = target else { return Ok(Vec::new()) };
+        let bind = |key: &Expr| match &key.kind {
+            ExprKind::Column { table: None, name } => column_position(table, name).map(column_key),
+            _ => Ok(Binder::new(&self.catalog, &self.settings).bind_row_expr(table, key)?.0),
+        };
+        keys.iter().map(bind).collect()
+    }
+
+    /// Plans a query that evaluates `projection` over `rows`, which the gateway already holds.
+    pub(crate) fn plan_projection(
+        &self,
+        projection: &RowProjection,
+        rows: &[Row],
+    ) -> SqlResult<QueryExecution> {
+        let is_explain = false;
+        self.plan_read(projection.plan(rows), &projection.column_info, is_explain)
+    }
+}
+
+fn column_key(position: usize) -> PhysicalExpr {
+    PhysicalExpr::Column(ColumnSlot::Local(position))
+}
+
+/// Whether the index has exactly these key columns and expressions, in any order.
+fn has_keys(index: &Index, keys: &[PhysicalExpr]) -> bool {
+    let columns = index.columns.iter().copied().map(column_key);
+    let own: Vec<_> = columns.chain(index.key_exprs.iter().cloned()).collect();
+    own.iter().all(|it| keys.contains(it)) && keys.iter().all(|it| own.contains(it))
+}
+
+/// Infers the arbiter indexes from a key list or constraint name. A partial index qualifies if
+/// the conflict target's WHERE implies its predicate.
+fn arbiters(
+    table: &Table,
+    on_conflict: &statement::OnConflictClause,
+    keys: &[PhysicalExpr],
+    predicate: Option<&IndexPredicate>,
+) -> SqlResult<Vec<usize>> {
+    let is_implied =
+        |partial: &IndexPredicate| predicate.is_some_and(|it| partial.is_implied_by(&it.condition));
+    let indexes = || table.indexes.iter().enumerate();
+    let unique =
+        || indexes().filter(|(_, it)| it.unique && it.predicate.as_ref().is_none_or(is_implied));
+    let found: Vec<usize> = match &on_conflict.target {
+        ConflictTarget::AnyUniqueKey(_) => {
+            return Ok(indexes()
+                .filter(|(_, it)| it.unique)
+                .map(|(position, _)| position)
+                .collect());
+        }
+        ConflictTarget::Constraint(name) => {
+            unique().filter(|(_, it)| it.name == name.text).map(|(position, _)| position).collect()
+        }
+        ConflictTarget::Keys(_) => {
+            unique().filter(|(_, it)| has_keys(it, keys)).map(|(position, _)| position).collect()
+        }
+    };
+    if !found.is_empty() {
+        return Ok(found);
+    }
+    let names: Vec<String> = unique()
+        .map(|(_, index)| format!("({})", table.format_column_names(&index.columns)))
+        .collect();
+    let error = SqlError::at(
+        SqlState::InvalidColumnReference,
+        on_conflict.span,
+        format!(
+            "there is no unique constraint on \"{}\" matching the ON CONFLICT specification",
+            table.name
+        ),
+    );
+    Err(if names.is_empty() {
+        error
+    } else {
+        error.hint(format!("unique keys: {}", names.join(", ")))
+    })
+}
+
+impl WriteExecution {
+    /// Pairs new rows with the existing rows they conflict with. Returns the query that evaluates
+    /// DO UPDATE, or `None` after applying DO NOTHING.
+    pub(crate) fn match_conflicts(
+        &mut self,
+        gateway: &Gateway,
+        probes: &[Probe],
+        found: Vec<Vec<ProbedRow>>,
+    ) -> SqlResult<Option<QueryExecution>> {
+        let Some(on_conflict) = self.options.on_conflict.clone() else { return Ok(None) };
+        let table = Rc::clone(&self.table);
+        let mut existing_keys: Vec<KeyInterner> =
+            table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        // For each index, the (shard, row) of every key in `existing_keys`, by key ID.
+        let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
+        for (Probe { shard, index_position }, rows) in probes.iter().zip(found) {
+            for ProbedRow { row, .. } in rows {
+                let (_, is_new) = existing_keys[*index_position]
+                    .intern(&table.indexes[*index_position].key(&row));
+                if is_new {
+                    existing_rows[*index_position].push((*shard, row));
+                }
+            }
+        }
+        let mut conflicts = Vec::new();
+        for (new_position, row) in self.changes.inserted.iter().enumerate() {
+            let found = on_conflict.arbiters.iter().find_map(|index| {
+                let key = table.indexes[*index].key(row);
+                let is_non_null = !key.iter().any(Value::is_null);
+                existing_keys[*index]
+                    .find(&key)
+                    .filter(|_| is_non_null)
+                    .map(|key_id| &existing_rows[*index][key_id])
+            });
+            if let Some((shard, old)) = found {
+                conflicts.push(RowConflict {
+                    new_position,
+                    shard: *shard,
+                    existing: Rc::clone(old),
+                });
+            }
+        }
+        let Some((_, projection)) = &on_conflict.update else {
+            self.apply_on_conflict(gateway, &conflicts, &[])?;
+            return Ok(None);
+        };
+        let columns_without_row_id = table.columns.len();
+        // DO UPDATE is evaluated over the existing row followed by the new one (SQL's `EXCLUDED`).
+        let pair = |RowConflict { new_position, existing, .. }: &RowConflict| -> Row {
+            existing
+                .iter()
+                .chain(&self.changes.inserted[*new_position][..columns_without_row_id])
+                .cloned()
+                .collect()
+        };
+        let pairs: Vec<Row> = conflicts.iter().map(pair).collect();
+        self.phase = WritePhase::EvalOnConflict(conflicts);
+        gateway.plan_projection(projection, &pairs).map(Some)
+    }
+
+    /// Inserts, skips or updates for each new row in order. `evaluated` holds the SET values and
+    /// WHERE result for each conflict.
+    pub(crate) fn apply_on_conflict(
+        &mut self,
+        gateway: &Gateway,
+        conflicts: &[RowConflict],
+        evaluated: &[Row],
+    ) -> SqlResult<()> {
+        let Some(on_conflict) = self.options.on_conflict.take() else { return Ok(()) };
+        let table = Rc::clone(&self.table);
+        let arbiter_keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
+            let keys =
+                on_conflict.arbiters.iter().map(|index| (*index, table.indexes[*index].key(row)));
+            keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
+        };
+        // Keys written and row IDs updated by this statement so far.
+        let mut written_keys: Vec<KeyInterner> =
+            table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        let mut updated_row_ids = KeyInterner::default();
+        let mut conflicts = conflicts.iter().zip(0..).peekable();
+        for (new_position, row) in
+            core::mem::take(&mut self.changes.inserted).into_iter().enumerate()
+        {
+            let conflict = conflicts.next_if(|(conflict, _)| conflict.new_position == new_position);
+            let duplicate = arbiter_keys(&row)
+                .into_iter()
+                .find(|(index, key)| written_keys[*index].find(key).is_some());
+            let is_own_row = conflict.is_some_and(|(it, _)| {
+                gateway.session.txn.statement_wrote(&table, it.existing.last().map_or(0, as_row_id))
+            });
+            if duplicate.is_some() || is_own_row {
+                if on_conflict.update.is_none() {
+                    continue;
+                }
+                let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
+                return Err(SqlError::new(SqlState::CardinalityViolation, message)
+                    .hint("ensure that the inserted rows have distinct conflict keys"));
+            }
+            let row_id_of = |row: &Row| [Value::Integer(row.last().map_or(0, as_row_id))];
+            // If this statement already updated the existing row, it must have changed that row's
+            // key, or the check above would have failed. The conflict is therefore gone.
+            let conflict = conflict.filter(|(conflict, _)| {
+                updated_row_ids.find(&row_id_of(&conflict.existing)).is_none()
+            });
+            let row = match (conflict, &on_conflict.update) {
+                (None, _) => row,
+                (Some(_), None) => continue,
+                (
+                    Some((RowConflict { shard, existing: old, .. }, conflict_index)),
+                    Some((positions, _)),
+                ) => {
+                    let evaluated: &[Value] =
+                        evaluated.get::<usize>(conflict_index).map_or(&[], |it| it);
+                    // The WHERE result follows the SET values. The SQLite dialect yields 1 for
+                    // true.
+                    let filter_result = evaluated.get(positions.len());
+                    if filter_result
+                        .is_some_and(|it| !matches!(it, Value::Boolean(true) | Value::Integer(1)))
+                    {
+                        continue;
+                    }
+
+                    updated_row_ids.intern(&row_id_of(old));
+                    self.changes.before_update.push(Rc::clone(old));
+                    self.changes.deleted_locations.push((*shard, old.last().map_or(0, as_row_id)));
+                    let new = table.updated_row(
+                        old,
+                        positions,
+                        evaluated,
+                        &gateway.settings,
+                        &gateway.session.memory,
+                    )?;
+                    self.changes.after_update.push(Rc::clone(&new));
+                    new
+                }
+            };
+            for (index, key) in arbiter_keys(&row) {
+                written_keys[index].intern(&key);
+            }
+            self.changes.inserted.push(row);
+        }
+        self.affected_rows = self.changes.inserted.len();
+        // Conflicts are now resolved into plain inserts and deletes. `options.on_conflict` was
+        // cleared above, so restarting the write applies them without coming back here.
+        self.phase = WritePhase::Begin;
+        Ok(())
+    }
+}

@@ -1,0 +1,471 @@
+//! Planning of SELECT and INSERT, and the step that follows a statement's read phase.
+//!
+//! The gateway first runs a query for the rows that a statement needs (the *read phase*) and then
+//! hands them to a `Continuation`, which returns the statement's next state. For a SELECT, the
+//! continuation sends the rows to the client. For `UPDATE t SET n = n + 1`, the query yields each
+//! old row with its new value of `n`, and the continuation turns those into writes.
+
+use super::sequence_calls::SequenceCalls;
+use crate::gateway::ddl::schema_edit::PendingEdit;
+use shardlab_sql_query::system_names::catalog_refusal;
+use shardlab_sql_value::error::unsupported;
+
+use super::column_defaults;
+use super::insert::{InsertSource, PendingInsert};
+use super::row_locks::{RowLocker, changes_unique_key};
+use super::write::{RowChanges, WriteExecution, WriteOptions};
+use crate::gateway::ddl::type_change::PendingTypeChange;
+use crate::gateway::queries::read::QueryExecution;
+use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, Reply};
+use crate::metadata::predicate_locks;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::{Binder, DeferredOutputs, LockingSelect};
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::distributed_planner::Planner;
+use shardlab_sql_query::optimizer::optimize;
+use shardlab_sql_query::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_syntax::ast::{Ident, Query, QueryTerm};
+use shardlab_sql_syntax::statement::{ConflictResolution, ConflictTarget, ExplainOptions, Insert};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+
+/// The consumer of the rows produced by a read phase.
+#[derive(Clone, Debug)]
+pub(crate) enum Continuation {
+    /// Return the rows to the client under these column names.
+    Return(Vec<String>),
+    /// Discard the rows, and return the plan with its measurements.
+    ExplainAnalyze(ExplainOptions),
+    /// Check all rows of a table against an altered domain.
+    ValidateType(Box<PendingTypeChange>),
+    /// Summarize a sample of `table`, then analyze the `remaining` tables.
+    Analyze { table: Rc<Table>, remaining: Vec<Rc<Table>> },
+    /// Validate or rewrite a table, given all its rows.
+    EditSchema(Box<PendingEdit>),
+    /// Complete the rows before running the wrapped continuation.
+    CallSequences(Rc<DeferredOutputs>, Box<Self>),
+    /// Return the rows of a `SELECT ... FOR UPDATE`, applying OFFSET and LIMIT after locking.
+    LockingSelect(Box<LockingSelect>),
+    /// Lock the rows before running the wrapped continuation.
+    LockRows(Box<RowLocker>),
+    /// Insert the rows; `positions` gives the target column of each value.
+    Insert { table: Rc<Table>, positions: Vec<usize>, options: WriteOptions },
+    /// Each row holds the old values, the row ID, new values for the columns at `positions`, and
+    /// the columns of FROM tables, for RETURNING.
+    Update { table: Rc<Table>, positions: Vec<usize>, options: WriteOptions },
+    /// Each row holds the shard key and row ID, or the whole row if
+    /// `WriteOptions::reads_full_rows`.
+    Delete(Rc<Table>, WriteOptions),
+    /// Resume a write that was evaluating ON CONFLICT or RETURNING.
+    Write(Box<WriteExecution>),
+    /// Finish building the index. For a global, partial or expression index, the rows are the whole
+    /// table. For other indexes they are the duplicate keys found, and any such row fails the
+    /// statement.
+    CreateIndex { table: Rc<Table>, index_name: String },
+}
+
+/// The purpose of a read, which limits the plans that the distributed planner may choose.
+#[derive(Clone, Copy)]
+pub(crate) enum ReadMode<'s> {
+    /// The rows must be exactly those of the transaction's snapshot.
+    Snapshot,
+    /// The plan may use asynchronous indexes, which can lag behind their tables.
+    AllowStaleIndexes,
+    /// The rows of the scans that start with these columns will be locked.
+    Locking(&'s [ColumnId]),
+}
+
+impl Gateway {
+    /// Optimizes and distributes a logical plan, and collects its predicate locks under
+    /// SERIALIZABLE.
+    pub(crate) fn plan_read(
+        &self,
+        plan: LogicalPlan,
+        column_info: &[ColumnInfo],
+        is_explain: bool,
+    ) -> SqlResult<QueryExecution> {
+        self.plan_read_with(plan, column_info, is_explain, ReadMode::Snapshot)
+    }
+
+    pub(crate) fn plan_locking_select(
+        &self,
+        plan: LogicalPlan,
+        column_info: &[ColumnInfo],
+        locking: LockingSelect,
+    ) -> SqlResult<JobState> {
+        let mode = ReadMode::Locking(&locking.locked_scans);
+        let read = self.plan_read_with(plan, column_info, /* is_explain */ false, mode)?;
+        Ok(JobState::Read(read.into(), Continuation::LockingSelect(locking.into())))
+    }
+
+    /// Like `plan_read`, but for any `ReadMode`.
+    pub(crate) fn plan_read_with(
+        &self,
+        plan: LogicalPlan,
+        column_info: &[ColumnInfo],
+        is_explain: bool,
+        mode: ReadMode<'_>,
+    ) -> SqlResult<QueryExecution> {
+        let plan = optimize(plan, column_info, self.settings.dialect);
+        let (shards, dialect) = (self.settings.shards, self.settings.dialect);
+        let keep_explain_tree = is_explain || self.settings.keep_explain_trees;
+        let mut planner = Planner::new(
+            shards,
+            (&self.estimates.row_counts, &self.estimates.sketches),
+            column_info,
+            dialect,
+            keep_explain_tree,
+        );
+        (planner.forced_join, planner.rewrites) =
+            (self.session.options.forced_join, self.session.options.rewrites);
+        planner.allows_stale_indexes = matches!(mode, ReadMode::AllowStaleIndexes);
+        if let ReadMode::Locking(scans) = mode {
+            planner.locked_scans = scans;
+        }
+        planner.target_shard = self.target_shard;
+        let distributed_plan = planner.build_plan(&plan)?;
+        let mut read = QueryExecution::new(distributed_plan, self.settings);
+        read.column_types =
+            crate::gateway::connections::describe::column_types(&plan.columns, column_info);
+        if self.is_serializable() {
+            read.predicate_locks = predicate_locks(&plan);
+        }
+        Ok(read)
+    }
+
+    /// Plans a SELECT, or its EXPLAIN if `explain` is set.
+    pub(crate) fn plan_query(
+        &mut self,
+        query: &Query,
+        explain: Option<ExplainOptions>,
+    ) -> SqlResult<JobState> {
+        // `locks` holds clauses such as FOR UPDATE. EXPLAIN ignores them.
+        if !query.locks.is_empty() && explain.is_none() {
+            let mut binder = Binder::new(&self.catalog, &self.settings);
+            let (bound, locking) = binder.bind_locking(query)?;
+            self.session.txn.named_columns.append(&mut binder.named_columns);
+            return self.plan_locking_select(bound.plan, &binder.columns, locking);
+        }
+        if explain.is_none()
+            && let Some(state) = self.start_from_cached_plan(query)
+        {
+            return Ok(state);
+        }
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut bound = binder.bind(query)?;
+        let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
+        self.session.txn.named_columns.append(&mut binder.named_columns);
+        let may_be_stale = !self.is_serializable()
+            && !self.session.txn.has_foreign_key_actions
+            && query.is_read_only();
+        let mode = if may_be_stale { ReadMode::AllowStaleIndexes } else { ReadMode::Snapshot };
+        let read = self.plan_read_with(bound.plan, &binder.columns, explain.is_some(), mode)?;
+        if explain.is_none() {
+            self.cache_plan(query, &read, &bound.output_names);
+            let async_indexes = &read.distributed_plan().async_indexes;
+            self.session.trace.async_indexes.extend_from_slice(async_indexes);
+        }
+        Ok(match explain {
+            None => JobState::Read(
+                read.into(),
+                Continuation::Return(bound.output_names).after_sequence_calls(deferred),
+            ),
+            Some(explain) if explain.analyze => {
+                JobState::Read(read.with_stats().into(), Continuation::ExplainAnalyze(explain))
+            }
+            Some(explain) => {
+                JobState::Done(read.explain_output(explain, /* actual measurements */ None))
+            }
+        })
+    }
+
+    /// Resolves a table that is not a partition.
+    pub(crate) fn resolve_table(&self, name: &Ident) -> SqlResult<Rc<Table>> {
+        let table = Some(self.resolve_target(name)?).filter(|it| it.target_partition.is_none());
+        table.ok_or_else(|| {
+            unsupported(format_args!("this operation on partition \"{}\"", name.text))
+                .with_span(name.span)
+        })
+    }
+
+    /// Resolves a table or partition. Views are not updatable.
+    pub(crate) fn resolve_target(&self, name: &Ident) -> SqlResult<Rc<Table>> {
+        if let Some(table) = self.catalog.table(&name.text) {
+            self.check_visible(&name.text).map_err(|error| error.with_span(name.span))?;
+            return Ok(table);
+        }
+        if let Some(refusal) = catalog_refusal(name) {
+            return Err(refusal);
+        }
+        if self.catalog.views.contains_key(&name.text) {
+            let message = format!("cannot modify view \"{}\"", name.text);
+            return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
+        }
+        let error = SqlError::at(
+            SqlState::UndefinedTable,
+            name.span,
+            format!("relation \"{}\" does not exist", name.text),
+        );
+        Err(error.with_suggestion(shardlab_base::text::nearest(
+            &name.text,
+            self.catalog.relation_names(),
+        )))
+    }
+
+    /// Plans INSERT or COPY. A source query, which may be a VALUES list, becomes the read phase,
+    /// and `PendingInsert` then completes its rows.
+    pub(crate) fn plan_insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
+        let table = self.resolve_target(&insert.table)?.with_partition_defaults();
+        let on_conflict = insert.on_conflict.as_ref();
+        let alias = insert.alias.as_ref();
+        let returning = if insert.returning.is_empty() {
+            None
+        } else {
+            let mut binder = Binder::new(&self.catalog, &self.settings);
+            let (plan, scope) =
+                binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
+            let returning = binder.bind_returning(&scope, &plan.columns, &insert.returning)?;
+            self.session.txn.named_columns.append(&mut binder.named_columns);
+            returning
+        };
+        let is_mysql_upsert = insert.default_resolution == ConflictResolution::Replace
+            || on_conflict
+                .is_some_and(|clause| matches!(clause.target, ConflictTarget::AnyUniqueKey(_)));
+        let options = WriteOptions {
+            counts_like_mysql: is_mysql_upsert && !self.settings.dialect.is_sqlite(),
+            default_resolution: insert.default_resolution,
+            on_conflict: on_conflict
+                .map(|it| self.bind_on_conflict(&table, alias, it))
+                .transpose()?,
+            returning,
+            ..WriteOptions::default()
+        };
+        let mut positions = column_positions(&table, &insert.columns)?;
+        if positions.is_empty() {
+            // COPY omits generated columns, and DEFAULT VALUES omits all.
+            let is_target = |it: &usize| {
+                insert.rows.is_some()
+                    || insert.csv.is_some() && table.columns[*it].generated.is_none()
+            };
+            positions.extend((0..table.columns.len()).filter(is_target));
+        }
+        for (i, name) in insert.columns.iter().enumerate() {
+            if positions[..i].contains(&positions[i]) && !self.settings.dialect.is_sqlite() {
+                let message = format!("column \"{}\" specified more than once", name.text);
+                return Err(SqlError::at(SqlState::DuplicateColumn, name.span, message));
+            }
+        }
+        let updates = on_conflict.into_iter().flat_map(|it| &it.do_update).flat_map(|it| &it.0);
+        for name in insert.columns.iter().chain(updates.map(|(name, _)| name)) {
+            let position = table.column_position(&name.text);
+            self.session.txn.named_columns.extend(position.map(|it| (Rc::clone(&table), it)));
+        }
+        let Some(rows) = &insert.rows else {
+            // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
+            let source = insert
+                .csv
+                .clone()
+                .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
+            return Ok(PendingInsert::start(table, positions, source, options));
+        };
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        // Leave string literals in VALUES untyped, so that the target columns determine their
+        // types.
+        binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
+        let mut bound = binder.bind(&*column_defaults::expand_values(
+            rows,
+            &table,
+            &positions,
+            insert.overriding,
+            &self.settings,
+        )?)?;
+        let (value_count, column_count) = (bound.output_names.len(), positions.len());
+        // Only PostgreSQL accepts too few values, and only without a column list.
+        if value_count > column_count
+            || value_count < column_count
+                && (!insert.columns.is_empty() || self.settings.dialect.is_sqlite())
+        {
+            let message = format!(
+                "INSERT into \"{}\" has {value_count} expressions for {column_count} target columns",
+                table.name
+            );
+            return Err(SqlError::at(SqlState::SyntaxError, insert.table.span, message));
+        }
+        for (id, position) in bound.plan.columns.iter().zip(&positions) {
+            binder.check_assignment(
+                &PlanExpr::Column(*id),
+                &table.columns[*position],
+                insert.table.span,
+            )?;
+        }
+        self.session.txn.named_columns.append(&mut binder.named_columns);
+        positions.truncate(value_count);
+        column_defaults::check_targets(rows, &table, &mut positions, insert.overriding)?;
+        let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
+        let is_explain = false;
+        let read = self.plan_read(bound.plan, &binder.columns, is_explain)?;
+        Ok(JobState::Read(
+            read.into(),
+            Continuation::Insert { table, positions, options }.after_sequence_calls(deferred),
+        ))
+    }
+
+    /// Hands the result of a read phase to its consumer, and returns the statement's next state.
+    pub(crate) fn continue_with_rows(
+        &mut self,
+        continuation: Continuation,
+        rows: Vec<Row>,
+    ) -> SqlResult<JobState> {
+        let mut change = RowChanges::default();
+        let (table, options, command) = match continuation {
+            Continuation::Return(columns) => {
+                let command_tag = format!("SELECT {}", rows.len());
+                return Ok(JobState::Done(Reply {
+                    columns,
+                    rows,
+                    command_tag,
+                    ..Reply::default()
+                }));
+            }
+            Continuation::Analyze { table, remaining } => {
+                return self.accept_sample(&table, &rows, remaining);
+            }
+            Continuation::ValidateType(change) => return self.validate_type_change(change, &rows),
+            Continuation::ExplainAnalyze(_) => {
+                return Err(SqlError::new(
+                    SqlState::InternalError,
+                    "EXPLAIN ANALYZE has no plan to report",
+                ));
+            }
+            Continuation::EditSchema(edit) => return edit.resume(self, rows),
+            Continuation::CallSequences(outputs, next) => {
+                return Ok(SequenceCalls::start(outputs, rows, *next));
+            }
+            Continuation::LockingSelect(lock) => {
+                // Columns after `output_width` were read only for locking.
+                let (output_width, offset) = (lock.column_names.len(), lock.offset as usize);
+                let limit = lock.limit.map_or(usize::MAX, |limit| limit as usize);
+                let rows = rows.into_iter().skip(offset).take(limit);
+                return self.continue_with_rows(
+                    Continuation::Return(lock.column_names),
+                    rows.map(|row| row[..output_width].into()).collect(),
+                );
+            }
+            Continuation::LockRows(mut locker) => {
+                locker.accept_rows(self, rows);
+                return Ok(JobState::LockRows(locker));
+            }
+            Continuation::CreateIndex { table, index_name: name } => {
+                return self.finish_create_index(table, &name, &rows);
+            }
+            Continuation::Write(mut write) => {
+                write.accept_rows(self, rows)?;
+                return Ok(JobState::Write(write));
+            }
+            Continuation::Insert { table, positions, options } => {
+                return Ok(PendingInsert::start(
+                    table,
+                    positions,
+                    InsertSource::Rows(rows),
+                    options,
+                ));
+            }
+            Continuation::Update { table, positions, mut options } => {
+                if let Some(outputs) = options.deferred_outputs.take() {
+                    return Ok(SequenceCalls::start(
+                        outputs,
+                        rows,
+                        Continuation::Update { table, positions, options },
+                    ));
+                }
+                change.writes_unique_keys = table.has_generated_columns();
+                let width = table.columns.len();
+                let needs_old_rows = self.is_serializable()
+                    || self.catalog.has_foreign_key_links(&table.name)
+                    || table.has_index_tables();
+                // An update deletes the old row, located by shard and row ID, and inserts the new.
+                for row in &rows {
+                    change.writes_unique_keys |= changes_unique_key(&table, &positions, row);
+                    change
+                        .deleted_locations
+                        .push((self.shard_of(&table, row), as_row_id(&row[width])));
+                    let new = table.updated_row(
+                        &row[..=width],
+                        &positions,
+                        &row[width + 1..],
+                        &self.settings,
+                        &self.session.memory,
+                    )?;
+                    // A row that changes shards locks its keys, or a concurrent probe could miss
+                    // it.
+                    change.writes_unique_keys |=
+                        self.shard_of(&table, &new) != self.shard_of(&table, row);
+                    if needs_old_rows {
+                        change.before_update.push(row[..=width].into());
+                        change.after_update.push(Rc::clone(&new));
+                    }
+                    change.joined_values.push(row[width + 1 + positions.len()..].into());
+                    change.inserted.push(new);
+                }
+                (table, options, "UPDATE")
+            }
+            Continuation::Delete(table, options) => {
+                let (shard_key_width, rule) = (table.sharding.columns.len(), &table.sharding.rule);
+                for row in &rows {
+                    change.deleted_locations.push(match options.reads_full_rows {
+                        true => (self.shard_of(&table, row), as_row_id(&row[table.columns.len()])),
+                        false => (
+                            rule.shard(&row[..shard_key_width], self.settings.shards),
+                            as_row_id(&row[shard_key_width]),
+                        ),
+                    });
+                }
+                if options.reads_full_rows {
+                    change.deleted_rows = rows;
+                }
+                (table, options, "DELETE")
+            }
+        };
+        Ok(JobState::Write(WriteExecution::new(table, change, options, command).into()))
+    }
+
+    pub(crate) fn shard_of(&self, table: &Table, row: &[Value]) -> usize {
+        table.sharding.shard(row, self.settings.shards)
+    }
+}
+
+pub(crate) fn with_filter(plan: LogicalPlan, condition: PlanExpr) -> LogicalPlan {
+    let columns = plan.columns.clone();
+    // Split the conjunction so that each conjunct can select an index or become a join key.
+    let terms = if let PlanExpr::And(terms) = condition { terms } else { vec![condition] };
+    LogicalPlan { operation: LogicalOp::Filter(plan.into(), terms), columns }
+}
+
+/// Reads a row ID, which is always an integer. Any other value yields 0.
+pub(crate) fn as_row_id(value: &Value) -> i64 {
+    if let Value::Integer(number) = value { *number } else { 0 }
+}
+
+pub(crate) fn column_positions(table: &Table, names: &[Ident]) -> SqlResult<Vec<usize>> {
+    names.iter().map(|it| column_position(table, it)).collect()
+}
+
+pub(crate) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {
+    table.column_position(&name.text).ok_or_else(|| {
+        let message =
+            format!("column \"{}\" of relation \"{}\" does not exist", name.text, table.name);
+        let names = table.columns.iter().map(|it| it.name.as_str());
+        SqlError::at(SqlState::UndefinedColumn, name.span, message)
+            .with_suggestion(shardlab_base::text::nearest(&name.text, names))
+    })
+}
+
+/// Builds the result of EXPLAIN, with one row for each line.
+pub(crate) fn explain_reply(lines: Vec<String>) -> Reply {
+    let rows = lines.into_iter().map(|line| Row::from([Value::Text(line.into())])).collect();
+    Reply { columns: vec!["plan".into()], rows, command_tag: "EXPLAIN".into(), ..Reply::default() }
+}

@@ -1,0 +1,202 @@
+//! Sends an UPDATE or DELETE to the shards instead of fetching its rows.
+//!
+//! In general the gateway reads the rows, locks them and writes them back, in a round trip each.
+//! One round trip is enough if each shard can find and write its rows alone. That rules out changes
+//! that involve other rows or shards, such as an update of a shard key, a unique key or a foreign
+//! key.
+//!
+//! For example, `UPDATE accounts SET balance = balance + 1 WHERE id = 7` becomes one request to the
+//! shard of account 7. Outside a transaction block, that request can commit too.
+//!
+//! A statement that spans shards and meets a concurrent write undoes its work, and falls back to
+//! locking through the gateway.
+
+use super::plan::Continuation;
+use super::row_locks::with_row_locks;
+use crate::gateway::queries::read::QueryExecution;
+use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, Reply};
+use crate::shard::{Modification, ShardRequest, ShardResponse};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::constraints::references;
+use shardlab_sql_query::distributed_planner::{DistributedPlan, StageKind};
+use shardlab_sql_query::executor::{PhysicalPlan, has_subquery};
+use shardlab_sql_query::optimizer::has_volatile_call;
+use shardlab_sql_syntax::statement::{ConflictResolution, IndexScope};
+
+/// An UPDATE or DELETE that has been sent to the shards and awaits their responses.
+#[derive(Clone, Debug)]
+pub(crate) struct Pushdown {
+    modification: Rc<Modification>,
+    shards: Vec<usize>,
+    returned_columns: Vec<String>,
+    /// The transaction's last sequence number before the statement.
+    start_seq: u32,
+    /// The ordinary read phase and its continuation, in case the shards cannot finish alone.
+    fallback: (Box<QueryExecution>, Continuation),
+}
+
+/// Returns the whole plan as one shard fragment, with its shards, if no rows cross between nodes.
+fn as_fragment(plan: &DistributedPlan) -> Option<(PhysicalPlan, Vec<usize>)> {
+    let [stage] = &plan.stages[..] else { return None };
+    let StageKind::Remote { physical_plan, shards, any_shard: false, .. } = &stage.kind else {
+        return None;
+    };
+    let fragment = (**physical_plan).clone();
+    let fragment = match &plan.root {
+        PhysicalPlan::StageOutput(0) => fragment,
+        PhysicalPlan::Project(input, exprs)
+            if **input == PhysicalPlan::StageOutput(0)
+                && !exprs.iter().any(has_subquery)
+                && !exprs.iter().any(has_volatile_call) =>
+        {
+            PhysicalPlan::Project(Box::new(fragment), exprs.clone())
+        }
+        _ => return None,
+    };
+    (!shards.is_empty()).then(|| (fragment, shards.clone()))
+}
+
+/// Whether updating the column can involve other rows or other shards.
+fn is_constrained(table: &Table, column: usize) -> bool {
+    table.sharding.columns.contains(&column)
+        || table.columns.iter().flat_map(|it| &it.generated).any(|it| references(it, column))
+        || table.foreign_keys.iter().any(|key| key.columns.contains(&column))
+        || table
+            .indexes
+            .iter()
+            .any(|it| (it.unique || it.scope == IndexScope::Global) && it.references_column(column))
+}
+
+impl Gateway {
+    /// Sends the statement to the shards if it qualifies. Otherwise starts its read phase, followed
+    /// by any row locks that it needs.
+    pub(crate) fn push_down_or_lock(
+        &self,
+        read: Box<QueryExecution>,
+        next: Continuation,
+    ) -> JobState {
+        let Some((modification, shards, returned_columns)) = self.plan_modification(&read, &next)
+        else {
+            return with_row_locks(read, next);
+        };
+        let (modification, start_seq) = (Rc::new(modification), self.session.txn.last_seq);
+        Box::new(Pushdown {
+            modification,
+            shards,
+            returned_columns,
+            start_seq,
+            fallback: (read, next),
+        })
+        .send()
+    }
+
+    /// The command for the shards, the shards to send it to, and the names of the RETURNING
+    /// columns. `None` if the statement cannot be pushed down.
+    fn plan_modification(
+        &self,
+        read: &QueryExecution,
+        next: &Continuation,
+    ) -> Option<(Modification, Vec<usize>, Vec<String>)> {
+        let (table, options, assigned) = match next {
+            Continuation::Update { table, positions, options }
+                if options.deferred_outputs.is_none()
+                    && !positions.iter().any(|it| is_constrained(table, *it)) =>
+            {
+                (table, options, Some(positions.clone()))
+            }
+            Continuation::Delete(table, options)
+                if self.catalog.referencing(&table.name).next().is_none()
+                    && table.indexes.iter().all(|it| it.scope != IndexScope::Global) =>
+            {
+                (table, options, None)
+            }
+            _ => return None,
+        };
+        // Only the gateway knows which rows the other parts of a compound statement have written.
+        if table.is_reference()
+            || self.session.txn.compound.is_some()
+            || options.default_resolution != ConflictResolution::Fail
+        {
+            return None;
+        }
+        let (fragment, shards) = as_fragment(read.distributed_plan())?;
+        let (txn, has_full_rows) =
+            (&self.session.txn, assigned.is_some() || options.reads_full_rows);
+        let modification = Modification {
+            table: Rc::clone(table),
+            fragment,
+            row_id_position: if has_full_rows {
+                table.columns.len()
+            } else {
+                table.sharding.columns.len()
+            },
+            assigned,
+            returning: options.returning.as_ref().map(|it| it.compile()).transpose().ok()?,
+            returns_images: txn.is_certified,
+            is_read_committed: txn.is_read_committed(),
+            is_single_shard: shards.len() == 1,
+            commit: matches!(shards[..], [shard] if txn.can_commit_with_write(shard)),
+        };
+        let is_volatile = modification.returning.iter().flatten().any(has_volatile_call);
+        (!is_volatile).then(|| (modification, shards, options.returned_columns()))
+    }
+}
+
+impl Pushdown {
+    fn send(self: Box<Self>) -> JobState {
+        let requests = self
+            .shards
+            .iter()
+            .map(|shard| (*shard, ShardRequest::Modify(Rc::clone(&self.modification))));
+        JobState::send(requests.collect(), JobState::Pushdown(self))
+    }
+
+    /// Combines the shards' results into the reply, unless one of them calls for a lock wait or for
+    /// the fallback.
+    pub(crate) fn advance(
+        self: Box<Self>,
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+    ) -> JobState {
+        let mut receipts = Vec::with_capacity(responses.len());
+        for response in responses {
+            match response {
+                ShardResponse::Receipt(receipt) => receipts.push(receipt),
+                ShardResponse::Blocked(blockers) => {
+                    return gateway.wait_for_lock(self.shards[0], blockers, self.send());
+                }
+                _ => {
+                    // A single shard has locked in order and written nothing, so its locks can
+                    // stay.
+                    if !self.modification.is_single_shard {
+                        gateway.roll_back_after(self.start_seq);
+                    }
+                    let (read, next) = self.fallback;
+                    return with_row_locks(read, next);
+                }
+            }
+        }
+        let count: usize = receipts.iter().map(|it| it.modified_rows).sum();
+        if count > 0 {
+            gateway.session.txn.certify_writes(
+                &self.modification.table.name,
+                receipts.iter().flat_map(|it| &it.images).map(Some),
+            );
+        }
+        let mut returned: Vec<_> = receipts.iter().flat_map(|it| &it.returned).collect();
+        returned.sort_by_key(|(row_id, _)| *row_id);
+        let command = if self.modification.assigned.is_some() { "UPDATE" } else { "DELETE" };
+        JobState::Done(Reply {
+            columns: self.returned_columns,
+            rows: returned.into_iter().map(|(_, row)| Rc::clone(row)).collect(),
+            command_tag: format!("{command} {count}"),
+            ..Reply::default()
+        })
+    }
+}

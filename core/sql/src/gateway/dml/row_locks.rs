@@ -1,0 +1,374 @@
+//! Row locking for UPDATE, DELETE and `SELECT ... FOR UPDATE`.
+//!
+//! A statement reads its rows at a snapshot and locks them afterwards, so another transaction may
+//! have changed a row in between. READ COMMITTED then *rechecks* the row: it reruns the query
+//! against the latest version, like PostgreSQL's EvalPlanQual. Stricter levels raise a
+//! serialization failure (first updater wins).
+//!
+//! For example, `UPDATE t SET n = n + 1 WHERE n < 10` reads n = 5, and waits for the lock while
+//! another transaction commits n = 8. The recheck sees 8, so the statement writes 9 rather than 6.
+//! Had the other transaction written 10, the row would no longer match and would be left alone.
+//!
+//! Locks are requested in parallel batches, but accepted in order. When one is blocked, the later
+//! locks of its batch are rolled back, so the statement waits as if it had locked row by row.
+//!
+//! A client learns that its transaction has ended before all shards have released its locks. NOWAIT
+//! and SKIP LOCKED therefore do not give up on a row at once if its holder may have ended: they
+//! find out which transactions are running (see `survey`), and poll for the release.
+
+use super::plan::{Continuation, as_row_id};
+use crate::gateway::Gateway;
+use crate::gateway::queries::read::QueryExecution;
+use crate::gateway::state::JobState;
+use crate::gateway::transactions::lock_wait::{BatchedLock, LockBatch};
+use crate::metadata::MetadataRequest;
+use crate::shard::{ConcurrentChange, LockStatus, LockTarget, ShardResponse};
+use crate::txn::{LiveTxns, RecheckRows, TxnRef};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::RowLockTarget;
+use shardlab_sql_query::catalog::Table;
+use shardlab_sql_syntax::ast::{LockMode, LockWaitPolicy};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+
+/// NOWAIT and SKIP LOCKED poll this often for the release of an ended transaction's locks, which
+/// takes about a second. Locks that remain longer are stuck behind an unavailable shard, and count
+/// as held.
+const MAX_RELEASE_POLLS: u32 = 45;
+
+/// A lock request, tagged with an index into `RowLocker::rows` and one into `RowLocker::targets`.
+type RowLock = BatchedLock<(usize, usize)>;
+
+/// Resumable state of locking the rows that a statement has read.
+#[derive(Clone, Debug)]
+pub(crate) struct RowLocker {
+    /// The rest of the statement, which receives the rows once they are locked.
+    pub(crate) continuation: Continuation,
+    /// An unstarted copy of the statement's query, which is run again for each recheck.
+    recheck_query: Box<QueryExecution>,
+    /// The tables to lock. A row of a join holds a row ID for each of them.
+    targets: Vec<RowLockTarget>,
+    wait_policy: LockWaitPolicy,
+    /// The transactions that were running during the statement; `None` until a conflict needs them.
+    running: Option<LiveTxns>,
+    /// How often NOWAIT or SKIP LOCKED has paused for the locks of an ended transaction.
+    release_polls: u32,
+    /// The outstanding locks, each with the index of its row and of its target.
+    batch: LockBatch<(usize, usize)>,
+    /// The index of the first row after the batch.
+    batch_end: usize,
+    /// The new shards of rows that concurrent updates have moved.
+    moved: BTreeMap<LockTarget, usize>,
+    /// Locking stops after this many rows: LIMIT plus OFFSET.
+    limit: Option<u64>,
+    /// Lock in row ID order, so that behavior does not depend on row placement.
+    sort_by_row_id: bool,
+    rows: Vec<Row>,
+    /// Index of the next row to lock.
+    next: usize,
+    /// Output rows for each input row processed so far. An entry is empty while its recheck is
+    /// pending, or if the row's latest version no longer matches the query.
+    locked: Vec<Vec<Row>>,
+    /// For each concurrently updated input row: its position in `locked`, and its row ID in each
+    /// of `targets`.
+    pending_rechecks: Vec<(usize, Vec<i64>)>,
+    /// The result of the last recheck, until `upgrade_locks` has seen it.
+    rechecked: Vec<Row>,
+}
+
+/// Whether an UPDATE changes a column of a unique index. `row` holds the old values, the row ID and
+/// then a new value for each column in `assigned_columns`.
+pub(crate) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row: &[Value]) -> bool {
+    let new = row.get(table.columns.len() + 1..).unwrap_or_default();
+    let mut changed =
+        assigned_columns.iter().zip(new).filter(|(position, new)| row[**position] != **new);
+    changed.any(|(position, _)| {
+        table.indexes.iter().any(|it| it.unique && it.references_column(*position))
+    })
+}
+
+/// Runs `read`, and locks its rows if `continuation` needs that.
+pub(crate) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuation) -> JobState {
+    // The row ID follows the columns that were read: all of them, or only the shard key.
+    let target = |table: &Rc<Table>, has_full_rows: bool, strength| {
+        let key = &table.sharding.columns;
+        let (key_positions, row_id_position) = if has_full_rows {
+            (key.clone(), table.columns.len())
+        } else {
+            ((0..key.len()).collect(), key.len())
+        };
+        vec![RowLockTarget { table: Rc::clone(table), key_positions, row_id_position, strength }]
+    };
+    let (targets, select) = match &continuation {
+        Continuation::Update { table, .. } => (target(table, true, LockMode::NoKeyUpdate), None),
+        Continuation::Delete(table, options) => {
+            (target(table, options.reads_full_rows, LockMode::Update), None)
+        }
+        Continuation::LockingSelect(select) => (select.targets.clone(), Some(select)),
+        _ => return JobState::Read(read, continuation),
+    };
+    let locker = RowLocker {
+        recheck_query: read.clone(),
+        targets,
+        wait_policy: select.map_or(LockWaitPolicy::Wait, |it| it.wait_policy),
+        running: None,
+        release_polls: 0,
+        limit: select.and_then(|it| Some(it.limit?.saturating_add(it.offset))),
+        sort_by_row_id: select.is_none_or(|it| it.sort_by_row_id),
+        continuation,
+        batch: LockBatch::default(),
+        batch_end: 0,
+        moved: BTreeMap::new(),
+        rows: Vec::new(),
+        next: 0,
+        locked: Vec::new(),
+        pending_rechecks: Vec::new(),
+        rechecked: Vec::new(),
+    };
+    JobState::Read(read, Continuation::LockRows(Box::new(locker)))
+}
+
+impl RowLocker {
+    /// The IDs of the stored rows that a result row came from. They identify it across a recheck.
+    fn row_ids(&self, row: &Row) -> Vec<i64> {
+        let partners = match &self.continuation {
+            Continuation::LockingSelect(select) => &select.partner_positions[..],
+            _ => &[],
+        };
+        let positions = self.targets.iter().map(|it| &it.row_id_position).chain(partners);
+        positions.map(|position| as_row_id(&row[*position])).collect()
+    }
+
+    /// Accepts the result of the initial read or of a recheck.
+    pub(crate) fn accept_rows(&mut self, gateway: &Gateway, mut rows: Vec<Row>) {
+        let txn = &gateway.session.txn;
+        rows.retain(|row| {
+            !self
+                .targets
+                .iter()
+                .any(|it| txn.statement_wrote(&it.table, as_row_id(&row[it.row_id_position])))
+        });
+        if self.pending_rechecks.is_empty() {
+            self.rows = rows;
+            if self.sort_by_row_id {
+                let mut rows = core::mem::take(&mut self.rows);
+                rows.sort_by_cached_key(|row| self.row_ids(row));
+                self.rows = rows;
+            }
+            return;
+        }
+        for row in rows {
+            let row_ids = self.row_ids(&row);
+            if let Some((position, _)) =
+                self.pending_rechecks.iter().find(|(_, changed_ids)| *changed_ids == row_ids)
+            {
+                self.rechecked.push(Rc::clone(&row));
+                self.locked[*position].push(row);
+            }
+        }
+        self.pending_rechecks.clear();
+    }
+
+    /// The IDs of the rows that await a recheck, by table. Global indexes are included, because
+    /// only a moved row's latest entry points to its new shard.
+    fn recheck_rows(&self) -> RecheckRows {
+        let mut rows = RecheckRows::new();
+        for (position, target) in self.targets.iter().enumerate() {
+            let row_ids: Vec<i64> =
+                self.pending_rechecks.iter().map(|(_, row_ids)| row_ids[position]).collect();
+            let tables = target.table.index_tables().chain([&target.table]);
+            rows.extend(tables.map(|table| (table.name.as_str().into(), row_ids.clone())));
+        }
+        rows
+    }
+
+    /// Consumes the responses to the last batch of locks, and then waits, rechecks or sends the
+    /// next batch. Once all rows are processed, passes the locked ones to the continuation.
+    pub(crate) fn advance(
+        mut self: Box<Self>,
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<JobState> {
+        if self.release_polls > 0 && self.running.is_none() {
+            self.running = gateway.session.txn.surveyed.take();
+        }
+        if let Some((lock, status)) = self.accept_locks(gateway, responses)? {
+            self.batch_end = self.next;
+            if let Some(ConcurrentChange::Moved(shard)) =
+                status.change.filter(|_| status.blockers.is_empty())
+            {
+                // The row is now on another shard. Undo this lock too, and request it there.
+                gateway.roll_back_after(lock.request.seq - 1);
+                self.moved.insert(lock.request.target, shard);
+                return Ok(JobState::LockRows(self));
+            }
+            gateway.roll_back_after(lock.request.seq);
+            if self.wait_policy != LockWaitPolicy::Wait {
+                return Ok(self.await_release());
+            }
+            return Ok(gateway.wait_for_lock(
+                lock.shard,
+                status.blockers,
+                JobState::LockRows(self),
+            ));
+        }
+        // With LIMIT, recheck before going on, to avoid locking more rows than it needs.
+        if !self.pending_rechecks.is_empty()
+            && (self.limit.is_some() || self.next == self.rows.len())
+        {
+            gateway.session.txn.recheck_rows = self.recheck_rows();
+            return Ok(JobState::Read(self.recheck_query.clone(), Continuation::LockRows(self)));
+        }
+        self.upgrade_locks(gateway);
+        let locked = self.locked.iter().map(Vec::len).sum::<usize>() as u64;
+        let wanted = self.limit.unwrap_or(u64::MAX).saturating_sub(locked);
+        self.batch_end = self.next + wanted.min((self.rows.len() - self.next) as u64) as usize;
+        if self.batch_end == self.next {
+            return gateway.continue_with_rows(
+                self.continuation,
+                self.locked.into_iter().flatten().collect(),
+            );
+        }
+        self.fill_batch(gateway);
+        if !matches!(self.continuation, Continuation::LockingSelect(_)) {
+            self.batch.mark_for_write();
+        }
+        Ok(JobState::send(
+            self.batch.requests(self.wait_policy == LockWaitPolicy::Wait),
+            JobState::LockRows(self),
+        ))
+    }
+
+    /// Whether a lock is worth requesting again, because all of its holders may have ended.
+    fn expects_release(&self, gateway: &Gateway, blockers: &[TxnRef]) -> bool {
+        let is_running = |blocker: &TxnRef| {
+            gateway.is_running(blocker.id)
+                || self.running.as_ref().is_some_and(|running| running.contains(blocker.id))
+        };
+        self.release_polls < MAX_RELEASE_POLLS && !blockers.iter().any(is_running)
+    }
+
+    /// Resumes locking after finding out which transactions are running, or else after a pause.
+    fn await_release(mut self: Box<Self>) -> JobState {
+        self.release_polls += 1;
+        if self.running.is_some() {
+            return JobState::Sleep(Box::new(JobState::LockRows(self)));
+        }
+        JobState::ask(MetadataRequest::Timestamp, JobState::survey(JobState::LockRows(self)))
+    }
+
+    /// Restarts locking if an UPDATE changes the key of a row only in its latest version. Such a
+    /// row was locked in `NoKeyUpdate` mode, but now needs the stronger `Update` mode.
+    fn upgrade_locks(&mut self, gateway: &Gateway) {
+        for latest in core::mem::take(&mut self.rechecked) {
+            let row_ids = self.row_ids(&latest);
+            if self.changes_key(gateway, &latest)
+                && let Some(index) = self.rows.iter().position(|row| self.row_ids(row) == row_ids)
+                && !self.changes_key(gateway, &self.rows[index])
+            {
+                self.rows[index] = latest;
+                self.next = 0;
+                self.locked.clear();
+            }
+        }
+    }
+
+    /// Adds a lock request for each target of the rows from `next` up to `batch_end`.
+    fn fill_batch(&mut self, gateway: &mut Gateway) {
+        for (row_index, row) in self.rows[..self.batch_end].iter().enumerate().skip(self.next) {
+            let changes_key = self.changes_key(gateway, row);
+            for (target_index, RowLockTarget { table, key_positions, row_id_position, strength }) in
+                self.targets.iter().enumerate()
+            {
+                // The row ID is NULL on the unmatched side of an outer join.
+                let Value::Integer(row_id) = row[*row_id_position] else { continue };
+                let target = LockTarget::Row { row_id, table: table.name.as_str().into() };
+                let key: Vec<Value> =
+                    key_positions.iter().map(|position| row[*position].clone()).collect();
+                let shard =
+                    self.moved.get(&target).copied().unwrap_or_else(|| {
+                        table.sharding.rule.shard(&key, gateway.settings.shards)
+                    });
+                let mode = if changes_key { LockMode::Update } else { *strength };
+                self.batch.push(gateway, (row_index, target_index), (shard, target), mode);
+            }
+        }
+    }
+
+    /// Locks do not follow a row to another shard, so changing the shard key counts as a key
+    /// update, as moving a row between partitions does in PostgreSQL.
+    fn changes_key(&self, gateway: &Gateway, row: &Row) -> bool {
+        let Continuation::Update { table, positions, .. } = &self.continuation else {
+            return false;
+        };
+        let mut assignments = positions.iter().zip(&row[table.columns.len() + 1..]);
+        let may_move = gateway.settings.shards > 1
+            && !table.is_reference()
+            && assignments.any(|(column, new)| {
+                table.sharding.columns.contains(column) && row[*column] != *new
+            });
+        may_move || changes_unique_key(table, positions, row)
+    }
+
+    /// Processes the batch in order. Stops at a lock that is blocked or whose row has moved.
+    fn accept_locks(
+        &mut self,
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<Option<(RowLock, LockStatus)>> {
+        let mut statuses = core::mem::take(&mut self.batch).statuses(responses).peekable();
+        while self.next < self.batch_end {
+            let (mut is_changed, mut is_deleted, mut is_skipped) = (false, false, false);
+            while let Some((lock, status)) =
+                statuses.next_if(|(BatchedLock { purpose: (row, _), .. }, _)| *row == self.next)
+            {
+                let is_blocked = !status.blockers.is_empty();
+                match (status.change, self.wait_policy) {
+                    _ if is_skipped => gateway.roll_back([lock.request.seq]),
+                    (Some(change), _) if !gateway.session.txn.is_read_committed() => {
+                        return Err(change.error());
+                    }
+                    (_, LockWaitPolicy::SkipLocked | LockWaitPolicy::NoWait)
+                        if is_blocked && self.expects_release(gateway, &status.blockers) =>
+                    {
+                        return Ok(Some((lock, status)));
+                    }
+                    (_, LockWaitPolicy::SkipLocked) if is_blocked => is_skipped = true,
+                    (_, LockWaitPolicy::NoWait) if is_blocked => {
+                        let (_, target) = lock.purpose;
+                        let message = format!(
+                            "could not obtain lock on row in relation \"{}\"",
+                            self.targets[target].table.name
+                        );
+                        return Err(SqlError::new(SqlState::LockNotAvailable, message));
+                    }
+                    _ if is_blocked => return Ok(Some((lock, status))),
+                    (Some(ConcurrentChange::Moved(_)), _) => return Ok(Some((lock, status))),
+                    (Some(ConcurrentChange::Deleted), _) => is_deleted = true,
+                    (change, _) => is_changed |= change.is_some(),
+                }
+            }
+            if !is_deleted && !is_skipped {
+                self.keep_next_row(is_changed);
+            }
+            self.next += 1;
+        }
+        Ok(None)
+    }
+
+    /// Adds the row at `next` to the output, or reserves its place if it must be rechecked first.
+    fn keep_next_row(&mut self, needs_recheck: bool) {
+        let row = &self.rows[self.next];
+        if !needs_recheck {
+            return self.locked.push(vec![Rc::clone(row)]);
+        }
+        let row_ids = self.row_ids(row);
+        if !self.pending_rechecks.iter().any(|(_, changed_ids)| *changed_ids == row_ids) {
+            self.pending_rechecks.push((self.locked.len(), row_ids));
+            self.locked.push(Vec::new());
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Plans UPDATE and DELETE as a query that finds the target rows and computes their new values.
+//!
+//! For example, `UPDATE t SET n = n + 1 WHERE id = 7` becomes a query for the old row, its row ID
+//! and `n + 1`. Afterwards `row_locks` locks the rows that it returned and `write` stores the
+//! changes, unless `pushdown` can hand the whole statement to the shards.
+
+use super::column_defaults;
+use super::plan::{Continuation, ReadMode, column_position, with_filter};
+use super::write::WriteOptions;
+use crate::gateway::Gateway;
+use crate::gateway::state::JobState;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_syntax::statement::{ConflictResolution, Delete, ExplainOptions, Update};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// Deduplicates by row ID, because a join with FROM or USING can match a target row several times.
+fn dedup_target_rows(
+    plan: LogicalPlan,
+    row_id_column: ColumnId,
+    has_no_joins: bool,
+) -> LogicalPlan {
+    if has_no_joins {
+        return plan;
+    }
+    LogicalPlan {
+        columns: plan.columns.clone(),
+        operation: LogicalOp::DistinctOn(plan.into(), vec![row_id_column]),
+    }
+}
+
+impl Gateway {
+    pub(crate) fn plan_update(
+        &mut self,
+        update: &Update,
+        explain: Option<ExplainOptions>,
+    ) -> SqlResult<JobState> {
+        let table = self.resolve_target(&update.table)?.with_partition_defaults();
+        if let (Some(from), true) =
+            (update.from.first(), update.conflict_resolution != ConflictResolution::Fail)
+        {
+            let message = "UPDATE OR IGNORE and UPDATE OR REPLACE do not support FROM";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
+        }
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let (mut plan, scope) =
+            binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
+        let input_columns = plan.columns.clone();
+        let returning = binder.bind_returning(&scope, &input_columns, &update.returning)?;
+        let mut options = WriteOptions {
+            default_resolution: update.conflict_resolution,
+            returning,
+            ..WriteOptions::default()
+        };
+        if let Some(filter) = &update.filter {
+            plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
+        }
+        // The input has the table's columns, then the row ID, then the columns joined by FROM.
+        let row_id_position = table.columns.len();
+        plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
+        // The output has the old row, its row ID and the assigned values, then any joined columns
+        // for RETURNING.
+        let mut columns = input_columns[..=row_id_position].to_vec();
+        let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
+        let mut positions = Vec::with_capacity(update.assignments.len());
+        for (name, expr) in &update.assignments {
+            let position = column_position(&table, name)?;
+            if positions.contains(&position) {
+                let message = format!("multiple assignments to same column \"{}\"", name.text);
+                return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
+            }
+            positions.push(position);
+            binder.named_columns.push((Rc::clone(&table), position));
+            // `expand_expr` replaces the keyword DEFAULT with the column's default value.
+            exprs.push(binder.bind_scalar(
+                &*column_defaults::expand_expr(expr, &table, position, &self.settings)?,
+                &scope,
+            )?);
+            binder.check_assignment(
+                &exprs[exprs.len() - 1],
+                &table.columns[position],
+                expr.span,
+            )?;
+            columns.push(binder.columns.len() as u32);
+            binder.columns.push(ColumnInfo {
+                name: name.text.clone(),
+                data_type: None,
+                source: None,
+            });
+        }
+        if options.returning.is_some() {
+            let joined_columns = &input_columns[row_id_position + 1..];
+            exprs.extend(joined_columns.iter().map(|id| Expr::Column(*id)));
+            columns.extend(joined_columns);
+        }
+        let mut plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
+        options.deferred_outputs = binder.defer_sequence_calls(&mut plan)?;
+        self.session.txn.named_columns.append(&mut binder.named_columns);
+        let read = self.plan_read_with(
+            plan,
+            &binder.columns,
+            explain.is_some(),
+            ReadMode::Locking(&input_columns[..1]),
+        )?;
+        if let Some(explain) = explain {
+            return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
+        }
+        Ok(JobState::Read(read.into(), Continuation::Update { table, positions, options }))
+    }
+
+    pub(crate) fn plan_delete(
+        &mut self,
+        delete: &Delete,
+        explain: Option<ExplainOptions>,
+    ) -> SqlResult<JobState> {
+        let table = self.resolve_target(&delete.table)?;
+        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let (mut plan, scope) =
+            binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.using)?;
+        let input_columns = plan.columns.clone();
+        let returning = binder.bind_returning(&scope, &input_columns, &delete.returning)?;
+        // Only the shard key and row ID are read, unless RETURNING, SSI, foreign keys or global
+        // indexes need the whole deleted row.
+        let tracks_old_rows =
+            self.is_serializable() || self.catalog.has_foreign_key_links(&table.name);
+        let reads_full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();
+        let options = WriteOptions { returning, reads_full_rows, ..WriteOptions::default() };
+        if let Some(filter) = &delete.filter {
+            plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
+        }
+        let row_id_position = table.columns.len();
+        plan = dedup_target_rows(plan, input_columns[row_id_position], delete.using.is_empty());
+        if !options.reads_full_rows {
+            let mut columns = table.sharding.key_column_ids(&input_columns);
+            columns.push(input_columns[row_id_position]);
+            let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
+            plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
+        }
+        self.session.txn.named_columns.append(&mut binder.named_columns);
+        let read = self.plan_read_with(
+            plan,
+            &binder.columns,
+            explain.is_some(),
+            ReadMode::Locking(&input_columns[..1]),
+        )?;
+        if let Some(explain) = explain {
+            return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
+        }
+        Ok(JobState::Read(read.into(), Continuation::Delete(table, options)))
+    }
+}

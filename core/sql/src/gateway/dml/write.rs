@@ -1,0 +1,527 @@
+//! The write phase of INSERT, UPDATE and DELETE: enforces unique indexes, evaluates RETURNING and
+//! sends the rows to their shards.
+//!
+//! A shard can check a unique index by itself only if equal keys always land on the same shard. If
+//! that holds for every unique index, and a duplicate would simply be an error, the rows are first
+//! sent optimistically for the shards to check. Otherwise, or after a conflict, the gateway locks
+//! the keys (`key_locks`) and *probes* for them, which means looking up existing rows with those
+//! keys.
+//!
+//! For example, take a table sharded by its primary key `id`. An INSERT goes straight to the row's
+//! shard, which would also hold any duplicate. If the table has a unique `email` as well, a
+//! duplicate could be on any shard. The gateway then locks the address and probes its global index,
+//! or all shards if there is none, before it writes.
+//!
+//! *Arbiters* are the unique indexes that an ON CONFLICT clause targets.
+
+use super::foreign_keys::ForeignKeyAction;
+use super::global_index::WriteSet;
+use super::key_locks::{KeyPosition, TentativeLocks, merge_base_rows};
+use super::on_conflict::{BoundOnConflict, RowConflict};
+use super::plan::{Continuation, as_row_id};
+use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::transactions::lock_wait::LockBatch;
+use crate::gateway::{Gateway, Reply};
+use crate::metadata::PredicateLock;
+use crate::shard::{ProbedRow, RowWrite, ShardRequest, ShardResponse};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::bind::{DeferredOutputs, RowProjection};
+use shardlab_sql_query::catalog::{Index, Table};
+use shardlab_sql_query::executor::KeyInterner;
+use shardlab_sql_syntax::statement::ConflictResolution;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+
+/// The rows written by a statement. An update is a delete plus an insert.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RowChanges {
+    /// Shard and row ID of each deleted row.
+    pub(crate) deleted_locations: Vec<(usize, i64)>,
+    pub(crate) inserted: Vec<Row>,
+    /// For each inserted row, the `UPDATE ... FROM` values that RETURNING may reference.
+    pub(crate) joined_values: Vec<Row>,
+    /// The rows that a DELETE removes; empty unless `WriteOptions::reads_full_rows` is set.
+    pub(crate) deleted_rows: Vec<Row>,
+    /// Before images for UPDATE; filled only when needed.
+    pub(crate) before_update: Vec<Row>,
+    /// The after image of each row in `before_update`.
+    pub(crate) after_update: Vec<Row>,
+    /// Rows displaced by REPLACE.
+    pub(crate) replaced: Vec<Row>,
+    /// The number of new rows that a later row of the same REPLACE has displaced.
+    pub(crate) superseded_count: usize,
+    /// Whether any row may have a new key in a unique index.
+    pub(crate) writes_unique_keys: bool,
+}
+
+/// The clauses and dialect rules that govern how a statement writes its rows.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WriteOptions {
+    /// Whether a unique violation fails, skips the new row or replaces the old one, unless
+    /// `on_conflict` handles it.
+    pub(crate) default_resolution: ConflictResolution,
+    /// An ON CONFLICT clause with a conflict target.
+    pub(crate) on_conflict: Option<Rc<BoundOnConflict>>,
+    pub(crate) returning: Option<Rc<RowProjection>>,
+    /// Whether to count rows as MySQL does: 2 for one that is updated or replaced, and 0 for an
+    /// update that changes nothing. Its clients tell an insert from an update by this count.
+    pub(crate) counts_like_mysql: bool,
+    /// Whether a DELETE reads whole rows instead of only shard keys and row IDs.
+    pub(crate) reads_full_rows: bool,
+    /// The sequence calls of an UPDATE, which run once its rows are locked.
+    pub(crate) deferred_outputs: Option<Rc<DeferredOutputs>>,
+}
+
+impl WriteOptions {
+    pub(crate) fn returned_columns(&self) -> Vec<String> {
+        self.returning.as_ref().map_or_else(Vec::new, |it| it.output_names.clone())
+    }
+}
+
+/// The state of one statement's write to one table, between rounds of requests.
+#[derive(Clone, Debug)]
+pub(crate) struct WriteExecution {
+    pub(crate) table: Rc<Table>,
+    pub(crate) changes: RowChanges,
+    pub(crate) options: WriteOptions,
+    /// `INSERT`, `UPDATE` or `DELETE`.
+    command: &'static str,
+    pub(crate) affected_rows: usize,
+    pub(crate) phase: WritePhase,
+    /// The result of RETURNING.
+    returned: Vec<Row>,
+    pub(crate) locks: TentativeLocks,
+    /// Leave the uniqueness checks to the shards.
+    is_optimistic: bool,
+}
+
+/// An outstanding lookup of the new rows' keys in one index on one shard.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Probe {
+    pub(crate) shard: usize,
+    /// Position among the table's indexes.
+    pub(crate) index_position: usize,
+}
+
+/// The step whose responses a write is waiting for. A write skips the steps that it does not need.
+#[derive(Clone, Debug)]
+pub(crate) enum WritePhase {
+    Begin,
+    /// Awaiting the locks on the new rows' unique keys, which were requested without waiting.
+    LockKeys(LockBatch<KeyPosition>),
+    /// Awaiting the existing rows that have the same keys.
+    Probe(Vec<Probe>),
+    /// Awaiting the rows behind the global index entries that these probes found.
+    ProbeBaseRows(Vec<Probe>, Vec<Vec<ProbedRow>>),
+    /// Awaiting the locks that the probes showed to be necessary.
+    LockConflicts(LockBatch<KeyPosition>),
+    /// Evaluating DO UPDATE.
+    EvalOnConflict(Vec<RowConflict>),
+    /// Evaluating RETURNING, which precedes the write itself.
+    EvalReturning,
+    /// Awaiting the shards' acknowledgements.
+    Apply {
+        /// The transaction's last sequence number before the write.
+        start_seq: u32,
+        /// The foreign key checks and cascades to queue once the write has succeeded.
+        actions: Vec<ForeignKeyAction>,
+    },
+}
+
+fn probed_rows(responses: Vec<ShardResponse>) -> SqlResult<Vec<Vec<ProbedRow>>> {
+    let rows = |response| match response {
+        ShardResponse::Probed(rows) => Ok(rows),
+        _ => Err(protocol_error()),
+    };
+    responses.into_iter().map(rows).collect()
+}
+
+impl WriteExecution {
+    pub(crate) fn new(
+        table: Rc<Table>,
+        changes: RowChanges,
+        options: WriteOptions,
+        command: &'static str,
+    ) -> Self {
+        let affected_rows = changes.inserted.len().max(changes.deleted_locations.len());
+        let is_optimistic =
+            options.on_conflict.is_none() && options.default_resolution == ConflictResolution::Fail;
+        Self {
+            table,
+            changes,
+            options,
+            command,
+            affected_rows,
+            phase: WritePhase::Begin,
+            returned: Vec::new(),
+            locks: TentativeLocks::default(),
+            is_optimistic,
+        }
+    }
+
+    /// Consumes the responses of the current phase and starts the next one. On completion, adds the
+    /// foreign key checks and cascades that must follow to `actions`.
+    pub(crate) fn advance(
+        mut self: Box<Self>,
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+        actions: &mut Vec<ForeignKeyAction>,
+    ) -> SqlResult<JobState> {
+        match core::mem::replace(&mut self.phase, WritePhase::Begin) {
+            WritePhase::Begin => self.begin(gateway),
+            WritePhase::LockKeys(batch) => {
+                self.accept_key_locks(batch, responses);
+                let arbiters = self.options.on_conflict.as_ref().map(|it| it.arbiters.clone());
+                let (requests, probes) = self.probe_requests(
+                    gateway,
+                    &arbiters.unwrap_or_else(|| self.unique_indexes().collect()),
+                );
+                Ok(self.send(requests, WritePhase::Probe(probes)))
+            }
+            WritePhase::Probe(probes) => {
+                let found = probed_rows(responses)?;
+                let requests = self.base_row_probes(gateway, &probes, &found);
+                Ok(self.send(requests, WritePhase::ProbeBaseRows(probes, found)))
+            }
+            WritePhase::ProbeBaseRows(probes, mut found) => {
+                merge_base_rows(&mut found, &probed_rows(responses)?);
+                self.after_probes(gateway, &probes, found)
+            }
+            WritePhase::LockConflicts(batch) => {
+                Ok(self.restart_after_locks(gateway, batch, responses))
+            }
+            WritePhase::EvalOnConflict(_) => Err(protocol_error()),
+            WritePhase::EvalReturning => Ok(self.apply(gateway)),
+            WritePhase::Apply { start_seq, .. }
+                if responses.iter().any(|it| matches!(it, ShardResponse::Conflict)) =>
+            {
+                // A shard refused the optimistic write. Undo it, and retry with locks and probes.
+                gateway.roll_back_after(start_seq);
+                self.is_optimistic = false;
+                self.begin(gateway)
+            }
+            WritePhase::Apply { actions: new_actions, .. } => {
+                // Actions are popped from the end, so these run after those already queued.
+                actions.splice(0..0, new_actions.into_iter().rev());
+                gateway.session.txn.record_statement_writes(&self.table, &self.changes);
+                let sketches = &mut Rc::make_mut(&mut gateway.estimates).sketches;
+                sketches
+                    .entry(self.table.name.clone())
+                    .or_default()
+                    .observe(&self.changes.inserted);
+                let command_tag = format!("{} {}", self.command, self.reported_rows());
+                Ok(JobState::Done(Reply {
+                    columns: self.options.returned_columns(),
+                    rows: self.returned,
+                    command_tag,
+                    ..Reply::default()
+                }))
+            }
+        }
+    }
+
+    /// The row count for the command tag (see `WriteOptions::counts_like_mysql`).
+    fn reported_rows(&self) -> usize {
+        if !self.options.counts_like_mysql {
+            return self.affected_rows;
+        }
+        let RowChanges { before_update, after_update, replaced, superseded_count, .. } =
+            &self.changes;
+        let images = before_update.iter().zip(after_update);
+        let changed = images.filter(|(old, new)| !Value::are_identical(old, new)).count();
+        let inserted = self.affected_rows.saturating_sub(before_update.len());
+        inserted + replaced.len() + 2 * (changed + superseded_count)
+    }
+
+    fn send(mut self: Box<Self>, requests: ShardRequests, phase: WritePhase) -> JobState {
+        self.phase = phase;
+        JobState::send(requests, JobState::Write(self))
+    }
+
+    fn begin(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
+        let RowChanges { deleted_locations, inserted, before_update, deleted_rows, .. } =
+            &self.changes;
+        if inserted.is_empty() && deleted_locations.is_empty() {
+            return Ok(self.apply(gateway));
+        }
+        let lacks_before_images =
+            deleted_locations.len() > before_update.len().max(deleted_rows.len());
+        let images = inserted.iter().chain(before_update).chain(deleted_rows).map(Some);
+        gateway
+            .session
+            .txn
+            .certify_writes(&self.table.name, images.chain(lacks_before_images.then_some(None)));
+        self.is_optimistic &= self.has_only_local_keys(gateway);
+        if self.is_optimistic || !self.changes.writes_unique_keys {
+            return self.begin_apply(gateway);
+        }
+        let batch = self.missing_key_locks(gateway);
+        Ok(self.send(batch.requests(/* wait */ false), WritePhase::LockKeys(batch)))
+    }
+
+    /// Takes any further locks that the probes call for, or else resolves the conflicts they found.
+    fn after_probes(
+        mut self: Box<Self>,
+        gateway: &mut Gateway,
+        probes: &[Probe],
+        found: Vec<Vec<ProbedRow>>,
+    ) -> SqlResult<JobState> {
+        let batch = self.locks_after_probes(gateway, probes, &found)?;
+        if !batch.is_empty() {
+            return Ok(self.send(batch.requests(/* wait */ true), WritePhase::LockConflicts(batch)));
+        }
+        if self.tolerates_conflict() && found.iter().any(|rows| !rows.is_empty()) {
+            // Skipping a new row amounts to reading the one that it conflicts with.
+            let reads =
+                found.iter().flatten().map(|it| PredicateLock::on_row(&self.table.name, &it.row));
+            gateway.session.txn.certify_reads(reads.collect());
+        }
+        if self.options.on_conflict.is_none() {
+            self.resolve_conflicts(probes, found)?;
+            return self.begin_apply(gateway);
+        }
+        // Once the ON CONFLICT clause is applied, the write restarts as a plain one.
+        Ok(match self.match_conflicts(gateway, probes, found)? {
+            Some(read) => JobState::Read(read.into(), Continuation::Write(self)),
+            None => JobState::Write(self),
+        })
+    }
+
+    /// Evaluates RETURNING before writing, so that its subqueries see the old state and an error
+    /// changes nothing.
+    fn begin_apply(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
+        let Some(returning) = self.options.returning.clone() else {
+            return Ok(self.apply(gateway));
+        };
+        self.phase = WritePhase::EvalReturning;
+        let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.changes;
+        let projection = match self.command {
+            "DELETE" => gateway.plan_projection(&returning, deleted_rows)?,
+            _ if joined_values.iter().all(|it| it.is_empty()) => {
+                gateway.plan_projection(&returning, inserted)?
+            }
+            _ => {
+                let joined_rows = inserted.iter().zip(joined_values);
+                let joined_rows =
+                    joined_rows.map(|(row, joined)| row.iter().chain(&**joined).cloned().collect());
+                gateway.plan_projection(&returning, &joined_rows.collect::<Vec<Row>>())?
+            }
+        };
+        Ok(JobState::Read(projection.into(), Continuation::Write(self)))
+    }
+
+    /// Accepts the result of the DO UPDATE or RETURNING query.
+    pub(crate) fn accept_rows(&mut self, gateway: &Gateway, rows: Vec<Row>) -> SqlResult<()> {
+        match core::mem::replace(&mut self.phase, WritePhase::EvalReturning) {
+            WritePhase::EvalOnConflict(conflicts) => {
+                self.apply_on_conflict(gateway, &conflicts, &rows)
+            }
+            _ => {
+                self.returned = rows;
+                Ok(())
+            }
+        }
+    }
+
+    fn shard(&self, gateway: &Gateway, row: &Row) -> usize {
+        gateway.shard_of(&self.table, row)
+    }
+
+    /// Whether rows with equal keys in the index are on the same shard.
+    pub(crate) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
+        gateway.settings.shards == 1
+            || !self.table.sharding.rule.has_key()
+            || index.backing_table.is_none()
+                && self.table.sharding.columns.iter().all(|column| index.columns.contains(column))
+    }
+
+    /// The positions of the unique indexes.
+    pub(crate) fn unique_indexes(&self) -> impl Iterator<Item = usize> {
+        (0..self.table.indexes.len()).filter(|position| self.table.indexes[*position].unique)
+    }
+
+    fn has_only_local_keys(&self, gateway: &Gateway) -> bool {
+        self.table.indexes.iter().all(|it| !it.unique || self.is_shard_local_index(gateway, it))
+    }
+
+    pub(crate) fn modifies_conflicting_rows(&self) -> bool {
+        self.options.default_resolution == ConflictResolution::Replace
+            || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update())
+    }
+
+    /// Builds lookups of the new rows' keys in `indexes`. Also returns each request's shard and
+    /// index.
+    fn probe_requests(
+        &self,
+        gateway: &Gateway,
+        indexes: &[usize],
+    ) -> (Vec<(usize, ShardRequest)>, Vec<Probe>) {
+        let (mut requests, mut probes) = (Vec::new(), Vec::new());
+        for index_position in indexes.iter().copied() {
+            let index = &self.table.indexes[index_position];
+            // A global index entry proves a conflict, but updating or replacing needs the base row.
+            let needs_rows = self.modifies_conflicting_rows();
+            let index_table = index.backing_table.as_ref().filter(|_| !needs_rows);
+            let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
+            for row in &self.changes.inserted {
+                let key: Row = index.key(row).into();
+                // NULL keys never conflict.
+                if key.iter().any(Value::is_null) {
+                    continue;
+                }
+                if let Some(index_table) = index_table {
+                    keys_by_shard[gateway.shard_of(index_table, row)].push(key);
+                } else if self.is_shard_local_index(gateway, index) {
+                    keys_by_shard[self.shard(gateway, row)].push(key);
+                } else {
+                    keys_by_shard.iter_mut().for_each(|it| it.push(Rc::clone(&key)));
+                }
+            }
+            for (shard, keys) in
+                keys_by_shard.into_iter().enumerate().filter(|(_, it)| !it.is_empty())
+            {
+                probes.push(Probe { shard, index_position });
+                // A global index is stored as a table, whose first index covers the indexed key.
+                let (table, index_position) =
+                    index_table.map_or((&self.table, index_position), |it| (it, 0));
+                requests.push((
+                    shard,
+                    ShardRequest::Probe { table: table.name.clone(), index: index_position, keys },
+                ));
+            }
+        }
+        (requests, probes)
+    }
+
+    /// Fails, skips or replaces on duplicate keys, both against existing rows and among the new
+    /// ones.
+    fn resolve_conflicts(&mut self, probes: &[Probe], found: Vec<Vec<ProbedRow>>) -> SqlResult<()> {
+        let table = Rc::clone(&self.table);
+        // A stored row ends with its row ID, after the declared columns.
+        let row_id_position = table.columns.len();
+        // For each index, the keys of existing rows that this statement does not delete.
+        let mut existing_keys: Vec<KeyInterner> =
+            table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        let mut deleted_ids = KeyInterner::default();
+        for (_, row_id) in &self.changes.deleted_locations {
+            deleted_ids.intern(&[Value::Integer(*row_id)]);
+        }
+        for (Probe { shard, index_position }, rows) in probes.iter().zip(found) {
+            for ProbedRow { row, .. } in rows {
+                let row_id = &row[row_id_position..=row_id_position];
+                if deleted_ids.find(row_id).is_some() {
+                    continue;
+                }
+                if self.options.default_resolution == ConflictResolution::Replace {
+                    deleted_ids.intern(row_id);
+                    if let Value::Integer(row_id) = row[row_id_position] {
+                        self.changes.deleted_locations.push((*shard, row_id));
+                        self.changes.replaced.push(row);
+                    }
+                } else {
+                    existing_keys[*index_position]
+                        .intern(&table.indexes[*index_position].key(&row));
+                }
+            }
+        }
+        let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.changes.inserted.len());
+        // For each index, the new rows' keys and the position in `inserted` of each key's row.
+        let mut new_keys: Vec<(KeyInterner, Vec<usize>)> =
+            table.indexes.iter().map(|_| Default::default()).collect();
+        'rows: for row in core::mem::take(&mut self.changes.inserted) {
+            let unique = || table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
+            let keys: Vec<(usize, Vec<Value>)> = unique()
+                .map(|(index_position, index)| (index_position, index.key(&row)))
+                .filter(|(_, key)| !key.iter().any(Value::is_null))
+                .collect();
+            for (index_position, key) in &keys {
+                let (seen, positions) = &new_keys[*index_position];
+                let earlier = seen.find(key).map(|key_id| positions[key_id]);
+                let earlier = earlier.filter(|it| inserted[*it].is_some());
+                if existing_keys[*index_position].find(key).is_none() && earlier.is_none() {
+                    continue;
+                }
+                match self.options.default_resolution {
+                    ConflictResolution::Fail => {
+                        return Err(table.unique_violation(&table.indexes[*index_position], key));
+                    }
+                    // A skipped row would keep its old key, which an accepted row may have taken.
+                    ConflictResolution::Ignore if self.command == "UPDATE" => {
+                        let message = "UPDATE OR IGNORE cannot skip a conflicting row";
+                        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
+                    }
+                    ConflictResolution::Ignore => continue 'rows,
+                    ConflictResolution::Replace => {
+                        if let Some(earlier) = earlier {
+                            inserted[earlier] = None;
+                            self.changes.superseded_count += 1;
+                        }
+                    }
+                }
+            }
+            for (index_position, key) in &keys {
+                let (seen, positions) = &mut new_keys[*index_position];
+                let (key_id, is_new) = seen.intern(key);
+                if is_new {
+                    positions.push(inserted.len());
+                } else {
+                    positions[key_id] = inserted.len();
+                }
+            }
+            inserted.push(Some(row));
+        }
+        self.changes.inserted = inserted.into_iter().flatten().collect();
+        if self.command == "INSERT" {
+            self.affected_rows = self.changes.inserted.len();
+        }
+        Ok(())
+    }
+
+    /// Sends the writes. If they all go to one shard, the same request may also commit.
+    fn apply(mut self: Box<Self>, gateway: &mut Gateway) -> JobState {
+        self.release_unused_locks(gateway);
+        let actions = gateway.foreign_key_actions(&self.table, &self.changes, self.command);
+        gateway.session.txn.has_foreign_key_actions |= !actions.is_empty();
+        let (writes, txn) = (self.write_set(gateway), &gateway.session.txn);
+        // After probing other shards, the commit needs a timestamp later than what the probes saw.
+        let commit = writes.only_shard().is_some_and(|shard| txn.can_commit_with_write(shard))
+            && (self.has_only_local_keys(gateway) || !self.changes.writes_unique_keys);
+        let claim_keys = self.is_optimistic && self.changes.writes_unique_keys;
+        let requests =
+            writes.into_requests(|writes| ShardRequest::Write { writes, claim_keys, commit });
+        self.send(requests, WritePhase::Apply { start_seq: txn.last_seq, actions })
+    }
+
+    /// Groups the changes by shard, including global index entries. A row whose shard changes is
+    /// written as a move on its old shard, so that a transaction waiting for its lock can follow
+    /// it.
+    fn write_set(&self, gateway: &Gateway) -> WriteSet {
+        let RowChanges { deleted_locations, inserted, .. } = &self.changes;
+        let (table, shards, mut writes) =
+            (&*self.table, gateway.settings.shards, WriteSet::default());
+        let updated = inserted.iter().filter(|_| !deleted_locations.is_empty());
+        let new_shards: BTreeMap<i64, usize> = updated
+            .map(|row| (row.last().map_or(0, as_row_id), self.shard(gateway, row)))
+            .collect();
+        for &(shard, row_id) in deleted_locations {
+            let write = new_shards
+                .get(&row_id)
+                .filter(|new| **new != shard)
+                .map_or(RowWrite::Delete, |new| RowWrite::MoveTo(*new));
+            let holders = if table.is_reference() { 0..shards } else { shard..shard + 1 };
+            holders.for_each(|shard| writes.push(shard, table, row_id, write.clone()));
+        }
+        for row in inserted {
+            table
+                .shards_holding(row, shards)
+                .for_each(|shard| writes.put(shard, table, Rc::clone(row)));
+        }
+        gateway.add_index_writes(table, &self.changes, &mut writes);
+        writes
+    }
+}

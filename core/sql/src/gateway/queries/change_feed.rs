@@ -1,0 +1,296 @@
+//! Change feeds, and the asynchronous indexes that consume them.
+//!
+//! A consumer must see every committed change to a table in order, although the changes happen on
+//! many shards. A shard's feed is simply its version history in commit timestamp order. The gateway
+//! asks all shards for the changes between the consumer's *cursor* and a snapshot, and merges them
+//! by timestamp. Like any read, this waits for prepared transactions, so no earlier change can
+//! appear later.
+//!
+//! For example, take a cursor of 10 and a snapshot of 20. If s0 reports commits at 12 and 18, and
+//! s1 one at 15, the consumer gets 12, 15 and 18. Acknowledging them moves the cursor to 20.
+//!
+//! A cursor is therefore one timestamp, which stays valid across failovers, moves and resharding.
+//! The metadata service stores it, and holds back garbage collection of the table accordingly.
+
+use crate::gateway::ddl::schema_change::to_all_shards;
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::dml::global_index::WriteSet;
+use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::transactions::lock_wait::LockBatch;
+use crate::gateway::{Gateway, Reply, Responses};
+use crate::metadata::MetadataRequest;
+use crate::shard::{Change, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse};
+use crate::txn::Timestamp;
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_mvcc::LockMode;
+use shardlab_sql_query::catalog::{Feed, Table};
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value, csv};
+
+/// The result columns of FETCH CHANGES.
+pub(crate) const FETCH_COLUMNS: [&str; 5] = ["commit_ts", "shard", "operation", "before", "after"];
+
+/// A running FETCH CHANGES or REFRESH INDEX, which reads one feed from its cursor onwards.
+#[derive(Clone, Debug)]
+pub(crate) struct FeedRead {
+    name: String,
+    table: Rc<Table>,
+    consumer: Consumer,
+    phase: Phase,
+}
+
+#[derive(Clone, Debug)]
+enum Consumer {
+    /// FETCH CHANGES. Without a cursor from the client, the changes are acknowledged at once.
+    Client { after: Option<Timestamp> },
+    /// REFRESH INDEX. The lock keeps a slow refresh from overwriting a later one. An idle feed
+    /// needs none, so the refresh reads once without it.
+    Index { relocation: Box<Relocation>, is_locked: bool },
+}
+
+/// The responses that a `FeedRead` is waiting for.
+#[derive(Clone, Debug)]
+enum Phase {
+    ReadingCursor,
+    ReadingChanges,
+    Locking(LockBatch<()>),
+}
+
+/// Asks every shard for the table's changes after `after`, up to the transaction's snapshot.
+pub(crate) fn change_requests(table: &Table, shards: usize, after: Timestamp) -> ShardRequests {
+    to_all_shards(shards, &ShardRequest::Changes { table: table.name.clone(), after })
+}
+
+/// Merges the feeds of all shards by timestamp, and pairs each change with its shard. Within a
+/// commit, deletions come first, so a row that moves leaves one shard before it enters the next.
+fn merge_feeds(responses: impl IntoIterator<Item = ShardResponse>) -> Vec<(usize, Rc<Change>)> {
+    let mut merged = Vec::new();
+    for (shard, response) in responses.into_iter().enumerate() {
+        if let ShardResponse::Changes(changes) = response {
+            merged.extend(
+                changes.into_iter().filter(|it| it.images().next().is_some()).map(|it| (shard, it)),
+            );
+        }
+    }
+    // Every shard reports the same change to a reference table.
+    let mut seen = BTreeSet::new();
+    merged.retain(|(_, it)| seen.insert((it.timestamp, it.row_id, it.after.row().is_some())));
+    merged.sort_by_key(|(_, change)| (change.timestamp, change.after.row().is_some()));
+    merged
+}
+
+/// Adds the writes that apply changes to their copies, and returns the number of changes. Replaying
+/// from an earlier cursor gives the same result.
+pub(crate) fn replay_changes(
+    relocation: &Relocation,
+    responses: impl IntoIterator<Item = ShardResponse>,
+    writes: &mut WriteSet,
+) -> u64 {
+    let changes = merge_feeds(responses);
+    for (_, change) in &changes {
+        for (shard, _) in change.before.iter().flat_map(|row| relocation.copies(row)) {
+            writes.push(shard, &relocation.target, change.row_id, RowWrite::Delete);
+        }
+        for (shard, copy) in change.after.row().into_iter().flat_map(|row| relocation.copies(row)) {
+            writes.put(shard, &relocation.target, copy);
+        }
+    }
+    changes.len() as u64
+}
+
+/// Formats a change as a row of `FETCH_COLUMNS`.
+fn change_row((shard, change): &(usize, Rc<Change>)) -> Row {
+    let image = |row: Option<&Row>| match row.and_then(|row| row.split_last()) {
+        Some((_row_id, values)) => Value::text(&format!(
+            "({})",
+            csv::format_record(values, Dialect::Postgres).trim_end_matches(['\r', '\n'])
+        )),
+        None => Value::Null,
+    };
+    let operation = match (&change.before, change.after.row()) {
+        (None, _) => "insert",
+        (_, None) => "delete",
+        _ => "update",
+    };
+    let (timestamp, shard) = (change.timestamp.to_string(), format!("s{shard}"));
+    [
+        Value::text(&timestamp),
+        Value::text(&shard),
+        Value::text(operation),
+        image(change.before.as_ref()),
+        image(change.after.row()),
+    ]
+    .into()
+}
+
+impl Gateway {
+    pub(crate) fn create_feed(&mut self, name: &Ident, table: &Ident) -> SqlResult<JobState> {
+        self.check_name_conflict(name, /* if_not_exists */ false)?;
+        let feed = Feed {
+            table: self.resolve_table(table)?.name.clone(),
+            created_at: self.txn_id(),
+            is_for_index: false,
+        };
+        self.catalog.feeds.insert(name.text.clone(), feed);
+        Ok(self.change_schema(self.schema_ops([]), "CREATE CHANGEFEED"))
+    }
+
+    pub(crate) fn fetch_changes(
+        &self,
+        name: &Ident,
+        after: Option<Timestamp>,
+    ) -> SqlResult<JobState> {
+        let feed = self.catalog.feeds.get(&name.text).filter(|it| !it.is_for_index);
+        let Some(table) = feed.and_then(|it| self.catalog.tables.get(&it.table)) else {
+            return Err(SqlError::at(
+                SqlState::UndefinedObject,
+                name.span,
+                format!("changefeed \"{}\" does not exist", name.text),
+            ));
+        };
+        if after > Some(self.now) {
+            return Err(SqlError::new(
+                SqlState::InvalidParameterValue,
+                "the cursor is in the future",
+            ));
+        }
+        Ok(FeedRead::new(name, table, Consumer::Client { after })
+            .request_cursor(after.unwrap_or_default()))
+    }
+
+    /// Plans REFRESH INDEX, which applies pending changes to an asynchronous index. Any other index
+    /// is always up to date.
+    pub(crate) fn refresh_index(&self, name: &Ident) -> SqlResult<JobState> {
+        let Some((table, index)) =
+            self.catalog.table_of_index(&name.text).zip(self.catalog.index(&name.text))
+        else {
+            return Err(SqlError::at(
+                SqlState::UndefinedObject,
+                name.span,
+                format!("index \"{}\" does not exist", name.text),
+            ));
+        };
+        let Some(target) =
+            index.backing_table.clone().filter(|_| self.catalog.feeds.contains_key(&name.text))
+        else {
+            return Ok(command_complete("REFRESH INDEX"));
+        };
+        let (shards, index) = (self.settings.shards, Some((Rc::clone(table), index.clone())));
+        let relocation = Relocation {
+            source: Rc::clone(table),
+            source_shards: shards,
+            target,
+            target_shards: shards,
+            index,
+        };
+        Ok(FeedRead::new(
+            name,
+            table,
+            Consumer::Index { relocation: relocation.into(), is_locked: false },
+        )
+        .request_cursor(Timestamp::ZERO))
+    }
+}
+
+impl FeedRead {
+    fn new(name: &Ident, table: &Rc<Table>, consumer: Consumer) -> Box<Self> {
+        Box::new(Self {
+            name: name.text.clone(),
+            table: Rc::clone(table),
+            consumer,
+            phase: Phase::ReadingCursor,
+        })
+    }
+
+    fn acknowledge(&self, acknowledged: Timestamp) -> MetadataRequest {
+        MetadataRequest::AdvanceFeed { name: self.name.clone(), acknowledged }
+    }
+
+    /// Advances the stored cursor to at least `acknowledged`, and asks for its value. With
+    /// `Timestamp::ZERO`, the request only reads the cursor.
+    fn request_cursor(mut self: Box<Self>, acknowledged: Timestamp) -> JobState {
+        self.phase = Phase::ReadingCursor;
+        JobState::ask(self.acknowledge(acknowledged), JobState::Feed(self))
+    }
+
+    fn request_lock(mut self: Box<Self>, gateway: &mut Gateway) -> JobState {
+        let mut batch = LockBatch::default();
+        batch.push(gateway, (), (0, LockTarget::Feed(self.name.as_str().into())), LockMode::Update);
+        let requests = batch.requests(/* wait */ true);
+        self.phase = Phase::Locking(batch);
+        JobState::send(requests, JobState::Feed(self))
+    }
+
+    pub(crate) fn advance(
+        mut self: Box<Self>,
+        gateway: &mut Gateway,
+        input: Responses,
+    ) -> SqlResult<JobState> {
+        Ok(match core::mem::replace(&mut self.phase, Phase::ReadingChanges) {
+            Phase::ReadingCursor => {
+                let cursor = input.timestamp()?;
+                if matches!(self.consumer, Consumer::Client { after: Some(after) } if after < cursor && after != Timestamp::ZERO)
+                {
+                    return Err(SqlError::new(
+                        SqlState::InvalidParameterValue,
+                        format!("the changes up to {cursor} were already acknowledged"),
+                    ));
+                }
+                gateway.session.txn.set_snapshot(gateway.now);
+                // Even a reference table may have changes from a time when it was sharded.
+                let shards = gateway.settings.shards;
+                JobState::send(change_requests(&self.table, shards, cursor), JobState::Feed(self))
+            }
+            Phase::ReadingChanges => self.consume(gateway, input.shards),
+            Phase::Locking(batch) => {
+                match batch.statuses(input.shards).find(|(_, status)| !status.blockers.is_empty()) {
+                    Some((lock, status)) => {
+                        let retry = self.request_lock(gateway);
+                        gateway.wait_for_lock(lock.shard, status.blockers, retry)
+                    }
+                    None => self.request_cursor(Timestamp::ZERO),
+                }
+            }
+        })
+    }
+
+    /// Returns the changes to the client, or writes them to the index.
+    fn consume(
+        mut self: Box<Self>,
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+    ) -> JobState {
+        let acknowledge = self.acknowledge(gateway.session.txn.snapshot);
+        match &mut self.consumer {
+            Consumer::Client { after } => {
+                let rows: Vec<Row> = merge_feeds(responses).iter().map(change_row).collect();
+                let (columns, command_tag) =
+                    (FETCH_COLUMNS.map(String::from).into(), format!("FETCH {}", rows.len()));
+                let done = JobState::Done(Reply { columns, rows, command_tag, ..Reply::default() });
+                if after.is_some() { done } else { JobState::ask(acknowledge, done) }
+            }
+            Consumer::Index { relocation, is_locked } => {
+                let (mut writes, done) = (WriteSet::default(), command_complete("REFRESH INDEX"));
+                if replay_changes(relocation, responses, &mut writes) == 0 {
+                    return done;
+                }
+                if !core::mem::replace(is_locked, true) {
+                    return self.request_lock(gateway);
+                }
+                let requests = writes.into_requests(|writes| ShardRequest::Write {
+                    writes,
+                    claim_keys: false,
+                    commit: false,
+                });
+                // The cursor advances only after the commit. A crash in between is harmless,
+                // because the next refresh replays the same changes.
+                JobState::send(requests, JobState::commit(JobState::ask(acknowledge, done)))
+            }
+        }
+    }
+}

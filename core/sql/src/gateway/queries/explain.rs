@@ -1,0 +1,98 @@
+//! EXPLAIN output as text or JSON. The distributed planner builds the tree with its estimates. For
+//! EXPLAIN ANALYZE, the query runs first, and this module adds the rows that each shard actually
+//! returned for each stage.
+
+use super::read::QueryExecution;
+use crate::gateway::dml::plan::explain_reply;
+use crate::gateway::{Reply, Traffic};
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use shardlab_sql_query::distributed_planner::ExplainNode;
+use shardlab_sql_syntax::statement::ExplainOptions;
+
+/// The size of one shard's response for one stage (a subplan that runs on the shards).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StageStats {
+    pub(crate) stage: usize,
+    pub(crate) shard: usize,
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
+}
+
+impl QueryExecution {
+    /// Renders the plan. For ANALYZE, `actual` holds the result row count and the network traffic.
+    pub(crate) fn explain_output(
+        &self,
+        explain: ExplainOptions,
+        actual: Option<(usize, &Traffic)>,
+    ) -> Reply {
+        if explain.json {
+            let actual_json = actual.map(|(count, Traffic { rounds, messages, rows, bytes, .. })| {
+                format!(r#","rows":{count},"traffic":{{"rounds":{rounds},"messages":{messages},"rows":{rows},"bytes":{bytes}}}"#)
+            });
+            let plan = self.nodes_to_json(&self.explain_tree().children);
+            return explain_reply(vec![format!(
+                r#"{{"plan":{plan}{}}}"#,
+                actual_json.unwrap_or_default()
+            )]);
+        }
+        let mut plan = self.explain_tree().clone();
+        self.annotate(&mut plan);
+        let mut lines = plan.lines();
+        if let Some((rows, traffic)) = actual {
+            lines.push(format!("Execution: {rows} rows returned; {}", traffic.summary()));
+        }
+        explain_reply(lines)
+    }
+
+    /// Sums a plan node's statistics per shard over all round trips to the shards. `None` if the
+    /// node is not a stage or the query ran without ANALYZE.
+    fn stats_for(&self, node: &ExplainNode) -> Option<Vec<StageStats>> {
+        let (stage, mut sums) = (node.stage?, Vec::<StageStats>::new());
+        for stats in self.stage_stats.as_ref()?.iter().filter(|it| it.stage == stage) {
+            match sums.iter_mut().find(|it| it.shard == stats.shard) {
+                Some(sum) => {
+                    (sum.rows, sum.bytes) = (sum.rows + stats.rows, sum.bytes + stats.bytes);
+                }
+                None => sums.push(*stats),
+            }
+        }
+        Some(sums)
+    }
+
+    /// Appends actual row counts to each stage's text.
+    fn annotate(&self, node: &mut ExplainNode) {
+        if let Some(shard_stats) = self.stats_for(node) {
+            node.text +=
+                &format!("; actual: {} rows", shard_stats.iter().map(|it| it.rows).sum::<u64>());
+            for stats in shard_stats {
+                node.text += &format!(", {} from s{}", stats.rows, stats.shard);
+            }
+        }
+        node.children.iter_mut().for_each(|it| self.annotate(it));
+    }
+
+    fn nodes_to_json(&self, nodes: &[ExplainNode]) -> String {
+        let shard = |StageStats { shard, rows, bytes, .. }: &StageStats| {
+            format!(r#"{{"shard":"s{shard}","rows":{rows},"bytes":{bytes}}}"#)
+        };
+        let mut objects = Vec::new();
+        for node in nodes {
+            let mut object = String::from(r#"{"step":""#);
+            for ch in node.text.chars() {
+                match ch {
+                    '"' | '\\' | '\0'..' ' => object += &format!("\\u{:04x}", u32::from(ch)),
+                    _ => object.push(ch),
+                }
+            }
+            object.push('"');
+            if let Some(shard_stats) = self.stats_for(node) {
+                let shard_stats: Vec<String> = shard_stats.iter().map(shard).collect();
+                object += &format!(r#","actual":[{}]"#, shard_stats.join(","));
+            }
+            objects.push(format!(r#"{object},"inputs":{}}}"#, self.nodes_to_json(&node.children)));
+        }
+        format!("[{}]", objects.join(","))
+    }
+}

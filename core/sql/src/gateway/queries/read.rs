@@ -1,0 +1,364 @@
+//! Executes a distributed plan stage by stage.
+//!
+//! A plan is a list of stages, followed by a root that computes the result at the gateway. A
+//! *fragment* is the physical plan of one stage. A remote stage sends its fragment to the shards,
+//! and the gateway keeps the rows that they return. An *exchange* passes such rows on to the shards
+//! of a later stage, either whole (broadcast) or split by a key (repartitioning). Consecutive
+//! remote stages that do not depend on each other share one round trip.
+//!
+//! For example, a broadcast join takes two round trips. The first collects the rows of the smaller
+//! table. The second sends them to the shards of the larger one, which join them with their own
+//! rows.
+//!
+//! A recursive CTE repeats a range of stages until it yields no new rows (see `recursion`).
+
+use super::explain::StageStats;
+use super::recursion::RecursionState;
+use crate::metadata::PredicateLock;
+use crate::shard::{ShardRequest, ShardResponse};
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use core::ops::Range;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::distributed_planner::{
+    DistributedPlan, Exchange, ExplainNode, Stage, StageKind,
+};
+use shardlab_sql_query::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
+use shardlab_sql_value::memory::{MemoryBudget, values_bytes};
+use shardlab_sql_value::{Row, SqlResult, Type};
+use smallvec::SmallVec;
+
+/// Tells `StageOutput::new` not to build a hash set of the rows. Only `IN` subqueries need one.
+const NO_HASH_SET: bool = false;
+
+/// A distributed plan and the progress of its execution.
+#[derive(Clone, Debug)]
+pub(crate) struct QueryExecution {
+    /// Seeds the volatile functions of the next stage that runs at the gateway.
+    pub(crate) random_seed: Cell<u64>,
+    distributed_plan: DistributedPlan,
+    pub(crate) column_types: Vec<Type>,
+    /// The output of each completed stage.
+    stage_outputs: Vec<Option<Rc<StageOutput>>>,
+    /// The memory that has been charged for each entry of `stage_outputs`.
+    stage_bytes: Vec<u64>,
+    /// Half-open range of the stages awaiting responses.
+    pending_stages: Range<usize>,
+    /// Stage and shard of each outstanding request.
+    outstanding: SmallVec<[(usize, usize); 1]>,
+    /// Collected only for EXPLAIN ANALYZE.
+    pub(crate) stage_stats: Option<Vec<StageStats>>,
+    /// Stack of running recursive CTEs, each with the index of its `Iterate` stage.
+    recursions: Vec<(usize, RecursionState)>,
+    settings: Settings,
+    /// Rows processed at the gateway that have not been charged yet.
+    pub(crate) rows_processed: Cell<u64>,
+    /// The predicates of the query's scans, for the certifier. Collected only under SERIALIZABLE.
+    pub(crate) predicate_locks: Vec<PredicateLock>,
+}
+
+/// The outcome of advancing a query: another round of requests, or its complete result.
+pub(crate) enum QueryStep {
+    /// Requests to send, each with the index of its destination shard.
+    Send(Vec<(usize, ShardRequest)>),
+    Rows(Vec<Row>),
+}
+
+impl QueryExecution {
+    pub(crate) fn new(distributed_plan: DistributedPlan, settings: Settings) -> Self {
+        let stage_outputs = vec![None; distributed_plan.stages.len()];
+        Self {
+            stage_bytes: vec![0; stage_outputs.len()],
+            distributed_plan,
+            column_types: Vec::new(),
+            stage_outputs,
+            pending_stages: 0..0,
+            outstanding: SmallVec::new(),
+            stage_stats: None,
+            recursions: Vec::new(),
+            settings,
+            random_seed: Cell::new(0),
+            rows_processed: Cell::new(0),
+            predicate_locks: Vec::new(),
+        }
+    }
+
+    pub(crate) fn distributed_plan(&self) -> &DistributedPlan {
+        &self.distributed_plan
+    }
+
+    /// The EXPLAIN tree; populated only if the planner was asked to build it.
+    pub(crate) fn explain_tree(&self) -> &ExplainNode {
+        &self.distributed_plan.explain
+    }
+
+    /// The stage of each outstanding request.
+    pub(crate) fn outstanding_stages(&self) -> Vec<usize> {
+        self.outstanding.iter().map(|(stage, _)| *stage).collect()
+    }
+
+    /// Enables per-shard row and byte counts, for EXPLAIN ANALYZE.
+    pub(crate) fn with_stats(self) -> Self {
+        Self { stage_stats: Some(Vec::new()), ..self }
+    }
+
+    /// Runs until shard requests are needed or the result is complete. The outputs of the stages
+    /// are charged to `memory` while the query runs, and the result stays charged afterwards.
+    pub(crate) fn advance(
+        &mut self,
+        responses: Vec<ShardResponse>,
+        memory: &MemoryBudget,
+    ) -> SqlResult<QueryStep> {
+        self.collect_responses(responses, memory)?;
+        let mut stage_index = self.pending_stages.end;
+        while let Some(stage) = self.distributed_plan.stages.get(stage_index) {
+            match &stage.kind {
+                StageKind::Local(fragment) => {
+                    let rows = self.run_locally(fragment, memory)?;
+                    self.store_output(stage_index, rows, Vec::new(), memory)?;
+                    stage_index += 1;
+                }
+                StageKind::Iterate { .. } => {
+                    stage_index = self.iterate_recursion(stage_index, memory)?;
+                }
+                // Inside a recursive CTE, a loop-invariant stage keeps its first result.
+                StageKind::Remote { .. } if self.stage_outputs[stage_index].is_some() => {
+                    stage_index += 1;
+                }
+                StageKind::Remote { .. } => {
+                    // The remote stages that follow join this round trip for as long as their
+                    // exchanges need only stages that have already finished.
+                    let stages = &self.distributed_plan.stages;
+                    let is_ready = |(stage, results): &(&Stage, &Option<_>)| match &stage.kind {
+                        StageKind::Remote { exchanges, .. } => {
+                            results.is_none()
+                                && exchanges
+                                    .iter()
+                                    .all(|exchange| exchange.source_stage < stage_index)
+                        }
+                        _ => false,
+                    };
+                    let next = stages[stage_index + 1..]
+                        .iter()
+                        .zip(&self.stage_outputs[stage_index + 1..]);
+                    let count = 1 + next.take_while(is_ready).count();
+                    self.pending_stages = stage_index..stage_index + count;
+                    let requests = self.build_requests();
+                    if !requests.is_empty() {
+                        return Ok(QueryStep::Send(requests));
+                    }
+                    // Every shard was pruned, so these stages complete with no rows.
+                    self.collect_responses(Vec::new(), memory)?;
+                    stage_index += count;
+                }
+            }
+        }
+        self.pending_stages = stage_index..stage_index;
+        let rows = self.run_locally(&self.distributed_plan.root, memory)?;
+        (0..self.stage_outputs.len()).for_each(|stage| self.drop_output(stage, memory));
+        memory.charge_rows(&rows)?;
+        Ok(QueryStep::Rows(rows))
+    }
+
+    /// Records the output of a stage, in place of any earlier one.
+    fn store_output(
+        &mut self,
+        stage: usize,
+        rows: Vec<Row>,
+        partial_aggregates: Vec<RowBlock>,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
+        self.drop_output(stage, memory);
+        let builds_hash_set = self.distributed_plan.stages[stage].builds_hash_set;
+        let used_before = memory.used();
+        memory.charge_rows(&rows)?;
+        if builds_hash_set {
+            // The hash set holds a copy of each row.
+            memory.charge_rows(&rows)?;
+        }
+        for row in partial_aggregates.iter().flat_map(RowBlock::rows) {
+            memory.charge(values_bytes(row))?;
+        }
+        self.stage_bytes[stage] = memory.used() - used_before;
+        let output = StageOutput::new(rows, builds_hash_set).with_blocks(partial_aggregates);
+        self.stage_outputs[stage] = Some(Rc::new(output));
+        Ok(())
+    }
+
+    fn drop_output(&mut self, stage: usize, memory: &MemoryBudget) {
+        self.stage_outputs[stage] = None;
+        memory.release(core::mem::take(&mut self.stage_bytes[stage]));
+    }
+
+    /// Finishes one iteration of a recursive CTE and returns the stage to run next.
+    ///
+    /// `work_table` is the stage whose output holds the previous iteration's rows. The stages from
+    /// there to `stage_index` are the loop body; those in `loop_invariant_stages` run only once.
+    fn iterate_recursion(&mut self, stage_index: usize, memory: &MemoryBudget) -> SqlResult<usize> {
+        let StageKind::Iterate {
+            physical_plan: fragment,
+            work_table_stage,
+            loop_invariant_stages,
+            union_all,
+            limit,
+        } = &self.distributed_plan.stages[stage_index].kind
+        else {
+            return Ok(stage_index + 1);
+        };
+        let (work_table, work_table_output) =
+            (*work_table_stage, self.stage_outputs[*work_table_stage].clone());
+        if self.recursions.last().is_none_or(|(stage, _)| *stage != stage_index) {
+            let recursion = RecursionState::new(
+                work_table_output.as_ref().map_or(&[], |it| it.rows()),
+                *union_all,
+            );
+            self.recursions.push((stage_index, recursion));
+        }
+        let Some((_, recursion)) = self.recursions.last_mut() else { return Ok(stage_index + 1) };
+        let limit_reached = |recursion: &RecursionState| {
+            limit.is_some_and(|limit| recursion.rows.len() as u64 >= limit)
+        };
+        let mut new_rows = Vec::new();
+        if !limit_reached(recursion) {
+            let meter = recursion
+                .meter(&self.settings, memory)
+                .with_random_seed(next_seed(&self.random_seed));
+            let executor = Executor {
+                dialect: self.settings.dialect,
+                store: None,
+                stage_outputs: &self.stage_outputs,
+                outer: None,
+                meter: &meter,
+            };
+            let before = meter.rows_processed();
+            new_rows = executor.collect_rows(fragment)?;
+            self.rows_processed.update(|rows| rows + meter.rows_processed() - before);
+            recursion.add_iteration(&mut new_rows, *union_all, &meter, memory)?;
+        }
+        if new_rows.is_empty() || limit_reached(recursion) {
+            let rows = core::mem::take(&mut recursion.rows);
+            self.recursions.pop();
+            self.stage_outputs[stage_index] = Some(Rc::new(StageOutput::new(rows, NO_HASH_SET)));
+            return Ok(stage_index + 1);
+        }
+        let is_recomputed = |stage: &usize| !loop_invariant_stages.contains(stage);
+        let recomputed: Vec<usize> = (work_table + 1..stage_index).filter(is_recomputed).collect();
+        recomputed.into_iter().for_each(|stage| self.drop_output(stage, memory));
+        self.stage_outputs[work_table] = Some(Rc::new(StageOutput::new(new_rows, NO_HASH_SET)));
+        Ok(work_table + 1)
+    }
+
+    /// Stores the shards' responses as the outputs of the pending stages.
+    fn collect_responses(
+        &mut self,
+        responses: Vec<ShardResponse>,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
+        let outstanding = core::mem::take(&mut self.outstanding);
+        if let Some(stage_stats) = &mut self.stage_stats {
+            for (&(stage, shard), response) in outstanding.iter().zip(&responses) {
+                stage_stats.push(StageStats {
+                    stage,
+                    shard,
+                    rows: response.size().rows,
+                    bytes: response.size().bytes,
+                });
+            }
+        }
+        let mut responses = responses.into_iter();
+        for stage_index in self.pending_stages.clone() {
+            let (mut rows, mut partial_aggregates) = (Vec::new(), Vec::new());
+            for _ in
+                outstanding.iter().filter(|(requested_stage, _)| *requested_stage == stage_index)
+            {
+                match responses.next() {
+                    Some(ShardResponse::Rows(mut shard_rows)) if rows.is_empty() => {
+                        core::mem::swap(&mut rows, &mut shard_rows);
+                    }
+                    Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
+                    Some(ShardResponse::PartialAggregates(block)) => partial_aggregates.push(block),
+                    _ => return Err(shardlab_sql_value::error::protocol_error()),
+                }
+            }
+            self.store_output(stage_index, rows, partial_aggregates, memory)?;
+        }
+        Ok(())
+    }
+
+    /// Builds a request for each pending stage and each of its shards, with that shard's part of
+    /// the exchanged rows.
+    fn build_requests(&mut self) -> Vec<(usize, ShardRequest)> {
+        let mut requests = Vec::new();
+        for stage_index in self.pending_stages.clone() {
+            let stage = &self.distributed_plan.stages[stage_index];
+            let StageKind::Remote { physical_plan: fragment, shards, exchanges, any_shard } =
+                &stage.kind
+            else {
+                continue;
+            };
+            let partitions: Vec<_> =
+                exchanges.iter().map(|exchange| self.partitions(exchange)).collect();
+            for shard in shards {
+                let partitioned_inputs = exchanges.iter().zip(&partitions);
+                let is_empty = |partitions: &[Rc<StageOutput>]| {
+                    partitions.get(*shard).is_some_and(|it| it.rows().is_empty())
+                };
+                // Skip a shard that gets no input rows if the fragment would then return nothing.
+                if partitioned_inputs.clone().any(|(exchange, partitions)| {
+                    is_empty(partitions) && exchange.prunes_shards(fragment)
+                }) {
+                    continue;
+                }
+                self.outstanding.push((stage_index, *shard));
+                let shard_inputs = partitioned_inputs.map(|(exchange, partitions)| {
+                    (
+                        exchange.source_stage,
+                        Rc::clone(&partitions[if partitions.len() == 1 { 0 } else { *shard }]),
+                    )
+                });
+                requests.push((
+                    *shard,
+                    ShardRequest::Run {
+                        fragment: Rc::clone(fragment),
+                        inputs: shard_inputs.collect(),
+                        any_shard: *any_shard,
+                    },
+                ));
+            }
+        }
+        requests
+    }
+
+    /// Splits an earlier stage's output by destination shard. A one-element result is broadcast.
+    fn partitions(&self, exchange: &Exchange) -> Vec<Rc<StageOutput>> {
+        let Some(results) = &self.stage_outputs[exchange.source_stage] else {
+            return vec![Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET))];
+        };
+        let Some((sharding, shard_count)) = &exchange.repartition else {
+            return vec![Rc::clone(results)];
+        };
+        let mut partitions: Vec<Vec<Row>> = vec![Vec::new(); *shard_count];
+        for row in results.rows() {
+            partitions[sharding.shard(row, *shard_count)].push(Rc::clone(row));
+        }
+        partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, NO_HASH_SET))).collect()
+    }
+
+    fn run_locally(&self, fragment: &PhysicalPlan, memory: &MemoryBudget) -> SqlResult<Vec<Row>> {
+        let meter =
+            self.settings.meter_within(memory).with_random_seed(next_seed(&self.random_seed));
+        let executor = Executor {
+            stage_outputs: &self.stage_outputs,
+            ..Executor::scalar(self.settings.dialect, &meter)
+        };
+        let rows = executor.collect_rows(fragment);
+        self.rows_processed.update(|total| total + meter.rows_processed());
+        rows
+    }
+}
+
+fn next_seed(seed: &Cell<u64>) -> u64 {
+    seed.replace(seed.get().wrapping_add(1))
+}

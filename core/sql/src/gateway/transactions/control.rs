@@ -1,0 +1,177 @@
+//! Transaction control statements: BEGIN, COMMIT, ROLLBACK, SET TRANSACTION, savepoints and
+//! prepared transactions. This module decides which statements the state of a transaction allows,
+//! and leaves the commit protocol to `commit`.
+
+use super::commit::CommitPhase;
+use crate::gateway::Gateway;
+use crate::gateway::ddl::views_and_indexes::command_complete;
+use shardlab_sql_value::error::unsupported;
+
+use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};
+use crate::gateway::state::JobState;
+use shardlab_sql_value::SqlState;
+
+use crate::metadata::MetadataRequest;
+use shardlab_sql_value::{SqlError, SqlResult};
+
+use shardlab_sql_syntax::statement::{Statement, TransactionControl, TransactionModes};
+
+use alloc::format;
+
+impl Gateway {
+    pub(crate) fn run_transaction_control(
+        &mut self,
+        control: &TransactionControl,
+    ) -> SqlResult<JobState> {
+        use TransactionControl as Control;
+        let txn = &mut self.session.txn;
+        let (in_block, failed) = (txn.in_block, txn.status == TxnStatus::Failed);
+        let then = |phase, tag| JobState::Commit(phase, command_complete(tag).into());
+        let tag = match control {
+            // The checks and the commit follow as they do after a statement outside a block.
+            Control::Commit if !failed && !txn.deferred_checks.is_empty() => {
+                txn.in_block = false;
+                self.session.trace.txn = txn.id;
+                "COMMIT"
+            }
+            // As in PostgreSQL, PREPARE TRANSACTION ends the block even if it fails.
+            Control::Prepare(_) if !failed && !txn.deferred_checks.is_empty() => {
+                txn.in_block = false;
+                self.session.trace.txn = txn.id;
+                return Err(unsupported("PREPARE TRANSACTION with deferred constraints"));
+            }
+            Control::Commit if !failed => {
+                txn.in_block = false;
+                self.session.trace.txn = txn.id;
+                return Ok(then(CommitPhase::Start, "COMMIT"));
+            }
+            Control::Prepare(name) if in_block && !failed => {
+                txn.in_block = false;
+                return Ok(self.take_snapshot(then(
+                    CommitPhase::Register(name.clone()),
+                    "PREPARE TRANSACTION",
+                )));
+            }
+            // As in PostgreSQL, committing a failed transaction rolls it back.
+            Control::Commit | Control::Rollback | Control::Prepare(_) => {
+                self.session.trace.txn = txn.id;
+                self.abort_txn();
+                "ROLLBACK"
+            }
+            Control::Savepoint(_) if !in_block => return Err(no_transaction_error("SAVEPOINT")),
+            Control::Release(_) if !in_block => {
+                return Err(no_transaction_error("RELEASE SAVEPOINT"));
+            }
+            Control::RollbackTo(_) if !in_block => {
+                return Err(no_transaction_error("ROLLBACK TO SAVEPOINT"));
+            }
+            Control::RollbackTo(name) => {
+                self.end_savepoint(&name.text, /* roll_back */ true).map(|()| "ROLLBACK")?
+            }
+            _ if failed => {
+                return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
+            }
+            // PostgreSQL only warns in these two cases.
+            Control::Begin(_) if in_block => "BEGIN",
+            Control::Set(_) if !in_block => "SET",
+            Control::Begin(modes) => {
+                (txn.in_block, txn.modes) = (true, *modes);
+                "BEGIN"
+            }
+            Control::Set(modes) => set_modes(txn, *modes).map(|()| "SET")?,
+            Control::Savepoint(name) => {
+                txn.add_savepoint(name.text.clone());
+                "SAVEPOINT"
+            }
+            Control::Release(name) => {
+                self.end_savepoint(&name.text, /* roll_back */ false).map(|()| "RELEASE")?
+            }
+            Control::FinishPrepared { .. } if in_block => {
+                return Err(in_transaction_error("COMMIT PREPARED and ROLLBACK PREPARED"));
+            }
+            &Control::FinishPrepared { ref gid, commit } => {
+                txn.status = TxnStatus::Decided;
+                let next = then(
+                    CommitPhase::Attach,
+                    if commit { "COMMIT PREPARED" } else { "ROLLBACK PREPARED" },
+                );
+                return Ok(JobState::ask(
+                    MetadataRequest::DecidePrepared { name: gid.clone(), commit },
+                    next,
+                ));
+            }
+        };
+        Ok(command_complete(tag))
+    }
+
+    /// Rejects any statement in a failed transaction, and writes in a read-only one.
+    pub(crate) fn check_allowed(&self, statement: &Statement) -> SqlResult<()> {
+        let txn = &self.session.txn;
+        if txn.status == TxnStatus::Failed {
+            return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
+        }
+        let command = match statement {
+            _ if !txn.in_block => return Ok(()),
+            _ if statement.changes_schema() => {
+                return Err(SqlError::new(
+                    SqlState::FeatureNotSupported,
+                    "DDL cannot run inside a transaction block",
+                ));
+            }
+            Statement::Maintenance(it) if it.command_tag == "VACUUM" => {
+                return Err(in_transaction_error("VACUUM"));
+            }
+            Statement::Truncate(_) => "TRUNCATE",
+            Statement::RefreshIndex(_) => return Err(in_transaction_error("REFRESH INDEX")),
+            Statement::FetchChanges { .. } => return Err(in_transaction_error("FETCH CHANGES")),
+            Statement::OnShard(_, inner) if matches!(**inner, Statement::Query(_)) => {
+                return self.check_allowed(inner);
+            }
+            Statement::OnShard(..) => return Err(in_transaction_error("a write with ON SHARD")),
+            Statement::Insert(_) => "INSERT",
+            Statement::Update(_) => "UPDATE",
+            Statement::Delete(_) => "DELETE",
+            Statement::Query(query) if query.has_writing_cte() => "SELECT",
+            Statement::Query(query) if query.takes_locks => "SELECT FOR UPDATE",
+            _ => return Ok(()),
+        };
+        if txn.modes.read_only == Some(true) {
+            let message = format!("cannot execute {command} in a read-only transaction");
+            return Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message));
+        }
+        Ok(())
+    }
+}
+
+/// Applies SET TRANSACTION. Once the transaction has run a query, it can no longer set its
+/// isolation level or DEFERRABLE, or leave read-only mode.
+fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
+    let enables_writes = modes.read_only == Some(false) && txn.modes.read_only == Some(true);
+    let restricted = [
+        (modes.level.is_some(), "ISOLATION LEVEL"),
+        (modes.deferrable.is_some(), "DEFERRABLE"),
+        (enables_writes, "READ WRITE"),
+    ];
+    if let Some((_, keyword)) = restricted.iter().find(|(is_set, _)| *is_set && txn.id.is_some()) {
+        let message = format!("SET TRANSACTION {keyword} must be called before any query");
+        return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
+    }
+    txn.modes.deferrable = modes.deferrable.or(txn.modes.deferrable);
+    txn.modes.level = modes.level.or(txn.modes.level);
+    txn.modes.read_only = modes.read_only.or(txn.modes.read_only);
+    Ok(())
+}
+
+pub(crate) fn in_transaction_error(command: &str) -> SqlError {
+    SqlError::new(
+        SqlState::ActiveSqlTransaction,
+        format!("{command} cannot run inside a transaction block"),
+    )
+}
+
+pub(crate) fn no_transaction_error(keyword: &str) -> SqlError {
+    SqlError::new(
+        SqlState::NoActiveSqlTransaction,
+        format!("{keyword} can only be used in transaction blocks"),
+    )
+}

@@ -1,0 +1,86 @@
+//! Local transactions: autocommit statements that need one request to one shard, and no oracle.
+//!
+//! Asking the oracle for a timestamp would double the round trips of such a statement. With
+//! `Settings::local_timestamps`, each heartbeat therefore begins a transaction in advance, the
+//! *grant*. Local transactions take their IDs from the logical part of its timestamp, and their
+//! snapshot from the shard. A statement that turns out to need more has had no effect yet, and
+//! restarts at a timestamp from the oracle.
+//!
+//! For example, a READ COMMITTED query for one value of the shard key goes straight to its shard. A
+//! query that scans all shards fails `check_local` before it sends anything, and restarts without
+//! the client noticing.
+//!
+//! **Invariant:** the gateway reports a grant as live while it is in use. Schema changes and
+//! garbage collection therefore wait for local transactions like for any other.
+
+use super::transaction::{Transaction, TxnStatus};
+use crate::gateway::Gateway;
+use crate::gateway::dml::plan::Continuation;
+use crate::gateway::state::JobState;
+use crate::txn::{Timestamp, TxnId, restart_error};
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::SqlResult;
+
+/// The timestamp from which the gateway currently derives the IDs of local transactions.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Grant {
+    /// The grant, or the last ID taken from it.
+    pub(crate) last_id: Option<TxnId>,
+    /// Earlier grants have been superseded, or reported as finished.
+    pub(crate) valid_from: Timestamp,
+}
+
+impl Grant {
+    /// Applies the reply to a heartbeat, which replaces or withdraws the grant. A reply from before
+    /// `valid_from` has arrived too late, and is ignored.
+    pub(crate) fn renew(&mut self, now: Timestamp, is_granted: bool) {
+        if now >= self.valid_from {
+            *self = Self { last_id: is_granted.then_some(now), valid_from: now.successor() };
+        }
+    }
+}
+
+impl Transaction {
+    /// Whether this is a local transaction that certainly has not committed.
+    pub(crate) fn can_restart_at_oracle(&self) -> bool {
+        self.id.is_some_and(TxnId::is_local) && self.status == TxnStatus::Running
+    }
+}
+
+impl Gateway {
+    /// Begins a local transaction if the statement is eligible and the gateway has a grant that is
+    /// newer than the catalog. Returns whether it did.
+    pub(crate) fn begin_local(&mut self, statement: &Statement) -> bool {
+        use Statement::{Delete, Insert, Query, Update};
+        let txn = &mut self.session.txn;
+        let is_eligible = matches!(statement, Query(_) | Insert(_) | Update(_) | Delete(_))
+            && !txn.in_block
+            && txn.is_read_committed();
+        let is_usable = |id: &TxnId| *id > self.catalog.version && id.logical < u32::MAX;
+        let Some(last) = self.grant.last_id.filter(|id| is_eligible && is_usable(id)) else {
+            return false;
+        };
+        self.grant.last_id = Some(last.successor());
+        (txn.id, txn.schema_version) = (self.grant.last_id, self.catalog.version);
+        txn.set_snapshot(last.whole_tick());
+        true
+    }
+
+    /// Fails if entering `state` would take a local transaction beyond its one request.
+    pub(crate) fn check_local(&self, state: &JobState, rounds_sent: u64) -> SqlResult<()> {
+        let is_allowed = match state {
+            _ if !self.session.txn.can_restart_at_oracle() => true,
+            JobState::Ask(..) => false,
+            JobState::Send(requests, next) => match &requests[..] {
+                [] => true,
+                [(_, request)] if rounds_sent == 0 => {
+                    request.commits_in_one_phase()
+                        || matches!(**next, JobState::Read(_, Continuation::Return(_)))
+                }
+                _ => false,
+            },
+            _ => true,
+        };
+        if is_allowed { Ok(()) } else { Err(restart_error("it needs a global snapshot")) }
+    }
+}

@@ -1,0 +1,136 @@
+//! Starts transactions and obtains the snapshots of their statements.
+//!
+//! A snapshot is a timestamp from the oracle in the metadata service. A transaction's first
+//! statement requests one, which also becomes the transaction's ID. READ COMMITTED requests a new
+//! snapshot for each later statement, whereas stricter levels keep the first. For example, if a
+//! transaction begins at 10 and another commits at 12, its second SELECT sees that commit under
+//! READ COMMITTED but not under REPEATABLE READ.
+//!
+//! There are two exceptions. Some foreign key actions read at a fresh timestamp at every isolation
+//! level, and a stale read uses a timestamp that the gateway already has.
+
+use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, Responses};
+use crate::metadata::{MetadataRequest, SerializableMode};
+use crate::txn::Timestamp;
+use alloc::boxed::Box;
+use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
+use shardlab_sql_value::SqlResult;
+
+/// The progress of obtaining a snapshot from the metadata service.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SnapshotPhase {
+    Begin,
+    /// Awaiting the ID of a new transaction. If the service defers the request, it is repeated.
+    AwaitBegin,
+    /// A DEFERRABLE transaction waits for a snapshot that is free of serialization anomalies.
+    AwaitSafe,
+    /// Awaiting a newer snapshot for a transaction that has already begun.
+    AwaitTimestamp,
+}
+
+/// The mode to announce to the metadata service, or `None` below SERIALIZABLE.
+fn serializable_mode(modes: TransactionModes) -> Option<SerializableMode> {
+    (modes.level == Some(IsolationLevel::Serializable)).then_some(
+        match (modes.read_only, modes.deferrable) {
+            (Some(true), Some(true)) => SerializableMode::Deferrable,
+            (Some(true), _) => SerializableMode::ReadOnly,
+            _ => SerializableMode::ReadWrite,
+        },
+    )
+}
+
+fn ask(request: MetadataRequest, phase: SnapshotPhase, next: JobState) -> JobState {
+    JobState::ask(request, JobState::Snapshot(phase, Box::new(next)))
+}
+
+impl Gateway {
+    /// Takes a new snapshot if the isolation level calls for one, then enters `next`.
+    pub(crate) fn take_snapshot(&mut self, next: JobState) -> JobState {
+        let txn = &mut self.session.txn;
+        txn.is_checking_children = false;
+        match txn.id {
+            None => JobState::Snapshot(SnapshotPhase::Begin, Box::new(next)),
+            Some(_) if txn.is_read_committed() => {
+                ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next)
+            }
+            Some(_) => {
+                txn.snapshot = txn.conflict_snapshot;
+                next
+            }
+        }
+    }
+
+    /// A check that a parent row exists reads like a statement. Any other foreign key action needs
+    /// the latest snapshot, since it also covers child rows that the transaction cannot see.
+    pub(crate) fn take_foreign_key_snapshot(
+        &mut self,
+        required_rows: Option<usize>,
+        next: JobState,
+    ) -> JobState {
+        self.session.txn.is_checking_children = required_rows == Some(0);
+        match required_rows {
+            Some(1..) => self.take_snapshot(next),
+            _ => ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next),
+        }
+    }
+
+    /// Starts an autocommit query without asking the oracle, if stale reads are enabled, and
+    /// returns whether it did. The snapshot is never older than the session's last commit or the
+    /// catalog.
+    pub(crate) fn begin_stale_read(&mut self) -> bool {
+        let session = &mut *self.session;
+        let is_eligible = !session.txn.in_block
+            && !session.options.leader_reads
+            && self.catalog.version > Timestamp::ZERO;
+        let Some(snapshot) = self.stale_snapshot.filter(|_| is_eligible) else { return false };
+        session.txn.set_snapshot(snapshot.max(session.last_commit).max(self.catalog.version));
+        (session.txn.is_stale_read, session.txn.schema_version) = (true, self.catalog.version);
+        true
+    }
+
+    pub(crate) fn advance_snapshot(
+        &mut self,
+        phase: SnapshotPhase,
+        next: JobState,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let txn = &mut self.session.txn;
+        let mode = serializable_mode(txn.modes);
+        let await_safe =
+            |id, next| ask(MetadataRequest::SafeSnapshot(id), SnapshotPhase::AwaitSafe, next);
+        txn.begins_after = None;
+        Ok(match phase {
+            SnapshotPhase::Begin => {
+                txn.begins_after = Some(self.now);
+                ask(MetadataRequest::Begin(mode), SnapshotPhase::AwaitBegin, next)
+            }
+            // The reply may also have been overtaken by one with a newer catalog.
+            SnapshotPhase::AwaitBegin
+                if input.must_retry() || input.timestamp()? < self.catalog.version =>
+            {
+                JobState::Sleep(Box::new(self.take_snapshot(next)))
+            }
+            SnapshotPhase::AwaitBegin => {
+                let (id, is_deferrable) =
+                    (input.timestamp()?, mode == Some(SerializableMode::Deferrable));
+                (txn.id, txn.schema_version) = (Some(id), self.catalog.version);
+                txn.is_certified = mode.is_some() && !is_deferrable;
+                txn.set_snapshot(id);
+                if is_deferrable { await_safe(id, next) } else { next }
+            }
+            SnapshotPhase::AwaitSafe if input.must_retry() => {
+                JobState::Sleep(Box::new(await_safe(self.txn_id(), next)))
+            }
+            // A foreign key action reads later data, but `conflict_snapshot` stays as it was.
+            SnapshotPhase::AwaitTimestamp if !txn.is_read_committed() => {
+                txn.snapshot = input.timestamp()?;
+                next
+            }
+            SnapshotPhase::AwaitSafe | SnapshotPhase::AwaitTimestamp => {
+                txn.set_snapshot(input.timestamp()?);
+                next
+            }
+        })
+    }
+}

@@ -1,0 +1,427 @@
+//! Sessions and the gateway's side of their transactions.
+//!
+//! Locks and write intents live on the shards. The gateway remembers only which shards take part,
+//! and numbers each command with a *sequence number*. A partial rollback adds numbers to
+//! `rolled_back`, which every later request carries, so it need not wait for the shards.
+//!
+//! For example, a transaction writes under number 1, sets a savepoint, and writes under 2 and 3.
+//! ROLLBACK TO marks 2 and 3 as rolled back and returns at once, while a background job asks the
+//! shards to release them. If the next statement gets to a shard first, its request tells the shard
+//! to ignore those writes.
+
+use crate::gateway::connections::cursors::Cursors;
+use crate::gateway::connections::options::SessionOptions;
+use crate::gateway::dml::foreign_keys::ForeignKeyAction;
+use crate::gateway::dml::sequence_calls::SessionSequences;
+use crate::gateway::dml::substatements::CompoundStatement;
+use crate::gateway::state::JobState;
+use crate::gateway::{Footprint, Gateway, PreparedStatements};
+use crate::metadata::{MetadataRequest, Participants, PredicateLock};
+use crate::shard::ShardRequest;
+use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use shardlab_base::Time;
+use shardlab_sql_query::catalog::TableColumn;
+use shardlab_sql_query::variables::Variables;
+use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
+use shardlab_sql_value::memory::MemoryBudget;
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
+
+pub(crate) const TXN_ABORTED_MESSAGE: &str =
+    "current transaction is aborted, commands ignored until end of transaction block";
+
+/// The gateway's state for one client connection, including its current transaction.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Session {
+    /// The client's name in lock wait reports.
+    pub(crate) client: Rc<str>,
+    pub(crate) options: SessionOptions,
+    pub(crate) variables: Rc<Variables>,
+    /// The variables at BEGIN and at each savepoint.
+    pub(crate) saved_variables: Vec<Rc<Variables>>,
+    pub(crate) statements: PreparedStatements,
+    pub(crate) footprint: Footprint,
+    pub(crate) txn: Transaction,
+    pub(crate) sequences: SessionSequences,
+    /// The transactions in which the session has created temporary relations.
+    pub(crate) temporaries: Vec<Timestamp>,
+    /// Stale reads never go back before this, so that the session reads its own writes.
+    pub(crate) last_commit: Timestamp,
+    /// The wall clock at the start of the latest transaction.
+    pub(crate) txn_started_at: Time,
+    pub(crate) statement_started_at: Time,
+    pub(crate) trace: TxnTrace,
+    /// The memory that the running statement holds between its steps.
+    pub(crate) memory: MemoryBudget,
+}
+
+impl Session {
+    /// Returns the trace of the statement that has just ended, and resets it for the next one.
+    pub(crate) fn take_trace(&mut self) -> TxnTrace {
+        TxnTrace {
+            started_at: self.txn_started_at,
+            statement_started_at: self.statement_started_at,
+            ..core::mem::take(&mut self.trace)
+        }
+    }
+}
+
+/// The position of a statement in the global order, for checkers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TxnTrace {
+    pub txn: Option<TxnId>,
+    /// The gateway's wall clock at the start of the transaction, which determines `now()`.
+    pub started_at: Time,
+    /// The wall clock at the start of the statement, which determines `clock_timestamp()`.
+    pub statement_started_at: Time,
+    /// `None` for a local transaction, whose snapshot only the shard knows.
+    pub snapshot: Option<Timestamp>,
+    /// The transaction had written before the statement began.
+    pub had_writes: bool,
+    /// The names of the asynchronous indexes that the statement read, which may lag behind its
+    /// snapshot.
+    pub async_indexes: Vec<String>,
+    /// Set if the statement committed its transaction.
+    pub commit: Option<CommitInfo>,
+}
+
+impl Hash for TxnTrace {
+    /// Omits `statement_started_at`, which the time of the statement's arrival determines, and
+    /// `async_indexes`, which the statement's requests determine.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.txn, self.started_at, self.snapshot, self.had_writes, &self.commit).hash(state);
+    }
+}
+
+/// When and where a transaction committed, as recorded in a `TxnTrace`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommitInfo {
+    pub timestamp: Timestamp,
+    /// The shards that were sent writes.
+    pub shards: Vec<usize>,
+}
+
+impl Hash for CommitInfo {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.timestamp.hash(state);
+        // A slice of `usize` hashes as raw bytes, whose number depends on the target.
+        self.shards.iter().for_each(|shard| shard.hash(state));
+    }
+}
+
+/// The coordinator's state for one transaction. The default value stands for no open transaction.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Transaction {
+    /// Assigned when the first statement takes its snapshot.
+    pub(crate) id: Option<TxnId>,
+    /// A lower bound on the ID while it is being requested.
+    pub(crate) begins_after: Option<Timestamp>,
+    pub(crate) modes: TransactionModes,
+    pub(crate) status: TxnStatus,
+    /// The transaction began with BEGIN, and outlives the current statement.
+    pub(crate) in_block: bool,
+    pub(crate) is_schema_change: bool,
+    /// The transaction is a single query at an earlier snapshot, begun without the oracle.
+    pub(crate) is_stale_read: bool,
+    /// The SSI certifier tracks the transaction.
+    pub(crate) is_certified: bool,
+    /// The certifier has allowed a one-phase commit, and must be told when it has completed.
+    pub(crate) must_report_commit: bool,
+    /// The deadlock detector has edges from the transaction.
+    pub(crate) is_waiting: bool,
+    /// A write needed foreign key actions, so no write can tell that it is the last.
+    pub(crate) has_foreign_key_actions: bool,
+    /// Foreign key checks to run before the commit.
+    pub(crate) deferred_checks: Vec<ForeignKeyAction>,
+    /// Whether the latest SET CONSTRAINTS ALL said DEFERRED; `None` if there was none.
+    pub(crate) defers_constraints: Option<bool>,
+    /// A check for referencing rows is running, which may lock rows that `conflict_snapshot`
+    /// misses.
+    pub(crate) is_checking_children: bool,
+    /// The timestamp at which the running statement reads.
+    pub(crate) snapshot: Timestamp,
+    /// Commits after this timestamp conflict with the transaction's locks. It is earlier than
+    /// `snapshot` only during a foreign key action.
+    pub(crate) conflict_snapshot: Timestamp,
+    /// The catalog version at the start. The transaction fails if the catalog changes under it.
+    pub(crate) schema_version: Timestamp,
+    /// The rows that a READ COMMITTED recheck reads at their latest version (see `row_locks`).
+    pub(crate) recheck_rows: RecheckRows,
+    /// Set while a statement with substatements is running.
+    pub(crate) compound: Option<Box<CompoundStatement>>,
+    /// The columns that the statement names, which the shards must have.
+    pub(crate) named_columns: Vec<TableColumn>,
+    /// The shard that holds the transaction record: the first that was locked or written.
+    pub(crate) primary: Option<usize>,
+    pub(crate) participants: Participants,
+    /// The latest sequence number given to a lock, write or other command.
+    pub(crate) last_seq: u32,
+    /// The sequence numbers whose locks and writes have been undone.
+    pub(crate) rolled_back: SeqSet,
+    pub(crate) savepoints: Vec<Savepoint>,
+    pub(crate) cursors: Cursors,
+    /// The live transactions according to the survey that has just finished.
+    pub(crate) surveyed: Option<LiveTxns>,
+    /// Requests to send along with the next round. Only their errors matter.
+    pub(crate) notifications: Vec<MetadataRequest>,
+}
+
+/// The part of a transaction's state that ROLLBACK TO restores.
+#[derive(Clone, Debug)]
+pub(crate) struct Savepoint {
+    name: String,
+    last_seq: u32,
+    defers_constraints: Option<bool>,
+}
+
+/// What the gateway knows about a transaction's outcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum TxnStatus {
+    #[default]
+    Running,
+    /// A statement failed; further ones are rejected until a rollback.
+    Failed,
+    /// A request that may commit is outstanding, so only the record knows the outcome.
+    InDoubt,
+    /// The request of PREPARE TRANSACTION is outstanding.
+    Registering,
+    /// COMMIT PREPARED is running. If it fails, another gateway completes it.
+    Decided,
+    Committed(Timestamp),
+}
+
+impl Transaction {
+    pub(crate) fn is_read_committed(&self) -> bool {
+        self.modes.level.unwrap_or_default() == IsolationLevel::ReadCommitted
+    }
+
+    pub(crate) fn add_savepoint(&mut self, name: String) {
+        let Self { last_seq, defers_constraints, .. } = *self;
+        self.savepoints.push(Savepoint { name, last_seq, defers_constraints });
+    }
+
+    pub(crate) fn next_seq(&mut self) -> u32 {
+        self.last_seq += 1;
+        self.last_seq
+    }
+
+    pub(crate) fn set_snapshot(&mut self, snapshot: Timestamp) {
+        (self.snapshot, self.conflict_snapshot) = (snapshot, snapshot);
+    }
+
+    fn has_written_only(&self, shard: usize) -> bool {
+        self.participants.written.iter().all(|it| *it == shard)
+    }
+
+    /// Whether the transaction can skip the prepare phase, because it wrote only to its primary
+    /// shard. A serializable transaction in COMMIT PREPARED cannot: the certifier may have lost it
+    /// since its PREPARE TRANSACTION, so it cannot be certified again.
+    pub(crate) fn can_commit_in_one_phase(&self) -> bool {
+        self.primary.is_some_and(|primary| self.has_written_only(primary))
+            && !(self.is_certified && self.status == TxnStatus::Decided)
+    }
+
+    /// Whether a write to `shard` can commit the transaction in the same command.
+    pub(crate) fn can_commit_with_write(&self, shard: usize) -> bool {
+        !self.in_block
+            && !self.is_certified
+            && !self.has_foreign_key_actions
+            && self.compound.is_none()
+            && self.participants.all.iter().all(|it| *it == shard)
+    }
+
+    /// Records a round of requests, of which each shard gets at most one command. Shards that get
+    /// more than a read become participants, and a request that may commit puts the outcome in
+    /// doubt.
+    pub(crate) fn enlist(&mut self, requests: &[(usize, ShardRequest)]) {
+        for (shard, request) in requests.iter().filter(|(_, request)| !request.is_read()) {
+            self.next_seq();
+            self.participants.all.insert(*shard);
+            if !self.is_schema_change {
+                self.primary.get_or_insert(*shard);
+            }
+            if request.is_write() {
+                self.participants.written.insert(*shard);
+            }
+            let may_commit =
+                request.commits_in_one_phase() || matches!(request, ShardRequest::Commit { .. });
+            if may_commit && self.status == TxnStatus::Running {
+                self.status = TxnStatus::InDoubt;
+            }
+        }
+    }
+
+    /// Queues a request that removes the transaction's edges from the wait-for graph, if it has
+    /// any.
+    pub(crate) fn stop_waiting(&mut self) {
+        if let (Some(txn), true) = (self.id, core::mem::take(&mut self.is_waiting)) {
+            self.notifications.push(MetadataRequest::WaitFor { txn, blockers: Vec::new() });
+        }
+    }
+
+    /// Queues a report of the predicates read, if the SSI certifier tracks the transaction.
+    pub(crate) fn certify_reads(&mut self, reads: Vec<PredicateLock>) {
+        if let Some(txn) = self.id.filter(|_| self.is_certified) {
+            self.notifications.push(MetadataRequest::Certify { txn, reads, writes: Vec::new() });
+        }
+    }
+
+    /// Queues a report of the written rows' before and after images, if the SSI certifier tracks
+    /// the transaction. `None` stands for a row whose image is unavailable.
+    pub(crate) fn certify_writes<'r>(
+        &mut self,
+        table: &str,
+        images: impl Iterator<Item = Option<&'r Row>>,
+    ) {
+        if let Some(txn) = self.id.filter(|_| self.is_certified) {
+            let table: Rc<str> = table.into();
+            let writes = images.map(|row| (Rc::clone(&table), row.cloned())).collect();
+            self.notifications.push(MetadataRequest::Certify { txn, reads: Vec::new(), writes });
+        }
+    }
+}
+
+impl Gateway {
+    /// Names a session's client in lock wait reports.
+    pub fn open_session(&mut self, session: u32, client: Rc<str>) {
+        self.sessions.entry(session).or_default().client = client;
+    }
+
+    /// Rolls back the session's transaction. The caller must cancel its job first.
+    pub fn close_session(&mut self, session: u32) {
+        self.with_session(session, Self::abort_txn);
+        self.sessions.remove(&session);
+    }
+
+    /// Puts the session's transaction into the failed state, as an error in a statement does.
+    pub fn fail_session(&mut self, session: u32) {
+        self.with_session(session, Self::fail_statement);
+    }
+
+    #[must_use]
+    pub fn in_transaction_block(&self, session: u32) -> bool {
+        self.sessions.get(&session).is_some_and(|it| it.txn.in_block)
+    }
+
+    /// Runs `action` with the numbered session swapped into `self.session`.
+    pub(crate) fn with_session<T>(
+        &mut self,
+        session: u32,
+        action: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
+        self.settings.txn_started_at = self.session.txn_started_at;
+        self.settings.statement_started_at = self.session.statement_started_at;
+        let result = action(self);
+        core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
+        result
+    }
+
+    /// Whether one of this gateway's other sessions is running the transaction.
+    pub(crate) fn is_running(&self, txn: TxnId) -> bool {
+        self.sessions.values().any(|session| session.txn.id == Some(txn))
+    }
+
+    pub(crate) fn is_serializable(&self) -> bool {
+        self.session.txn.is_certified
+    }
+
+    /// The ID of the session's open transaction, once it has one.
+    #[must_use]
+    pub fn session_txn_id(&self, session: u32) -> Option<TxnId> {
+        self.sessions.get(&session)?.txn.id
+    }
+
+    pub(crate) fn txn_id(&self) -> TxnId {
+        self.session.txn.id.unwrap_or_default()
+    }
+
+    /// The description of the transaction that accompanies each round of shard requests.
+    pub(crate) fn txn_context(&self) -> TxnContext {
+        let txn = &self.session.txn;
+        TxnContext {
+            txn: TxnRef {
+                id: self.txn_id(),
+                client: Rc::clone(&self.session.client),
+                primary: txn.primary,
+            },
+            snapshot: txn.snapshot,
+            conflict_snapshot: if txn.is_checking_children {
+                txn.snapshot
+            } else {
+                txn.conflict_snapshot
+            },
+            schema_version: txn.schema_version,
+            seq: txn.last_seq,
+            rolled_back: txn.rolled_back.clone(),
+            recheck_rows: txn.recheck_rows.clone(),
+            read_seq: txn.compound.as_ref().map(|it| it.start_seq),
+            named_columns: txn.named_columns.clone(),
+            settings: self.settings,
+            fan_out: 1,
+        }
+    }
+
+    /// Undoes the writes and locks after sequence number `seq`.
+    pub(crate) fn roll_back_after(&mut self, seq: u32) {
+        self.roll_back(seq + 1..=self.session.txn.last_seq);
+    }
+
+    /// Undoes the writes and locks with these sequence numbers.
+    pub(crate) fn roll_back(&mut self, seqs: impl IntoIterator<Item = u32>) {
+        let txn = &mut self.session.txn;
+        let before = txn.rolled_back.len();
+        seqs.into_iter().for_each(|seq| txn.rolled_back.insert(seq..seq + 1));
+        if txn.rolled_back.len() > before {
+            let requests =
+                txn.participants.all.iter().map(|shard| (*shard, ShardRequest::Release)).collect();
+            let txn = txn.clone();
+            self.spawn(txn, JobState::send(requests, JobState::Exit));
+        }
+    }
+
+    /// ROLLBACK TO SAVEPOINT if `roll_back`, otherwise RELEASE SAVEPOINT.
+    pub(crate) fn end_savepoint(&mut self, name: &str, roll_back: bool) -> SqlResult<()> {
+        let txn = &mut self.session.txn;
+        let Some(position) = txn.savepoints.iter().rposition(|savepoint| savepoint.name == name)
+        else {
+            return Err(SqlError::new(
+                SqlState::InvalidSavepointSpecification,
+                format!("savepoint \"{name}\" does not exist"),
+            ));
+        };
+        let Savepoint { last_seq: seq, defers_constraints, .. } = txn.savepoints[position];
+        txn.cursors.end_savepoint(position, roll_back);
+        txn.savepoints.truncate(position + usize::from(roll_back));
+        if roll_back {
+            txn.status = TxnStatus::Running;
+            txn.defers_constraints = defers_constraints;
+            self.roll_back_after(seq);
+        }
+        Ok(())
+    }
+
+    /// Rolls back to the last savepoint, or entirely. A transaction block stays open as failed.
+    pub(crate) fn fail_statement(&mut self) {
+        let txn = &mut self.session.txn;
+        let in_block = txn.in_block;
+        match txn.savepoints.last().filter(|_| in_block) {
+            Some(&Savepoint { last_seq: seq, .. }) => {
+                txn.stop_waiting();
+                txn.recheck_rows.clear();
+                txn.compound = None;
+                txn.begins_after = None;
+                self.roll_back_after(seq);
+            }
+            None => self.abort_txn(),
+        }
+        if in_block {
+            (self.session.txn.in_block, self.session.txn.status) = (true, TxnStatus::Failed);
+        }
+    }
+}
