@@ -29,7 +29,7 @@ pub enum PlacementChange {
     },
     /// The joins, leaves or new weights of a command that names several nodes. Keys move once,
     /// straight to their final owners. A batch is never empty and contains no other batch.
-    Batch(Vec<PlacementChange>),
+    Batch(Vec<Self>),
 }
 
 // Implements `Hash` with an explicit tag per variant, which keeps trace hashes stable.

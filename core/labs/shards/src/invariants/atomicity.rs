@@ -84,7 +84,7 @@ impl AtomicityChecker {
         let seq = meta.seq;
         match result {
             ApplyResult::Service(KvOutput::TxnStep(step)) => {
-                self.on_step(step, seq, meta.at, ledger)
+                self.on_step(step, seq, meta.at, ledger);
             }
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
                 self.check_missed_write(
