@@ -21,7 +21,6 @@ pub use shardlab_ids as ids;
 pub use shardlab_isolation as isolation;
 pub use shardlab_mvcc as mvcc;
 pub use shardlab_placement as placement;
-pub use shardlab_quorum as quorum;
 pub use shardlab_raft as raft;
 pub use shardlab_runtime::{client, lab, metric, scenario, session};
 pub use shardlab_sharding as sharding;

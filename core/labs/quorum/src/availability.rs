@@ -13,10 +13,10 @@
 
 use super::node::{Node, NodeConfig};
 use super::{Process, Spec};
+use crate::replication::{ConsistencyLevel, PreferenceList};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
-use shardlab_quorum::{ConsistencyLevel, PreferenceList};
 use shardlab_runtime::client::OpKind;
 use shardlab_runtime::lab::{ClusterView, PlannedOperation};
 use shardlab_runtime::metric::ReplicaLedger;

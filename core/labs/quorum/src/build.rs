@@ -14,6 +14,7 @@ use super::metrics::QuorumMetrics;
 use super::record::Record;
 use super::router::{ClientConfig, QuorumRouterConfig};
 use super::{Config, Durable, Message, Process, Request, Spec, inspect, keywords};
+use crate::replication::{ConsistencyLevel, NodeLocation};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -25,7 +26,6 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::strategy::PlacementCost;
 use shardlab_placement::{Owners, Strategy, explain};
-use shardlab_quorum::{self as quorum, ConsistencyLevel};
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, RequestHooks, Transmission,
@@ -363,7 +363,7 @@ impl MetricHooks for Spec {
     }
 }
 
-fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> quorum::NodeLocation {
+fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> NodeLocation {
     let location = builder.location(short_name, &builder.full_name(short_name));
-    quorum::NodeLocation { region: location.region.into(), rack: location.rack.into() }
+    NodeLocation { region: location.region.into(), rack: location.rack.into() }
 }

@@ -5,13 +5,13 @@
 
 use super::message::{Message, QuorumEvent, ReplicationReason, Request, Timer};
 use super::record::{Cells, Record};
+use crate::replication::ConsistencyLevel;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
-use shardlab_quorum::ConsistencyLevel;
 use shardlab_runtime::client::display::format_rows;
 
 pub(super) fn format_values(cells: &Cells) -> String {

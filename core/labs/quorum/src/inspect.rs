@@ -10,6 +10,7 @@ use super::display::{format_record, format_values, node_names};
 use super::node::{MERKLE_DEPTH, NodeConfig};
 use super::record::{Record, digest};
 use super::{Config, Durable, Process};
+use crate::replication::{MerkleTree, VersionVector};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -17,7 +18,6 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
-use shardlab_quorum::{MerkleTree, VersionVector};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_storage::{CowMap, Key};
 

@@ -1,12 +1,12 @@
 //! Replica placement on a consistent-hash ring, aware of regions and racks.
 
+use crate::replication::{NodeLocation, PreferenceList};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_placement::ring::shares_ppm;
 use shardlab_placement::{NodeSpec, Placement, Ring};
-use shardlab_quorum::{NodeLocation, PreferenceList};
 use shardlab_storage::Key;
 
 /// Virtual nodes per node.

@@ -6,6 +6,7 @@
 //! hinted handoff, read repair and Merkle-tree anti-entropy. Deletes write tombstones, which are
 //! purged after a grace period.
 //!
+//! - `replication`: version vectors, consistency levels, Merkle trees and hints
 //! - `node`: storage, coordination, repair and tombstone collection
 //! - `router`: coordinator selection and causal contexts on the client
 //! - `record`: versioned values
@@ -36,6 +37,7 @@ pub mod node;
 pub mod quorum_sets;
 mod read_attribution;
 pub mod record;
+pub mod replication;
 pub mod router;
 pub mod spec;
 pub mod view_model;

@@ -4,13 +4,13 @@ use super::message::{Message, QuorumEvent, Reply, Request, Timer, Write};
 use super::node::{Node, NodeConfig};
 use super::record::Record;
 use super::router::{ClientConfig, QuorumRouter};
+use crate::replication::Hint;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 use shardlab_base::machine::{Context, Input, Machine};
-use shardlab_quorum::Hint;
 use shardlab_runtime::client::{Client, NodeEvent};
 use shardlab_storage::CowMap;
 

@@ -11,12 +11,12 @@
 //! the hash of a run's trace, which tests pin.
 
 use super::record::{CELL_OVERHEAD_BYTES, CONTEXT_ENTRY_BYTES, Cell, Cells, Record, cells_bytes};
+use crate::replication::{ConsistencyLevel, Dot, Hint, MerkleTree, VersionVector};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 use shardlab_base::{MessageClass, NodeId};
-use shardlab_quorum::{ConsistencyLevel, Dot, Hint, MerkleTree, VersionVector};
 pub use shardlab_runtime::client::Reply;
 use shardlab_runtime::client::ScanRows;
 use shardlab_runtime::client::workload::Workload;

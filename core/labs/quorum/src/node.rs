@@ -32,6 +32,7 @@ use super::message::{
 };
 use super::record::{Cells, Record, is_tombstone, resolve_lww};
 use super::spec::Spec;
+use crate::replication::HintStore;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -41,7 +42,6 @@ use rebuild::RebuildCursors;
 use scan::PendingScan;
 use shardlab_base::machine::Input;
 use shardlab_base::{NodeId, Time};
-use shardlab_quorum::HintStore;
 use shardlab_storage::{CowMap, Key};
 use tombstone_gc::PendingPurge;
 

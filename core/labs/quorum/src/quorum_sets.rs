@@ -77,7 +77,7 @@ impl Operation<'_> {
         };
         // The coordinator's own copy sends no message, and accounts for the rest of the count.
         let responders = self.responses.iter().map(|(_, node)| *node).chain([self.coordinator]);
-        let level = level.map(shardlab_quorum::ConsistencyLevel::keyword);
+        let level = level.map(crate::replication::ConsistencyLevel::keyword);
         Some(QuorumSet { members: responders.take(count as usize).collect(), value, level })
     }
 }

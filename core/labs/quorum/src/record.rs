@@ -1,9 +1,9 @@
 //! Versioned values and sibling sets.
 
+use crate::replication::{Actor, Siblings, VersionVector};
 use alloc::rc::Rc;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, Time};
-use shardlab_quorum::{Actor, Siblings, VersionVector};
 use shardlab_storage::{Item, Key, Keyed, Value, Version};
 
 /// One version of a key.

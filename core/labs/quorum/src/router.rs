@@ -20,13 +20,13 @@ use super::layout::Layout;
 use super::machine::{Process, ProcessContext};
 use super::message::{Message, PutRequest, QuorumEvent, Request, Timer, WriteInvocation};
 use super::record::{Cell, Cells, VERSION_NODE_BITS, newest};
+use crate::replication::{Actor, ConsistencyLevel, Dot, VersionVector};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_quorum::{Actor, ConsistencyLevel, Dot, VersionVector};
 use shardlab_runtime::client::{
     self, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router,
     ScanCursor,

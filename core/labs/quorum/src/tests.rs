@@ -22,13 +22,13 @@ use super::message::{
 use super::record::{Cell, Cells, Record};
 use super::router::{ClientConfig, QuorumRouterConfig};
 use super::{Config, Process, Spec};
+use crate::replication::{Actor, ConsistencyLevel, Dot, NodeLocation, VersionVector};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_quorum::{Actor, ConsistencyLevel, Dot, NodeLocation, VersionVector};
 use shardlab_runtime::client::{NodeEvent, Outcome, Reply};
 use shardlab_sim::{
     DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, SimEventKind, World,

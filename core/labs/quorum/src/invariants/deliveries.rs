@@ -15,11 +15,11 @@
 use super::state::{KeyState, MAX_REPLICATION_LAG, has_write};
 use crate::node::Node;
 use crate::record::{Cells, Record};
+use crate::replication::Dot;
 use crate::{Message, Process};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_quorum::Dot;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_storage::{Key, Version};
 

@@ -25,12 +25,12 @@ use super::state::{
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::message::CoordinatedWrite;
 use crate::record::{Cells, is_tombstone, newest};
+use crate::replication::Dot;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
-use shardlab_quorum::Dot;
 use shardlab_storage::{Key, Version};
 
 impl QuorumChecker {

@@ -11,10 +11,10 @@
 //! A `Dot` identifies one write, and `Cells` holds a key's sibling values and causal context.
 
 use crate::record::Cells;
+use crate::replication::Dot;
+use crate::replication::level::quorums_intersect;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
-use shardlab_quorum::Dot;
-use shardlab_quorum::level::quorums_intersect;
 
 /// The copies of an acknowledged write: overall and, for `LOCAL_QUORUM`, in one geographic region.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,11 +16,11 @@
 use super::overlap::WriteQuorum;
 use super::state::{AckedDelete, KeyState, LastWrite};
 use super::{OpId, QuorumChecker, QuorumInvariant};
+use crate::replication::VersionVector;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_quorum::VersionVector;
 use shardlab_runtime::client::ScanRows;
 use shardlab_storage::{Key, Version};
 

@@ -9,10 +9,10 @@
 
 use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
+use crate::replication::{ConsistencyLevel, Dot, VersionVector};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_quorum::{ConsistencyLevel, Dot, VersionVector};
 use shardlab_runtime::metric::ledger::SiblingStatus;
 use shardlab_storage::{Key, Keyed, Value, Version};
 

@@ -15,12 +15,12 @@ use super::Node;
 use crate::machine::ProcessContext;
 use crate::message::{MerkleDiff, Message, QuorumEvent, ReplicationReason, Timer};
 use crate::record::{Record, digest};
+use crate::replication::MerkleTree;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
-use shardlab_quorum::MerkleTree;
 
 pub const MERKLE_DEPTH: u32 = 6;
 /// Page size; the next comparison resumes after the last record sent.

@@ -26,13 +26,13 @@ use crate::message::{
     CoordinatedWrite, Message, NO_HINT_TARGET, PutRequest, QuorumEvent, ReplicationReason, Timer,
 };
 use crate::record::{Cell, Cells, Record, is_tombstone, resolve_lww};
+use crate::replication::{
+    ConsistencyLevel, Dot, PreferenceList, QuorumStatus, QuorumTracker, VersionVector,
+};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
-use shardlab_quorum::{
-    ConsistencyLevel, Dot, PreferenceList, QuorumStatus, QuorumTracker, VersionVector,
-};
 use shardlab_storage::{Key, Value};
 
 /// An operation older than this many timeouts triggers no repair or hints: the node was paused, and

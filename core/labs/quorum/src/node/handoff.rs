@@ -19,11 +19,11 @@ use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::message::{Message, NO_HINT_TARGET, QuorumEvent, ReplicationReason, Timer, Write};
 use crate::record::{Record, is_tombstone, resolve_lww};
+use crate::replication::Hint;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_quorum::Hint;
 
 const HANDOFF_INTERVAL: Duration = Duration::millis(250);
 const HANDOFF_BATCH_SIZE: usize = 16;

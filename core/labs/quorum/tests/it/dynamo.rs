@@ -10,9 +10,9 @@ use std::rc::Rc;
 
 use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_lab_quorum::layout::Layout;
+use shardlab_lab_quorum::replication::NodeLocation;
 use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
 use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
-use shardlab_quorum::NodeLocation;
 use shardlab_runtime::client::NodeEvent;
 use shardlab_sim::{
     DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, PowerState, SimEventKind,

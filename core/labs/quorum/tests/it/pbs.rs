@@ -12,8 +12,8 @@ use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_lab_quorum::layout::Layout;
 use shardlab_lab_quorum::message::PutRequest;
 use shardlab_lab_quorum::record::Cell;
+use shardlab_lab_quorum::replication::{Actor, Dot, NodeLocation, VersionVector};
 use shardlab_lab_quorum::{Config, Durable, Message, Process, Spec, Timer};
-use shardlab_quorum::{Actor, Dot, NodeLocation, VersionVector};
 use shardlab_storage::{Key, Value, Version};
 
 const NODES: u32 = 5;

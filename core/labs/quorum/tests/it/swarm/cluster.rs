@@ -11,9 +11,9 @@ use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_lab_quorum::bugs::Bug;
 use shardlab_lab_quorum::invariants::{QuorumChecker, QuorumInvariant};
 use shardlab_lab_quorum::layout::Layout;
+use shardlab_lab_quorum::replication::{ConsistencyLevel, NodeLocation};
 use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
 use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
-use shardlab_quorum::{ConsistencyLevel, NodeLocation};
 use shardlab_runtime::client::NodeEvent;
 use shardlab_sim::{
     DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, PowerState, SimEventKind,

@@ -109,7 +109,7 @@ impl<V: Clone> QuorumTracker<V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Actor, VersionVector};
+    use crate::replication::{Actor, VersionVector};
     use alloc::collections::{BTreeMap, BTreeSet};
     use shardlab_base::Rng;
 

@@ -11,7 +11,7 @@
 //! - `preference`: replica placement and sloppy quorums.
 //! - `hint`: hinted handoff.
 //!
-//! Messaging, tombstones and their grace period are in `shardlab-lab-quorum`.
+//! Messaging, tombstones and their grace period are in `node`.
 //!
 //! Invariant: no I/O, clock or RNG. Callers pass in the time.
 //!
@@ -20,7 +20,7 @@
 //! Concurrent writes remain siblings until a write that has seen both supersedes them:
 //!
 //! ```
-//! use shardlab_quorum::{Actor, Siblings, VersionVector};
+//! use shardlab_lab_quorum::replication::{Actor, Siblings, VersionVector};
 //!
 //! let mut cart = Siblings::default();
 //! cart.write(&VersionVector::default(), Actor(1), "milk");
@@ -31,9 +31,6 @@
 //! cart.write(&context, Actor(1), "milk, eggs");
 //! assert_eq!(cart.values().len(), 1);
 //! ```
-#![no_std]
-
-extern crate alloc;
 
 pub mod hint;
 pub mod level;
