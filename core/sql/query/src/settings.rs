@@ -26,7 +26,7 @@ pub struct Settings {
     pub local_timestamps: bool,
     /// Deliberate faults, which are switched on to show that the checkers detect them.
     pub bugs: PlantedBugs,
-    /// The wall clock at the start of the executing transaction. The gateway maintains it.
+    /// The wall clock at the start of the executing transaction, which its session supplies.
     pub txn_started_at: Time,
     /// The wall clock at the start of the executing statement.
     pub statement_started_at: Time,

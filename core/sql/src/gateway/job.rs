@@ -18,7 +18,7 @@ use super::dml::plan::Continuation;
 use super::queries::read::{QueryExecution, QueryStep};
 use super::state::{JobState, ShardRequests};
 use super::transactions::transaction::{Session, Transaction, TxnStatus};
-use super::{Gateway, Reply, ReshardProgress, Traffic, TxnTrace};
+use super::{Gateway, Reply, ReshardProgress, SessionContext, Traffic, TxnTrace};
 use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnContext, restart_error};
@@ -200,17 +200,17 @@ impl Job {
     /// Gives up on a statement. Returns true if it may have committed, or may yet commit.
     pub fn cancel(&mut self, gateway: &mut Gateway) -> bool {
         let Owner::Client(session) = self.owner else { return false };
-        gateway.with_session(session, |gateway| {
-            self.trace = gateway.session.take_trace();
-            let txn = &mut gateway.session.txn;
+        gateway.with_session(session, |cx| {
+            self.trace = cx.session.take_trace();
+            let txn = &mut cx.session.txn;
             let is_in_doubt = !matches!(txn.status, TxnStatus::Running | TxnStatus::Failed);
             if txn.status == TxnStatus::Registering {
                 // Unless the registration arrived, the shards will find the transaction abandoned.
                 *txn = Transaction::default();
             }
-            gateway.fail_statement();
+            cx.fail_statement();
             let may_commit = is_in_doubt || self.awaits_cancellation || self.trace.commit.is_some();
-            gateway.session.release_saved_variables(!may_commit);
+            cx.session.release_saved_variables(!may_commit);
             may_commit
         })
     }
@@ -219,14 +219,14 @@ impl Job {
     pub fn step(&mut self, gateway: &mut Gateway, responses: Responses) -> SqlResult<JobStep> {
         match &mut self.owner {
             Owner::Client(session) => {
-                gateway.with_session(*session, |gateway| self.step_statement(gateway, responses))
+                gateway.with_session(*session, |cx| self.step_statement(cx, responses))
             }
             Owner::Background(session) => {
-                let outer = core::mem::replace(&mut gateway.session, core::mem::take(session));
-                let step = self
-                    .absorb(gateway, &responses)
-                    .and_then(|()| self.advance(gateway, responses));
-                self.owner = Owner::Background(core::mem::replace(&mut gateway.session, outer));
+                // The session leaves the job for this step, so that both can be borrowed.
+                let mut session = core::mem::take(session);
+                let cx = &mut SessionContext::new(gateway, &mut session);
+                let step = self.absorb(cx, &responses).and_then(|()| self.advance(cx, responses));
+                self.owner = Owner::Background(session);
                 step
             }
         }
@@ -236,48 +236,49 @@ impl Job {
     /// stale read or as a local transaction is restarted once, with a snapshot from the oracle.
     fn step_statement(
         &mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         responses: Responses,
     ) -> SqlResult<JobStep> {
         let step = self
-            .absorb(gateway, &responses)
-            .and_then(|()| gateway.check_schema_version())
-            .and_then(|()| self.advance(gateway, responses))
-            .map_err(|error| gateway.session.txn.error_for_client(error));
+            .absorb(cx, &responses)
+            .and_then(|()| cx.check_schema_version())
+            .and_then(|()| self.advance(cx, responses))
+            .map_err(|error| cx.session.txn.error_for_client(error));
         if let Err(error) = &step {
             let is_too_stale =
-                gateway.session.txn.is_stale_read && error.state == SqlState::SerializationFailure;
-            let restarts = is_too_stale || gateway.session.txn.can_restart_at_oracle();
-            gateway.fail_statement();
+                cx.session.txn.is_stale_read && error.state == SqlState::SerializationFailure;
+            let restarts = is_too_stale || cx.session.txn.can_restart_at_oracle();
+            cx.fail_statement();
             if let Some(statement) = self.stale_retry.take().filter(|_| restarts) {
                 self.state = JobState::Start(statement);
-                return self.step_statement(gateway, Responses::default());
+                return self.step_statement(cx, Responses::default());
             }
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
-            self.trace = gateway.session.take_trace();
-            gateway.session.release_saved_variables(step.is_err());
+            self.trace = cx.session.take_trace();
+            cx.session.release_saved_variables(step.is_err());
         }
         step
     }
 
     /// Learns the time, the catalog, row counts and the transaction's outcome from the responses,
     /// whatever the job's state. Fails on the first error among them.
-    fn absorb(&mut self, gateway: &mut Gateway, responses: &Responses) -> SqlResult<()> {
+    fn absorb(&mut self, cx: &mut SessionContext<'_>, responses: &Responses) -> SqlResult<()> {
         self.traffic.record_responses(&responses.shards);
         for reply in &responses.metadata {
-            gateway.observe(reply);
+            cx.gateway.observe(reply);
             reply.response.as_ref().map_err(Clone::clone)?;
         }
         for (shard, response) in self.awaited_shards.drain(..).zip(&responses.shards) {
             match response {
                 ShardResponse::Failed(error) => return Err(error.clone()),
                 ShardResponse::Receipt(receipt) => {
-                    Rc::make_mut(&mut gateway.estimates).record_counts(shard, &receipt.row_counts);
+                    Rc::make_mut(&mut cx.gateway.estimates)
+                        .record_counts(shard, &receipt.row_counts);
                 }
                 _ => {}
             }
-            let txn = &mut gateway.session.txn;
+            let txn = &mut cx.session.txn;
             match response.outcome() {
                 Some(Outcome::Committed(timestamp)) => txn.status = TxnStatus::Committed(timestamp),
                 _ if txn.status == TxnStatus::InDoubt => txn.status = TxnStatus::Running,
@@ -289,66 +290,68 @@ impl Job {
 
     /// Passes from state to state until the job must send, sleep or reply. Only the first state
     /// receives `responses`.
-    fn advance(&mut self, gateway: &mut Gateway, mut responses: Responses) -> SqlResult<JobStep> {
+    fn advance(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        mut responses: Responses,
+    ) -> SqlResult<JobStep> {
         loop {
             if matches!(self.owner, Owner::Client(_)) {
-                gateway.check_local(&self.state, self.traffic.rounds)?;
+                cx.check_local(&self.state, self.traffic.rounds)?;
             }
             let input = core::mem::take(&mut responses);
-            let has_notifications = !gateway.session.txn.notifications.is_empty();
+            let has_notifications = !cx.session.txn.notifications.is_empty();
             self.state = match core::mem::take(&mut self.state) {
                 JobState::Send(requests, next) if requests.is_empty() && !has_notifications => {
                     *next
                 }
-                JobState::Send(requests, next) => return Ok(self.send(gateway, requests, *next)),
+                JobState::Send(requests, next) => return Ok(self.send(cx, requests, *next)),
                 JobState::Ask(request, next) => {
-                    gateway.session.txn.notifications.push(request);
-                    return Ok(self.send(gateway, Vec::new(), *next));
+                    cx.session.txn.notifications.push(request);
+                    return Ok(self.send(cx, Vec::new(), *next));
                 }
                 JobState::Sleep(next) => {
                     self.state = *next;
                     return Ok(JobStep::Sleep);
                 }
                 JobState::Start(statement) => {
-                    gateway.start_statement(statement, self.stale_retry.is_some())?
+                    cx.start_statement(statement, self.stale_retry.is_some())?
                 }
-                JobState::Snapshot(phase, next) => {
-                    gateway.advance_snapshot(phase, *next, &input)?
-                }
-                JobState::Survey(phase, next) => gateway.advance_survey(phase, next, &input)?,
-                JobState::Plan(statement) => self.plan_statement(gateway, &statement)?,
-                JobState::Read(read, next) => self.advance_read(gateway, read, next, input)?,
-                JobState::Insert(insert) => insert.advance(gateway, &input)?,
-                JobState::CallSequences(calls) => calls.advance(gateway)?,
-                JobState::AwaitSequence(request, next) => request.advance(gateway, *next, &input),
+                JobState::Snapshot(phase, next) => cx.advance_snapshot(phase, *next, &input)?,
+                JobState::Survey(phase, next) => cx.advance_survey(phase, next, &input)?,
+                JobState::Plan(statement) => self.plan_statement(cx, &statement)?,
+                JobState::Read(read, next) => self.advance_read(cx, read, next, input)?,
+                JobState::Insert(insert) => insert.advance(cx, &input)?,
+                JobState::CallSequences(calls) => calls.advance(cx)?,
+                JobState::AwaitSequence(request, next) => request.advance(cx, *next, &input),
                 JobState::Script(statements, command_tag) => {
                     self.script.extend(statements.into_iter().rev());
                     command_complete(command_tag)
                 }
-                JobState::TableFilled(name, rows) => gateway.finish_table_fill(name, &rows),
-                JobState::LockRows(locker) => locker.advance(gateway, input.shards)?,
-                JobState::LockWait(wait, next) => wait.advance(gateway, *next, input.shards),
+                JobState::TableFilled(name, rows) => cx.gateway.finish_table_fill(name, &rows),
+                JobState::LockRows(locker) => locker.advance(cx, input.shards)?,
+                JobState::LockWait(wait, next) => wait.advance(cx, *next, input.shards),
                 JobState::Write(write) => {
-                    write.advance(gateway, input.shards, &mut self.foreign_key_actions)?
+                    write.advance(cx, input.shards, &mut self.foreign_key_actions)?
                 }
-                JobState::Pushdown(pushdown) => pushdown.advance(gateway, input.shards),
-                JobState::Feed(feed) => feed.advance(gateway, input)?,
-                JobState::Schema(phase) => gateway.advance_schema_change(phase, &input)?,
+                JobState::Pushdown(pushdown) => pushdown.advance(cx, input.shards),
+                JobState::Feed(feed) => feed.advance(cx, input)?,
+                JobState::Schema(phase) => cx.advance_schema_change(phase, &input)?,
                 JobState::Reshard(reshard) => {
-                    reshard.advance(gateway, input, self.progress.get_or_insert_default())?
+                    reshard.advance(cx, input, self.progress.get_or_insert_default())?
                 }
-                JobState::Commit(phase, next) => gateway.advance_commit(phase, *next, &input)?,
-                JobState::Cleanup(cleanup) => gateway.advance_cleanup(cleanup, &input)?,
+                JobState::Commit(phase, next) => cx.advance_commit(phase, *next, &input)?,
+                JobState::Cleanup(cleanup) => cx.advance_cleanup(cleanup, &input)?,
                 done @ JobState::Done(_) if has_notifications => JobState::send(Vec::new(), done),
-                JobState::Done(reply) if gateway.session.txn.compound.is_some() => {
-                    gateway.session.txn.finish_substatement(reply)?
+                JobState::Done(reply) if cx.session.txn.compound.is_some() => {
+                    cx.session.txn.finish_substatement(reply)?
                 }
-                JobState::Done(reply) => match self.after_result(gateway, reply)? {
+                JobState::Done(reply) => match self.after_result(cx, reply)? {
                     JobState::Done(reply) => {
                         let mut column_types = core::mem::take(&mut self.column_types);
                         column_types.resize(reply.columns.len(), Type::Text);
                         let reply = Reply { traffic: self.traffic, column_types, ..reply };
-                        return Ok(JobStep::Done(gateway.session.txn.cursors.capture(reply)));
+                        return Ok(JobStep::Done(cx.session.txn.cursors.capture(reply)));
                     }
                     next => next,
                 },
@@ -361,38 +364,38 @@ impl Job {
     /// transaction's new participants. The state `next` will receive the responses.
     fn send(
         &mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         mut shards: ShardRequests,
         next: JobState,
     ) -> JobStep {
-        let txn = &mut gateway.session.txn;
+        let txn = &mut cx.session.txn;
         for (shard, request) in &mut shards {
             if matches!(request, ShardRequest::Run { any_shard: true, .. }) {
                 // Prefer a shard on which the transaction already depends.
                 *shard =
-                    txn.primary.unwrap_or(txn.snapshot.tick as usize % gateway.settings.shards);
+                    txn.primary.unwrap_or(txn.snapshot.tick as usize % cx.gateway.settings.shards);
             }
         }
         txn.enlist(&shards);
-        gateway.session.footprint.record(&shards);
+        cx.session.footprint.record(&shards);
         let metadata = core::mem::take(&mut txn.notifications);
         self.state = next;
         self.awaits_cancellation =
             matches!(metadata[..], [.., MetadataRequest::CancelSchemaChange]);
         self.awaited_shards = shards.iter().map(|(shard, _)| *shard).collect();
         self.traffic.record_requests(&shards);
-        let context = TxnContext { fan_out: shards.len(), ..gateway.txn_context() };
-        JobStep::Send(Round { context, shards, metadata, sent_after: gateway.now })
+        let context = TxnContext { fan_out: shards.len(), ..cx.txn_context() };
+        JobStep::Send(Round { context, shards, metadata, sent_after: cx.gateway.now })
     }
 
     fn plan_statement(
         &mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         statement: &Rc<Statement>,
     ) -> SqlResult<JobState> {
         let is_foreign_key_action = self.pending_reply.is_some();
-        if !is_foreign_key_action && gateway.session.txn.compound.is_none() {
-            let Session { txn, trace, .. } = &mut *gateway.session;
+        if !is_foreign_key_action && cx.session.txn.compound.is_none() {
+            let Session { txn, trace, .. } = &mut *cx.session;
             *trace = TxnTrace {
                 txn: txn.id,
                 snapshot: txn.id.is_none_or(|id| !id.is_local()).then_some(txn.snapshot),
@@ -400,8 +403,8 @@ impl Job {
                 ..TxnTrace::default()
             };
         }
-        let state = gateway.plan_next_part(statement)?;
-        if !is_foreign_key_action && !gateway.session.txn.is_in_substatement() {
+        let state = cx.plan_next_part(statement)?;
+        if !is_foreign_key_action && !cx.session.txn.is_in_substatement() {
             self.column_types = state.result_columns().1.to_vec();
         }
         let (mut read, next) = match state {
@@ -409,27 +412,30 @@ impl Job {
             state => return Ok(state),
         };
         if !is_foreign_key_action {
-            self.traffic.scatters |= gateway.check_scatter(&read)?;
-            self.plan =
-                gateway.settings.keep_explain_trees.then(|| Rc::new(read.explain_tree().clone()));
+            self.traffic.scatters |= cx.check_scatter(&read)?;
+            self.plan = cx
+                .gateway
+                .settings
+                .keep_explain_trees
+                .then(|| Rc::new(read.explain_tree().clone()));
         }
-        gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
-        Ok(gateway.push_down_or_lock(read, next))
+        cx.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
+        Ok(cx.push_down_or_lock(read, next))
     }
 
     fn advance_read(
         &mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         mut read: Box<QueryExecution>,
         next: Continuation,
         input: Responses,
     ) -> SqlResult<JobState> {
         // Subqueries in RETURNING and DO UPDATE are planned after the statement's main read.
         if matches!(next, Continuation::Write(_)) && !read.predicate_locks.is_empty() {
-            gateway.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
+            cx.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
         }
-        read.random_seed.set(gateway.next_random_seed());
-        let step = read.advance(input.shards, &gateway.session.memory);
+        read.random_seed.set(cx.gateway.next_random_seed());
+        let step = read.advance(input.shards, &cx.session.memory);
         self.rows_processed += read.rows_processed.take();
         match (step?, next) {
             (QueryStep::Send(requests), next) => {
@@ -439,8 +445,8 @@ impl Job {
                 Ok(JobState::Done(read.explain_output(explain, Some((rows.len(), &self.traffic)))))
             }
             (QueryStep::Rows(rows), next) => {
-                gateway.session.txn.recheck_rows.clear();
-                gateway.continue_with_rows(next, rows)
+                cx.session.txn.recheck_rows.clear();
+                cx.continue_with_rows(next, rows)
             }
         }
     }
@@ -455,21 +461,26 @@ impl Job {
 
     /// Follows the statement, or one of its foreign key actions, with the next action or the
     /// commit.
-    fn after_result(&mut self, gateway: &mut Gateway, mut reply: Reply) -> SqlResult<JobState> {
+    fn after_result(
+        &mut self,
+        cx: &mut SessionContext<'_>,
+        mut reply: Reply,
+    ) -> SqlResult<JobState> {
         match self.foreign_key_check.take() {
             Some(check) => self.script.extend(check.verify(&reply.rows)?),
-            None => pad_rows(&mut reply.rows, &self.column_types, &gateway.session.memory)?,
+            None => pad_rows(&mut reply.rows, &self.column_types, &cx.session.memory)?,
         }
         let reply = self.pending_reply.take().unwrap_or(reply);
         if let Some(ForeignKeyAction { statement, check, .. }) =
-            self.next_action(&mut gateway.session.txn)
+            self.next_action(&mut cx.session.txn)
         {
             let required_rows = check.as_ref().map(ForeignKeyCheck::expected_rows);
             (self.pending_reply, self.foreign_key_check) = (Some(reply), check);
-            return Ok(gateway
-                .take_foreign_key_snapshot(required_rows, JobState::Plan(Rc::new(statement))));
+            return Ok(
+                cx.take_foreign_key_snapshot(required_rows, JobState::Plan(Rc::new(statement)))
+            );
         }
-        let txn = &gateway.session.txn;
+        let txn = &cx.session.txn;
         let autocommits = !txn.in_block && (txn.id.is_some() || txn.is_stale_read);
         Ok(if autocommits {
             JobState::commit(JobState::Done(reply))
@@ -479,10 +490,10 @@ impl Job {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Queues a background job on behalf of `txn`.
     pub(super) fn spawn(&mut self, txn: Transaction, state: JobState) {
-        self.background_jobs.push_back(Job::background(
+        self.gateway.background_jobs.push_back(Job::background(
             Rc::clone(&self.session.client),
             state,
             txn,
@@ -495,7 +506,7 @@ impl Gateway {
         let txn = &self.session.txn;
         let is_running =
             txn.status == TxnStatus::Running && (txn.id.is_some() || txn.is_stale_read);
-        match is_running && txn.schema_version != self.catalog.version {
+        match is_running && txn.schema_version != self.gateway.catalog.version {
             true => Err(restart_error("the schema changed")),
             false => Ok(()),
         }

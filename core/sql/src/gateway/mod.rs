@@ -33,6 +33,7 @@
 
 mod cluster;
 mod connections;
+mod context;
 mod ddl;
 mod dml;
 mod job;
@@ -60,6 +61,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use context::SessionContext;
 use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
@@ -72,7 +74,8 @@ use transactions::transaction::Session;
 /// statistics and the oracle's time.
 #[derive(Clone, Debug, Default)]
 pub struct Gateway {
-    /// `settings.shards` follows the catalog.
+    /// `settings.shards` follows the catalog. The start times are unused here, because each session
+    /// has its own (see `SessionContext::settings`).
     pub settings: Settings,
     /// If set, autocommit queries read this earlier snapshot, which followers can serve.
     pub stale_snapshot: Option<Timestamp>,
@@ -94,16 +97,13 @@ pub struct Gateway {
     committed_catalog: Rc<Catalog>,
     /// A copy of `committed_catalog` that planning may modify within one step.
     catalog: Catalog,
-    /// Set while a statement with ON SHARD is being planned.
-    target_shard: Option<usize>,
     /// The planner's statistics.
     estimates: Rc<Estimates>,
     /// The unused part of this gateway's block of each table's row IDs.
     row_ids: BTreeMap<Timestamp, Range<i64>>,
     sequence_blocks: BTreeMap<SequenceId, dml::sequence_calls::SequenceBlock>,
     plan_cache: Vec<queries::plan_cache::CachedPlan>,
-    /// The session of the executing job. `with_session` swaps it out of `sessions` for one step.
-    session: Box<Session>,
+    /// The clients' sessions by number, except one that a `SessionContext` is borrowing.
     sessions: BTreeMap<u32, Box<Session>>,
     background_jobs: VecDeque<Job>,
     /// By primary shard, the commits that all participants have applied. The next `Commit` request
@@ -188,14 +188,19 @@ impl Gateway {
     /// Reports the running transactions, and shares the planner's statistics with other gateways.
     pub fn heartbeat(&mut self) -> MetadataRequest {
         let estimates = Some(Rc::clone(&self.estimates));
-        MetadataRequest::Heartbeat(Rc::new(GatewayReport { estimates, ..self.report() }))
+        MetadataRequest::Heartbeat(Rc::new(GatewayReport {
+            estimates,
+            ..self.report(/* executing */ None)
+        }))
     }
 
     /// Lists the transactions that may be running here. The metadata service treats any other as
-    /// finished or abandoned, so the report must err on the side of liveness.
-    fn report(&mut self) -> GatewayReport {
+    /// finished or abandoned, so the report must err on the side of liveness. A caller
+    /// that has borrowed a session passes it as `executing`, since `sessions` then lacks it.
+    fn report(&mut self, executing: Option<&Session>) -> GatewayReport {
         self.report_seq.1 += 1;
-        let txns = self.sessions.values().chain([&self.session]).map(|session| &session.txn);
+        let sessions = self.sessions.values().map(Box::as_ref).chain(executing);
+        let txns = sessions.map(|session| &session.txn);
         // A transaction whose ID is still on its way from the oracle cannot be listed. All IDs from
         // `unreported_from` on therefore count as live.
         let mut live = LiveTxns {

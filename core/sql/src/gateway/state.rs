@@ -21,7 +21,7 @@ use super::transactions::commit::{Cleanup, CommitPhase};
 use super::transactions::lock_wait::LockWait;
 use super::transactions::snapshot::SnapshotPhase;
 use super::transactions::survey::SurveyPhase;
-use super::{Gateway, Reply};
+use super::{Reply, SessionContext};
 use crate::metadata::MetadataRequest;
 use crate::shard::ShardRequest;
 use alloc::boxed::Box;
@@ -97,7 +97,7 @@ impl JobState {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Resets the session's per-statement state, and returns the statement's first state. With
     /// `may_skip_oracle`, an eligible statement runs as a stale read or with a local timestamp.
     pub(super) fn start_statement(
@@ -106,16 +106,14 @@ impl Gateway {
         may_skip_oracle: bool,
     ) -> SqlResult<JobState> {
         self.session.expire_local_variables();
-        self.session.memory = MemoryBudget::new(self.settings.memory_limit);
+        self.session.memory = MemoryBudget::new(self.gateway.settings.memory_limit);
         self.session.memory.charge(self.session.txn.cursors.memory_bytes())?;
         self.session.footprint.start_statement(self.session.txn.in_block);
         if !self.session.txn.in_block {
             self.session.txn.modes.level = self.session.variables.default_isolation();
-            self.session.txn_started_at = self.wall_clock;
-            self.settings.txn_started_at = self.wall_clock;
+            self.session.txn_started_at = self.gateway.wall_clock;
         }
-        self.session.statement_started_at = self.wall_clock;
-        self.settings.statement_started_at = self.wall_clock;
+        self.session.statement_started_at = self.gateway.wall_clock;
         if let Statement::Transaction(control) = &*statement {
             return self.control_transaction(control);
         }
@@ -158,9 +156,9 @@ impl Gateway {
             _ => (statement, None),
         };
         self.session.txn.named_columns.clear();
-        self.catalog.variables =
+        self.gateway.catalog.variables =
             (!statement.changes_schema()).then(|| Rc::clone(&self.session.variables));
-        self.catalog.own_temporaries =
+        self.gateway.catalog.own_temporaries =
             (!statement.changes_schema()).then(|| self.session.temporaries.clone());
         let unsupported = |message| Err(SqlError::new(SqlState::FeatureNotSupported, message));
         match statement {
@@ -207,8 +205,8 @@ impl Gateway {
             )),
             Statement::ShowColumns(table) => self.show_columns(table),
             Statement::ShowSnapshot => Ok(self.show_snapshot()),
-            Statement::RefreshIndex(name) => self.refresh_index(name),
-            Statement::FetchChanges { feed, after } => self.fetch_changes(feed, *after),
+            Statement::RefreshIndex(name) => self.gateway.refresh_index(name),
+            Statement::FetchChanges { feed, after } => self.gateway.fetch_changes(feed, *after),
             Statement::ShowTables => Ok(self.show_tables()),
             Statement::Session(command) => self.run_session_command(command),
             Statement::Prepare(prepare) => self.prepare_statement(prepare),

@@ -191,7 +191,7 @@ impl StatementText {
 /// the result of a function like `nextval`, or the ID of a row that its own transaction inserted.
 pub(super) fn reads_unknown_values(step: &Step, query: &Query, cluster: &Cluster) -> bool {
     let catalog = cluster.gateway().catalog().clone();
-    let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
+    let mut binder = Binder::new(&catalog, &cluster.session_settings(0));
     let query = Query { locks: Vec::new(), ..query.clone() };
     let Ok(bound) = binder.bind(&query) else { return false };
     is_volatile_plan(&bound.plan)
@@ -218,7 +218,7 @@ fn expr_reads_row_id(expr: &PlanExpr, row_ids: &mut Vec<ColumnId>) -> bool {
 /// Whether everything that a write reads has only one correct value. `None` if it cannot be bound.
 fn has_exact_input(statement: &Statement, cluster: &mut Cluster) -> Option<bool> {
     let catalog = cluster.gateway().catalog().clone();
-    let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
+    let mut binder = Binder::new(&catalog, &cluster.session_settings(0));
     let (table, alias, joined, exprs) = match statement {
         Statement::Insert(insert) => {
             let rows = insert.rows.as_ref()?;

@@ -27,7 +27,7 @@ pub(super) fn check_query(
     expected_count: usize,
 ) -> SqlResult<Finding> {
     let catalog = cluster.gateway().catalog().clone();
-    let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
+    let mut binder = Binder::new(&catalog, &cluster.session_settings(0));
     let plan = binder.bind(query)?.plan;
     let mut analysis = Analysis::new(cluster, binder.columns);
     if let Err(mismatch) = check_count(actual.len(), expected_count) {

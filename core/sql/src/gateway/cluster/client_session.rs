@@ -7,6 +7,7 @@ use crate::gateway::{Cluster, Footprint, PreparedStatement, PreparedStatements};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_query::Settings;
 use shardlab_sql_query::variables::Variables;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::schema::DropOptions;
@@ -39,12 +40,12 @@ impl Cluster {
         text: &str,
         declared: &[Option<Type>],
     ) -> SqlResult<PreparedStatement> {
-        self.gateway.with_session(session, |gateway| gateway.describe(text, declared))
+        self.gateway.with_session(session, |cx| cx.describe(text, declared))
     }
 
     /// Looks up a prepared statement, and checks it against the current schema.
     pub fn revalidate(&mut self, session: u32, name: &str) -> SqlResult<Rc<PreparedStatement>> {
-        self.gateway.with_session(session, |gateway| gateway.revalidate(name))
+        self.gateway.with_session(session, |cx| cx.revalidate(name))
     }
 
     pub fn prepared_statements(&mut self, session: u32) -> &mut PreparedStatements {
@@ -56,6 +57,14 @@ impl Cluster {
         let session = self.session(session);
         session.expire_local_variables();
         &mut session.variables
+    }
+
+    /// The settings of the session's latest statement. A `Binder` that is given them finds the
+    /// same value for `now()` as that statement did.
+    #[must_use]
+    pub fn session_settings(&self, session: u32) -> Settings {
+        let settings = self.gateway.settings;
+        self.gateway.sessions.get(&session).map_or(settings, |session| session.settings(settings))
     }
 
     /// The shards that the session's latest statement and its transaction have touched.
@@ -83,7 +92,7 @@ impl Cluster {
     /// Cancels the session's statement, rolls back its transaction and forgets its state.
     pub fn close_session(&mut self, session: u32) {
         self.cancel(session);
-        let temporary = self.gateway.with_session(session, |it| it.session.temporaries.clone());
+        let temporary = self.session(session).temporaries.clone();
         self.gateway.close_session(session);
         self.run_background_jobs();
         self.orphaned_tables.extend(temporary);

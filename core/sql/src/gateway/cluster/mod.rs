@@ -269,8 +269,10 @@ impl Cluster {
             return;
         }
         self.gateway.observe(&self.service.handle(&MetadataRequest::Timestamp, Time::ZERO));
-        self.service
-            .handle(&MetadataRequest::Heartbeat(Rc::new(self.gateway.report())), Time::ZERO);
+        self.service.handle(
+            &MetadataRequest::Heartbeat(Rc::new(self.gateway.report(/* executing */ None))),
+            Time::ZERO,
+        );
         let horizon = self.service.gc_horizon(Time::ZERO);
         for store in self.shards.iter_mut().filter(|it| it.has_garbage(&horizon)) {
             store.collect_garbage(&horizon);

@@ -74,19 +74,22 @@ impl Cluster {
         prepare: &Prepare,
         execute: Rc<Statement>,
     ) -> SqlResult<Rc<Statement>> {
-        self.gateway.with_session(0, |gateway| {
-            gateway.session.statements.clear();
-            gateway.prepare_statement(prepare)?;
-            gateway.expand_execute(execute)
+        self.gateway.with_session(0, |cx| {
+            cx.session.statements.clear();
+            cx.prepare_statement(prepare)?;
+            cx.expand_execute(execute)
         })
     }
 
     /// Evaluates a bound query, or an uncorrelated part of one, in session 0.
     pub fn run_plan(&mut self, plan: LogicalPlan, columns: &[ColumnInfo]) -> SqlResult<Vec<Row>> {
         let names = plan.columns.iter().map(|id| columns[*id as usize].name.clone()).collect();
-        let read = self.gateway.plan_read(plan, columns, /* is_explain */ false)?;
-        let read = JobState::Read(read.into(), Continuation::Return(names));
-        let state = self.gateway.with_session(0, |gateway| gateway.take_snapshot(read));
+        let state = self.gateway.with_session(0, |cx| {
+            let read = cx.plan_read(plan, columns, /* is_explain */ false)?;
+            SqlResult::Ok(
+                cx.take_snapshot(JobState::Read(read.into(), Continuation::Return(names))),
+            )
+        })?;
         match self.start_job(0, Job::in_state(Owner::Client(0), state)) {
             Progress::Done(reply) => Ok(reply?.rows),
             Progress::Blocked => Err(protocol_error()),

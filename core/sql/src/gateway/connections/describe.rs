@@ -8,7 +8,7 @@ use crate::gateway::dml::plan::Continuation;
 use crate::gateway::dml::write::WriteOptions;
 use crate::gateway::queries::change_feed::FETCH_COLUMNS;
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, PreparedStatement};
+use crate::gateway::{PreparedStatement, SessionContext};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
@@ -54,7 +54,7 @@ impl JobState {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Parses one statement and infers its types. `declared` gives the types of any leading
     /// parameters.
     pub(crate) fn describe(
@@ -62,7 +62,7 @@ impl Gateway {
         text: &str,
         declared: &[Option<Type>],
     ) -> SqlResult<PreparedStatement> {
-        let dialect = self.settings.dialect;
+        let dialect = self.gateway.settings.dialect;
         let declared =
             declared.iter().map(|it| Parameter::new(it.map(Type::without_precision), None));
         let (statement, parameters) = parse_with_parameters(text, dialect, declared.collect())?;
@@ -77,7 +77,7 @@ impl Gateway {
             text: text.into(),
             dialect,
             parameter_types: parameter_types(),
-            schema_version: self.catalog.version,
+            schema_version: self.gateway.catalog.version,
             columns,
         })
     }
@@ -132,9 +132,10 @@ impl Gateway {
     fn plan_without_effects(&mut self, statement: &Statement) -> SqlResult<JobState> {
         let saved = (Rc::clone(&self.session.variables), self.session.options);
         self.session.txn.compound.get_or_insert_default();
-        self.catalog.substatements.mode = SubstatementMode::Run;
+        self.gateway.catalog.substatements.mode = SubstatementMode::Run;
         let state = self.plan_statement(statement);
-        (self.session.txn.compound, self.catalog.substatements) = (None, Substatements::default());
+        (self.session.txn.compound, self.gateway.catalog.substatements) =
+            (None, Substatements::default());
         (self.session.variables, self.session.options) = saved;
         state
     }

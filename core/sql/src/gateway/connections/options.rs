@@ -3,7 +3,7 @@
 //! those, they are not undone by ROLLBACK.
 
 use super::session_commands::on_off;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::ddl::views_and_indexes::parse_choice;
 use crate::gateway::queries::read::QueryExecution;
 use shardlab_sql_query::distributed_planner::{JoinStrategy, Rewrites};
@@ -60,10 +60,10 @@ impl SessionOptions {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Enforces `SET scatter = off` before any request is sent. Returns whether the plan scatters.
     pub(crate) fn check_scatter(&self, read: &QueryExecution) -> SqlResult<bool> {
-        let scatters = read.distributed_plan().scatters(self.settings.shards);
+        let scatters = read.distributed_plan().scatters(self.gateway.settings.shards);
         if scatters && self.session.options.rejects_scatter {
             let hint = "filter on the shard key, create a GLOBAL index, or SET scatter = on";
             return Err(SqlError::new(

@@ -2,7 +2,7 @@
 //! parsed and planned anew with its arguments, like a custom plan in PostgreSQL, because the
 //! arguments determine the shards.
 
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::ddl::views_and_indexes::command_complete;
 use crate::gateway::state::JobState;
 use crate::txn::Timestamp;
@@ -11,7 +11,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_syntax::ast::Parameter;
 use shardlab_sql_syntax::parse_with_parameters;
 use shardlab_sql_syntax::statement::{Execute, Prepare, Statement};
@@ -85,12 +84,12 @@ fn unknown_statement(name: &str) -> SqlError {
     SqlError::new(SqlState::InvalidSqlStatementName, message)
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn prepare_statement(&mut self, prepare: &Prepare) -> SqlResult<JobState> {
         let declared = prepare
             .parameter_types
             .iter()
-            .map(|it| Ok(Some(self.catalog.resolve_type(it)?.data_type)));
+            .map(|it| Ok(Some(self.gateway.catalog.resolve_type(it)?.data_type)));
         let declared = declared.collect::<SqlResult<Vec<_>>>()?;
         // The position of an error would be relative to the inner statement.
         let statement = self
@@ -103,7 +102,7 @@ impl Gateway {
     /// Fails if a schema change has invalidated the statement or altered its result columns.
     pub(crate) fn revalidate(&mut self, name: &str) -> SqlResult<Rc<PreparedStatement>> {
         let prepared = self.session.statements.get(name)?;
-        if prepared.schema_version == self.catalog.version
+        if prepared.schema_version == self.gateway.catalog.version
             || prepared.schema_version == Timestamp::ZERO
         {
             return Ok(prepared);
@@ -132,7 +131,7 @@ impl Gateway {
 
     fn bind_execute(&mut self, execute: &Execute) -> SqlResult<Statement> {
         let prepared = self.revalidate(&execute.name.text)?;
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = self.binder();
         let arguments = execute.arguments.iter().enumerate().map(|(position, argument)| {
             binder
                 .eval_argument(argument, prepared.parameter_types.get(position).copied().flatten())

@@ -4,14 +4,13 @@
 
 use super::options::SessionOptions;
 use super::show::show;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::ddl::views_and_indexes::command_complete;
 use crate::gateway::state::JobState;
 use crate::gateway::transactions::transaction::{Session, TxnStatus};
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::vec;
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::variables::{OPTION_NAMES, Variables, display_name};
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, Query, QueryTerm, SelectItem};
 use shardlab_sql_syntax::statement::{
@@ -91,7 +90,7 @@ impl Session {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn run_session_command(&mut self, command: &SessionCommand) -> SqlResult<JobState> {
         let session = &mut *self.session;
         Ok(command_complete(match command {
@@ -186,8 +185,7 @@ impl Gateway {
     }
 
     fn set_config(&mut self, name: &Expr, value: &Expr, is_local: &Expr) -> SqlResult<Value> {
-        let (mut binder, dialect) =
-            (Binder::new(&self.catalog, &self.settings), self.settings.dialect);
+        let (mut binder, dialect) = (self.binder(), self.gateway.settings.dialect);
         is_local.infer_parameter(Type::Boolean);
         let is_local = cast(&binder.eval_constant(is_local)?, Type::Boolean, dialect)?;
         let mut text = |expr: &Expr| {
@@ -203,7 +201,7 @@ impl Gateway {
             SqlError::new(SqlState::NullValueNotAllowed, "SET requires parameter name")
         })?;
         self.session.set(&name, value.as_ref(), is_local == Value::Boolean(true))?;
-        self.catalog.variables = Some(Rc::clone(&self.session.variables));
+        self.gateway.catalog.variables = Some(Rc::clone(&self.session.variables));
         self.session.get(&name)
     }
 }

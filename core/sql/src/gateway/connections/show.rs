@@ -2,7 +2,7 @@
 //! session, without contacting a shard. SHOW of a variable is in `session_commands`.
 
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Reply};
+use crate::gateway::{Reply, SessionContext};
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
@@ -26,9 +26,10 @@ pub(crate) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
     })
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn show_tables(&self) -> JobState {
         let rows = self
+            .gateway
             .catalog
             .tables
             .values()

@@ -13,7 +13,7 @@
 use super::views_and_indexes::command_complete;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::transaction::TxnStatus;
-use crate::gateway::{Gateway, Responses};
+use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
 use crate::shard::{SchemaOp, ShardRequest};
 use crate::txn::restart_error;
@@ -79,7 +79,9 @@ impl Gateway {
         let catalog = core::mem::replace(&mut self.catalog, (*self.committed_catalog).clone());
         JobState::Schema(SchemaPhase::Stage(Rc::new(catalog), ops, Box::new(next)))
     }
+}
 
+impl SessionContext<'_> {
     pub(crate) fn advance_schema_change(
         &mut self,
         phase: SchemaPhase,
@@ -114,7 +116,7 @@ impl Gateway {
             SchemaPhase::AwaitDrain(next) => {
                 txn.set_snapshot(input.timestamp()?);
                 JobState::send(
-                    to_all_shards(self.settings.shards, &ShardRequest::Fence(txn.snapshot)),
+                    to_all_shards(self.gateway.settings.shards, &ShardRequest::Fence(txn.snapshot)),
                     JobState::ask(
                         MetadataRequest::Timestamp,
                         JobState::Schema(SchemaPhase::AwaitSnapshot(next)),
@@ -147,7 +149,7 @@ impl Gateway {
             }
             SchemaPhase::Commit(catalog, next) => {
                 txn.status = TxnStatus::InDoubt;
-                let releases = self.release_values(&catalog);
+                let releases = self.gateway.release_values(&catalog);
                 self.session.txn.notifications.extend(releases);
                 JobState::ask(
                     MetadataRequest::CommitSchema { txn: id, catalog },

@@ -7,13 +7,12 @@
 //! that partition's shards.
 
 use super::views_and_indexes::parse_choice;
-use crate::gateway::Gateway;
 use crate::gateway::dml::plan::column_position;
+use crate::gateway::{Gateway, SessionContext};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::DefaultSharding;
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::storage::{Sharding, ShardingRule, Subpartitioning, VendorHash};
 use shardlab_sql_syntax::ast::{Expr, Ident};
@@ -38,7 +37,7 @@ fn bind_vendor_hash(keyword: &Ident, clause: &ShardBy, types: &[Type]) -> SqlRes
     Ok(ShardingRule::Vendor(vendor, key_types.collect::<SqlResult<_>>()?))
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Binds the SHARD BY clause, or falls back to the configured default. The resulting rule takes
     /// account of the shard splits that the cluster has already undergone.
     pub(crate) fn resolve_sharding(
@@ -48,46 +47,9 @@ impl Gateway {
     ) -> SqlResult<Sharding> {
         let sharding = match clause {
             Some(clause) => self.bind_shard_by(table, clause)?,
-            None => self.default_sharding(table),
+            None => self.gateway.default_sharding(table),
         };
-        Ok(Sharding { rule: self.catalog.layout.apply(&sharding.rule), ..sharding })
-    }
-
-    fn default_sharding(&self, table: &Table) -> Sharding {
-        let primary = table.indexes.iter().find(|it| it.primary);
-        // A table without a primary key is sharded by its first column.
-        let key_column = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
-        let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
-        // The range bounds and list values are arbitrary; they spread small test data over shards.
-        match self.settings.default_sharding {
-            DefaultSharding::HashPrimaryKey => Sharding::by_column(key_column, ShardingRule::Hash),
-            DefaultSharding::HashLastColumn => {
-                Sharding::by_column(table.columns.len() - 1, ShardingRule::Hash)
-            }
-            DefaultSharding::Ring => Sharding::by_column(
-                key_column,
-                ShardingRule::ring(self.catalog.layout.initial_shards),
-            ),
-            DefaultSharding::Range => {
-                // A bound has one value per key column, so each number becomes its own list.
-                let bounds = [3, 10, 40, 75, 110, 150, 200, 500, 5_000, 50_000]
-                    .chunks(1)
-                    .map(numbers)
-                    .collect();
-                Sharding::by_column(key_column, ShardingRule::Range(bounds))
-            }
-            DefaultSharding::List => {
-                let lists = vec![
-                    numbers(&[0, 3, 6, 9, 104, 107]),
-                    numbers(&[1, 4, 7, 110]),
-                    numbers(&[2, 5, 8]),
-                ];
-                Sharding::by_column(key_column, ShardingRule::List(lists))
-            }
-            DefaultSharding::Reference => {
-                Sharding::by_column(/* unused column */ 0, ShardingRule::Reference)
-            }
-        }
+        Ok(Sharding { rule: self.gateway.catalog.layout.apply(&sharding.rule), ..sharding })
     }
 
     fn bind_shard_by(&self, table: &Table, clause: &ShardBy) -> SqlResult<Sharding> {
@@ -112,7 +74,7 @@ impl Gateway {
                 "both partitioning levels must use HASH, RANGE or LIST",
             ));
         }
-        let count = Binder::new(&self.catalog, &self.settings).eval_constant(count_expr)?;
+        let count = self.binder().eval_constant(count_expr)?;
         let Value::Integer(count @ 1..=MAX_SUBPARTITIONS) = count else {
             let message = format!("subpartition count must be between 1 and {MAX_SUBPARTITIONS}");
             return Err(SqlError::at(SqlState::InvalidParameterValue, count_expr.span, message));
@@ -155,7 +117,9 @@ impl Gateway {
                 ));
             }
             (ShardMethod::Hash, _) => ShardingRule::Hash,
-            (ShardMethod::Ring, _) => ShardingRule::ring(self.catalog.layout.initial_shards),
+            (ShardMethod::Ring, _) => {
+                ShardingRule::ring(self.gateway.catalog.layout.initial_shards)
+            }
             (ShardMethod::VendorHash(keyword), _) => bind_vendor_hash(keyword, clause, &types)?,
             (ShardMethod::List(lists), [_]) => {
                 let lists = self.eval_constant_lists(lists, &types)?;
@@ -209,14 +173,15 @@ impl Gateway {
         lists: &[Vec<Expr>],
         types: &[Type],
     ) -> SqlResult<Vec<Vec<Value>>> {
-        let dialect = self.settings.dialect;
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let dialect = self.gateway.settings.dialect;
+        let mut binder = self.binder();
         let mut value_lists = Vec::new();
         for list in lists {
             let mut values = Vec::new();
             for (expr, data_type) in list.iter().zip(types.iter().cycle()) {
                 values.push(
-                    self.catalog
+                    self.gateway
+                        .catalog
                         .declared_type(*data_type)
                         .cast(&binder.eval_constant(expr)?, dialect)
                         .map_err(|it| it.with_span(expr.span))?,
@@ -225,5 +190,44 @@ impl Gateway {
             value_lists.push(values);
         }
         Ok(value_lists)
+    }
+}
+
+impl Gateway {
+    fn default_sharding(&self, table: &Table) -> Sharding {
+        let primary = table.indexes.iter().find(|it| it.primary);
+        // A table without a primary key is sharded by its first column.
+        let key_column = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
+        let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
+        // The range bounds and list values are arbitrary; they spread small test data over shards.
+        match self.settings.default_sharding {
+            DefaultSharding::HashPrimaryKey => Sharding::by_column(key_column, ShardingRule::Hash),
+            DefaultSharding::HashLastColumn => {
+                Sharding::by_column(table.columns.len() - 1, ShardingRule::Hash)
+            }
+            DefaultSharding::Ring => Sharding::by_column(
+                key_column,
+                ShardingRule::ring(self.catalog.layout.initial_shards),
+            ),
+            DefaultSharding::Range => {
+                // A bound has one value per key column, so each number becomes its own list.
+                let bounds = [3, 10, 40, 75, 110, 150, 200, 500, 5_000, 50_000]
+                    .chunks(1)
+                    .map(numbers)
+                    .collect();
+                Sharding::by_column(key_column, ShardingRule::Range(bounds))
+            }
+            DefaultSharding::List => {
+                let lists = vec![
+                    numbers(&[0, 3, 6, 9, 104, 107]),
+                    numbers(&[1, 4, 7, 110]),
+                    numbers(&[2, 5, 8]),
+                ];
+                Sharding::by_column(key_column, ShardingRule::List(lists))
+            }
+            DefaultSharding::Reference => {
+                Sharding::by_column(/* unused column */ 0, ShardingRule::Reference)
+            }
+        }
     }
 }

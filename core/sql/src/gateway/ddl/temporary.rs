@@ -5,23 +5,23 @@
 //! session the relation does not exist, except that its name is taken: where PostgreSQL would let
 //! two relations have that name, we refuse to create the second.
 
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::txn::Timestamp;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::error::unsupported;
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Fails if `name` is a temporary relation of another session.
     pub(crate) fn check_visible(&self, name: &str) -> SqlResult<()> {
-        self.catalog.check_owned(name, &self.session.temporaries)
+        self.gateway.catalog.check_owned(name, &self.session.temporaries)
     }
 
     /// Refuses a new relation whose name PostgreSQL would keep in a different schema.
     pub(crate) fn check_persistence(&self, name: &Ident, is_temporary: bool) -> SqlResult<()> {
-        let is_same_schema = match self.catalog.temporary_id(&name.text) {
+        let is_same_schema = match self.gateway.catalog.temporary_id(&name.text) {
             Some(id) => is_temporary && self.session.temporaries.contains(&id),
-            None => !is_temporary || self.catalog.relation_kind(&name.text).is_none(),
+            None => !is_temporary || self.gateway.catalog.relation_kind(&name.text).is_none(),
         };
         if is_same_schema {
             return Ok(());

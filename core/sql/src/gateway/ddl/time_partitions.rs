@@ -5,11 +5,10 @@
 //! widths are *positions*: integer values, or the microseconds of a date or timestamp. The
 //! statements here only move boundaries in the table's definition, so the gateway reads no rows.
 
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::column_position;
 use alloc::format;
 use alloc::rc::Rc;
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::clock::timestamp_at;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
@@ -42,7 +41,7 @@ pub(crate) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult
     Err(SqlError::new(SqlState::FeatureNotSupported, message))
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Binds the clause to a window of `MAX_PARTITIONS` partitions. Without an explicit start, the
     /// window is centered on the current time, or on zero for an integer column.
     pub(crate) fn bind_partition_by(
@@ -58,7 +57,7 @@ impl Gateway {
             return Err(SqlError::at(SqlState::DatatypeMismatch, clause.column.span, message));
         }
         let width = self.eval_width(&clause.every, is_integer)?;
-        let now = position(&timestamp_at(self.settings.txn_started_at)).filter(|_| !is_integer);
+        let now = position(&timestamp_at(self.settings().txn_started_at)).filter(|_| !is_integer);
         let start = match &clause.start {
             Some(start) => self.eval_position(start, is_integer)?,
             None => (now.unwrap_or(0) / width - MAX_PARTITIONS / 2) * width,
@@ -68,8 +67,8 @@ impl Gateway {
     }
 
     fn eval_as(&self, expr: &Expr, data_type: Type) -> SqlResult<Value> {
-        let value = Binder::new(&self.catalog, &self.settings).eval_constant(expr)?;
-        cast(&value, data_type, self.settings.dialect).map_err(|it| it.with_span(expr.span))
+        let value = self.binder().eval_constant(expr)?;
+        cast(&value, data_type, self.gateway.settings.dialect).map_err(|it| it.with_span(expr.span))
     }
 
     fn eval_width(&self, expr: &Expr, is_integer: bool) -> SqlResult<i64> {
@@ -114,11 +113,11 @@ impl Gateway {
             return Err(SqlError::at(SqlState::WrongObjectType, name.span, message)
                 .hint("create it with PARTITION BY RANGE (column) EVERY width"));
         };
-        let excess = if self.settings.bugs.round_partitions_up { old.width - 1 } else { 0 };
+        let excess = if self.gateway.settings.bugs.round_partitions_up { old.width - 1 } else { 0 };
         let boundary = old.round_down(self.eval_position(bound, old.is_integer)? + excess);
         let mut new = TimePartitions { cold_before: old.cold_before.max(boundary), ..old };
         if action == PartitionAction::Drop {
-            if let Some((child, _)) = self.catalog.referencing(&table.name).next() {
+            if let Some((child, _)) = self.gateway.catalog.referencing(&table.name).next() {
                 let message =
                     format!("cannot drop partitions that table \"{}\" may reference", child.name);
                 return Err(SqlError::at(SqlState::DependentObjectsStillExist, name.span, message));
@@ -129,7 +128,7 @@ impl Gateway {
             return Ok(());
         }
         let table = Rc::new(Table { time_partitions: Some(new), ..(*table).clone() });
-        self.catalog.tables.insert(table.name.clone(), table);
+        self.gateway.catalog.tables.insert(table.name.clone(), table);
         Ok(())
     }
 }

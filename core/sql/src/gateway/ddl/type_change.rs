@@ -2,7 +2,7 @@
 //! constraint, the gateway first scans each table that uses it and checks the stored values. For
 //! example, `ALTER DOMAIN d SET NOT NULL` fails if a column of type `d` contains a NULL.
 
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::Continuation;
 use crate::gateway::state::JobState;
 use crate::shard::SchemaOp;
@@ -25,7 +25,7 @@ pub(crate) struct PendingTypeChange {
     pub(crate) command_tag: String,
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Scans the next unchecked table, or commits the change if none is left.
     pub(crate) fn continue_type_change(
         &mut self,
@@ -37,9 +37,9 @@ impl Gateway {
                 Continuation::ValidateType(change),
             ));
         }
-        self.catalog = change.catalog;
-        Ok(self.change_schema(
-            self.schema_ops(change.tables.into_iter().map(SchemaOp::Define)),
+        self.gateway.catalog = change.catalog;
+        Ok(self.gateway.change_schema(
+            self.gateway.schema_ops(change.tables.into_iter().map(SchemaOp::Define)),
             &change.command_tag,
         ))
     }

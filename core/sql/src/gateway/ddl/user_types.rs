@@ -3,8 +3,8 @@
 //! catalog goes to `type_change`, which checks stored values if necessary and commits it.
 
 use super::type_change::PendingTypeChange;
-use crate::gateway::Gateway;
 use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, SessionContext};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -20,12 +20,12 @@ use shardlab_sql_syntax::type_ddl::{
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{EnumId, SqlError, SqlResult, SqlState, Type, limits};
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn plan_type_statement(&mut self, statement: &TypeStatement) -> SqlResult<JobState> {
-        let (mut catalog, is_domain) = (self.catalog.clone(), statement.is_domain);
+        let (mut catalog, is_domain) = (self.gateway.catalog.clone(), statement.is_domain);
         let (verb, definition) = match &statement.action {
             TypeAction::CreateEnum(name, labels) => {
-                ("CREATE", Some(self.define_enum(name, labels)?))
+                ("CREATE", Some(self.gateway.define_enum(name, labels)?))
             }
             TypeAction::CreateDomain(name, base, clauses) => {
                 ("CREATE", Some(self.define_domain(name, base, clauses)?))
@@ -37,7 +37,7 @@ impl Gateway {
             TypeAction::Drop { names, if_exists, cascade } => {
                 let names = names
                     .iter()
-                    .filter(|it| !if_exists || self.catalog.types.contains_key(&it.text));
+                    .filter(|it| !if_exists || self.gateway.catalog.types.contains_key(&it.text));
                 let dropped: SqlResult<Vec<_>> =
                     names.map(|it| remove_type(&mut catalog, it, is_domain)).collect();
                 dropped?
@@ -62,42 +62,14 @@ impl Gateway {
         )
     }
 
-    /// Returns the name, unless a built-in type, another type or a relation already has it.
-    fn new_type_name(&self, name: &Ident) -> SqlResult<String> {
-        let text = &name.text;
-        if Type::from_name(text, self.settings.dialect).is_some() {
-            return Err(unsupported(format_args!("redefining the built-in type {text}"))
-                .with_span(name.span));
-        }
-        if self.catalog.types.contains_key(text)
-            || self.catalog.relation_names().any(|it| it == text)
-        {
-            return Err(SqlError::at(
-                SqlState::DuplicateObject,
-                name.span,
-                format!("type \"{text}\" already exists"),
-            ));
-        }
-        Ok(text.clone())
-    }
-
-    fn next_type_id(&self) -> EnumId {
-        self.catalog.types.values().map(|it| it.id + 1).max().unwrap_or(0)
-    }
-
-    fn define_enum(&self, name: &Ident, labels: &[String]) -> SqlResult<UserType> {
-        let (id, mut definition) = (self.next_type_id(), EnumType::default());
-        labels.iter().try_for_each(|it| definition.add(id, it, &LabelPosition::Last))?;
-        Ok(UserType { id, name: self.new_type_name(name)?, kind: UserTypeKind::Enum(definition) })
-    }
-
     fn define_domain(
         &self,
         name: &Ident,
         base: &TypeName,
         clauses: &[DomainChange],
     ) -> SqlResult<UserType> {
-        let (name, base) = (self.new_type_name(name)?, self.catalog.resolve_type(base)?);
+        let (name, base) =
+            (self.gateway.new_type_name(name)?, self.gateway.catalog.resolve_type(base)?);
         if base.refinement.domains().count() >= limits::MAX_DOMAIN_DEPTH {
             let message =
                 format!("domains are nested more than {} levels deep", limits::MAX_DOMAIN_DEPTH);
@@ -106,13 +78,13 @@ impl Gateway {
         let default = base.refinement.domain_default().cloned();
         let mut domain = Domain { base, not_null: false, default, checks: Vec::new() };
         clauses.iter().try_for_each(|it| self.change_domain(&mut domain, &name, it))?;
-        Ok(UserType { id: self.next_type_id(), name, kind: UserTypeKind::Domain(domain) })
+        Ok(UserType { id: self.gateway.next_type_id(), name, kind: UserTypeKind::Domain(domain) })
     }
 
     fn altered_type(&self, mut user_type: UserType, change: &TypeChange) -> SqlResult<UserType> {
         match (change, &mut user_type.kind) {
             (TypeChange::Owner, _) => {}
-            (TypeChange::Rename(name), _) => user_type.name = self.new_type_name(name)?,
+            (TypeChange::Rename(name), _) => user_type.name = self.gateway.new_type_name(name)?,
             (
                 TypeChange::AddValue { label, if_not_exists, position },
                 UserTypeKind::Enum(labels),
@@ -135,7 +107,7 @@ impl Gateway {
             }
         }
         if let Some(action) = action_on_stored_data(change)
-            && let Some(user) = dependent_object(&self.catalog, user_type.id)
+            && let Some(user) = dependent_object(&self.gateway.catalog, user_type.id)
         {
             return Err(unsupported(format_args!("{action} on a type used by \"{user}\"")));
         }
@@ -148,7 +120,7 @@ impl Gateway {
         domain_name: &str,
         change: &DomainChange,
     ) -> SqlResult<()> {
-        let binder = Binder::new(&self.catalog, &self.settings);
+        let binder = self.binder();
         match change {
             DomainChange::NotNull(not_null) => domain.not_null = *not_null,
             DomainChange::Default(default) => domain.default.clone_from(default),
@@ -174,9 +146,9 @@ impl Gateway {
 
     /// The name of a view that binds in the current catalog but not in `changed`.
     fn view_broken_by(&self, changed: &Catalog) -> Option<&String> {
-        self.catalog.views.iter().find_map(|(name, view)| {
-            let binds = |catalog| Binder::new(catalog, &self.settings).bind(&view.query).is_ok();
-            (!binds(changed) && binds(&self.catalog)).then_some(name)
+        self.gateway.catalog.views.iter().find_map(|(name, view)| {
+            let binds = |catalog| Binder::new(catalog, &self.settings()).bind(&view.query).is_ok();
+            (!binds(changed) && binds(&self.gateway.catalog)).then_some(name)
         })
     }
 
@@ -204,6 +176,37 @@ impl Gateway {
                 Err(SqlError::new(SqlState::DependentObjectsStillExist, message))
             }
         }
+    }
+}
+
+impl Gateway {
+    /// Returns the name, unless a built-in type, another type or a relation already has it.
+    fn new_type_name(&self, name: &Ident) -> SqlResult<String> {
+        let text = &name.text;
+        if Type::from_name(text, self.settings.dialect).is_some() {
+            return Err(unsupported(format_args!("redefining the built-in type {text}"))
+                .with_span(name.span));
+        }
+        if self.catalog.types.contains_key(text)
+            || self.catalog.relation_names().any(|it| it == text)
+        {
+            return Err(SqlError::at(
+                SqlState::DuplicateObject,
+                name.span,
+                format!("type \"{text}\" already exists"),
+            ));
+        }
+        Ok(text.clone())
+    }
+
+    fn next_type_id(&self) -> EnumId {
+        self.catalog.types.values().map(|it| it.id + 1).max().unwrap_or(0)
+    }
+
+    fn define_enum(&self, name: &Ident, labels: &[String]) -> SqlResult<UserType> {
+        let (id, mut definition) = (self.next_type_id(), EnumType::default());
+        labels.iter().try_for_each(|it| definition.add(id, it, &LabelPosition::Last))?;
+        Ok(UserType { id, name: self.new_type_name(name)?, kind: UserTypeKind::Enum(definition) })
     }
 }
 

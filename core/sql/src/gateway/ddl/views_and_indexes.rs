@@ -8,13 +8,12 @@ use super::time_partitions::check_partitioned_index;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::dml::plan::{Continuation, column_positions};
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Reply};
+use crate::gateway::{Gateway, Reply, SessionContext};
 use crate::shard::SchemaOp;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Index, Table, View};
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
 use shardlab_sql_query::partial_index::IndexPredicate;
@@ -59,14 +58,34 @@ impl Gateway {
         ))
     }
 
+    /// Turns an index on a partition into a partial index on its root.
+    fn restrict_to_partition(&self, table: &mut Table, index: &mut Index) -> SqlResult<()> {
+        let Some(name) = table.target_partition.take() else { return Ok(()) };
+        let tree = Rc::make_mut(&mut table.partitions);
+        if index.unique && tree.path(&name).any(|it| it.bound == Bound::Default) {
+            return Err(unsupported("a unique index on a default partition"));
+        }
+        index.predicate = Some(IndexPredicate::restrict(
+            index.predicate.take(),
+            tree.condition(&name),
+            table.columns.len(),
+            self.settings.dialect,
+        ));
+        tree.partitions.entry(name).and_modify(|it| it.indexes.push(index.name.clone()));
+        Ok(())
+    }
+}
+
+impl SessionContext<'_> {
     pub(crate) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
         self.check_persistence(&create.name, create.is_temporary)?;
-        let is_replaced = create.or_replace && self.catalog.views.contains_key(&create.name.text);
-        if !is_replaced && self.check_name_conflict(&create.name, create.if_not_exists)? {
+        let is_replaced =
+            create.or_replace && self.gateway.catalog.views.contains_key(&create.name.text);
+        if !is_replaced && self.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
             return Ok(command_complete("CREATE VIEW"));
         }
         // Bind the query now to reject an invalid view at creation.
-        let bound = Binder::new(&self.catalog, &self.settings).bind(&create.query)?;
+        let bound = self.binder().bind(&create.query)?;
         if let Some(extra) = create.column_aliases.get(bound.output_names.len()) {
             return Err(SqlError::at(
                 SqlState::SyntaxError,
@@ -80,14 +99,14 @@ impl Gateway {
             temporary_id: self.claim_if(create.is_temporary),
         };
         self.check_view_columns(&create.name, &view)?;
-        self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
+        self.gateway.catalog.views.insert(create.name.text.clone(), Rc::new(view));
         if is_replaced && let Some(view) = self.affected_views().first() {
-            self.catalog = (*self.committed_catalog).clone();
+            self.gateway.catalog = (*self.gateway.committed_catalog).clone();
             return Err(unsupported(format_args!(
                 "replacing a view in a way that alters view \"{view}\""
             )));
         }
-        Ok(self.change_schema(self.schema_ops([]), "CREATE VIEW"))
+        Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE VIEW"))
     }
 
     /// Binds the WHERE clause of a partial index or of an ON CONFLICT target.
@@ -98,7 +117,7 @@ impl Gateway {
         filter: Option<&Expr>,
     ) -> SqlResult<Option<IndexPredicate>> {
         let Some(filter) = filter else { return Ok(None) };
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = self.binder();
         let (plan, scope) = binder.bind_dml_target(table, alias, /* joined tables */ &[])?;
         // The scan's last column is the hidden row ID, which is left out.
         let (condition, column_ids) =
@@ -107,17 +126,19 @@ impl Gateway {
             let message = "functions in index predicate must be marked IMMUTABLE";
             return Err(SqlError::at(SqlState::InvalidObjectDefinition, filter.span, message));
         }
-        IndexPredicate::new(&condition, column_ids, self.settings.dialect)
+        IndexPredicate::new(&condition, column_ids, self.gateway.settings.dialect)
             .map(Some)
             .map_err(|it| it.with_span(filter.span))
     }
 
     /// Column names must be distinct, and a replacement may only append columns.
     fn check_view_columns(&self, name: &Ident, view: &View) -> SqlResult<()> {
-        let columns = |view| Binder::new(&self.catalog, &self.settings).view_columns(view);
-        let (new, old) =
-            (columns(view)?, self.catalog.views.get(&name.text).and_then(|it| columns(it).ok()));
-        if !self.settings.dialect.is_sqlite()
+        let columns = |view| self.binder().view_columns(view);
+        let (new, old) = (
+            columns(view)?,
+            self.gateway.catalog.views.get(&name.text).and_then(|it| columns(it).ok()),
+        );
+        if !self.gateway.settings.dialect.is_sqlite()
             && (1..new.len()).any(|i| new[..i].iter().any(|it| it.0 == new[i].0))
         {
             return Err(SqlError::at(
@@ -139,10 +160,7 @@ impl Gateway {
     /// Builds an index definition, as yet without a backing table. Its key is either a list of
     /// columns or a list of expressions, never both.
     fn bind_index(&self, table: &Rc<Table>, create: &CreateIndex) -> SqlResult<Index> {
-        let keys = create
-            .keys
-            .iter()
-            .map(|it| Ok(Binder::new(&self.catalog, &self.settings).bind_row_expr(table, it)?.0));
+        let keys = create.keys.iter().map(|it| Ok(self.binder().bind_row_expr(table, it)?.0));
         let mut key_exprs = keys.collect::<SqlResult<Vec<_>>>()?;
         let mut columns: Vec<usize> = key_exprs
             .iter()
@@ -152,14 +170,14 @@ impl Gateway {
             })
             .collect();
         let name = create.name.as_ref().map_or_else(
-            || choose_name(&self.catalog, table, &columns, "idx"),
+            || choose_name(&self.gateway.catalog, table, &columns, "idx"),
             |it| it.text.clone(),
         );
         // Unless the index is unique, its leading columns are all that matters.
         if create.is_searchable && columns.len() >= if create.unique { key_exprs.len() } else { 1 }
         {
             key_exprs.clear();
-        } else if create.scope == IndexScope::Local && !self.settings.dialect.is_sqlite() {
+        } else if create.scope == IndexScope::Local && !self.gateway.settings.dialect.is_sqlite() {
             columns.clear();
         } else {
             return Err(unsupported("an expression index that is global or in the SQLite dialect"));
@@ -182,34 +200,17 @@ impl Gateway {
         })
     }
 
-    /// Turns an index on a partition into a partial index on its root.
-    fn restrict_to_partition(&self, table: &mut Table, index: &mut Index) -> SqlResult<()> {
-        let Some(name) = table.target_partition.take() else { return Ok(()) };
-        let tree = Rc::make_mut(&mut table.partitions);
-        if index.unique && tree.path(&name).any(|it| it.bound == Bound::Default) {
-            return Err(unsupported("a unique index on a default partition"));
-        }
-        index.predicate = Some(IndexPredicate::restrict(
-            index.predicate.take(),
-            tree.condition(&name),
-            table.columns.len(),
-            self.settings.dialect,
-        ));
-        tree.partitions.entry(name).and_modify(|it| it.indexes.push(index.name.clone()));
-        Ok(())
-    }
-
     /// Plans CREATE INDEX. If the existing rows must be checked or copied, a query reads them first
     /// and passes its result to `finish_create_index`.
     pub(crate) fn create_index(&mut self, create: &CreateIndex) -> SqlResult<JobState> {
         let table = self.resolve_target(&create.table)?;
         if let Some(name) = &create.name
-            && self.check_name_conflict(name, create.if_not_exists)?
+            && self.gateway.check_name_conflict(name, create.if_not_exists)?
         {
             return Ok(command_complete("CREATE INDEX"));
         }
         let (mut new_table, mut index) = ((*table).clone(), self.bind_index(&table, create)?);
-        self.restrict_to_partition(&mut new_table, &mut index)?;
+        self.gateway.restrict_to_partition(&mut new_table, &mut index)?;
         check_partitioned_index(&new_table, &index)?;
         let name = index.name.clone();
         let keys: Vec<String> =
@@ -228,7 +229,7 @@ impl Gateway {
                 ));
             }
         }
-        index.backing_table = global_index_table(&self.catalog.layout, &new_table, &index);
+        index.backing_table = global_index_table(&self.gateway.catalog.layout, &new_table, &index);
         let needs_rows = is_built_from_rows(&index);
         new_table.indexes.push(index);
         if needs_rows {
@@ -249,14 +250,14 @@ impl Gateway {
             quote_identifier(&table.name),
             not_null.join(" AND "),
         );
-        let statements = shardlab_sql_syntax::parse(&text, self.settings.dialect)?;
+        let statements = shardlab_sql_syntax::parse(&text, self.gateway.settings.dialect)?;
         let Some((Statement::Query(query), _)) = statements.first() else {
             return Err(SqlError::new(
                 SqlState::InternalError,
                 "could not build the query for duplicate keys",
             ));
         };
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = self.binder();
         let plan = binder.bind(query)?.plan;
         let is_explain = false;
         let read = self.plan_read(plan, &binder.columns, is_explain)?;
@@ -277,7 +278,7 @@ impl Gateway {
         rows: &[Row],
     ) -> SqlResult<JobState> {
         let index = table.indexes.iter().find(|it| it.name == name);
-        let mut ops = self.schema_ops([SchemaOp::Define(Rc::clone(&table))]);
+        let mut ops = self.gateway.schema_ops([SchemaOp::Define(Rc::clone(&table))]);
         if let Some(index) = index.filter(|it| is_built_from_rows(it)) {
             // Fail now if an expression raises an error on an existing row.
             for row in rows {
@@ -288,8 +289,8 @@ impl Gateway {
         } else if let (Some(row), Some(index)) = (rows.first(), index) {
             return Err(table.index_build_violation(index, row));
         }
-        self.catalog.tables.insert(table.name.clone(), table);
-        Ok(self.change_schema(ops, "CREATE INDEX"))
+        self.gateway.catalog.tables.insert(table.name.clone(), table);
+        Ok(self.gateway.change_schema(ops, "CREATE INDEX"))
     }
 }
 

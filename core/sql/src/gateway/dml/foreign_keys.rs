@@ -13,7 +13,7 @@
 //! refers to 1 any more: a missing parent is an error only while it has a child.
 
 use super::write::RowChanges;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -413,7 +413,7 @@ impl Link<'_> {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     fn is_deferred(&self, key: &ForeignKeyConstraint) -> bool {
         key.deferral != Deferral::NotDeferrable
             && self
@@ -452,20 +452,20 @@ impl Gateway {
         let parents = table.foreign_keys.iter().filter_map(|key| {
             Some(Link {
                 child: table,
-                parent: self.catalog.tables.get(&key.referenced_table)?,
+                parent: self.gateway.catalog.tables.get(&key.referenced_table)?,
                 key,
                 is_compound,
                 is_deferred: self.is_deferred(key),
-                is_sqlite: self.settings.dialect.is_sqlite(),
+                is_sqlite: self.gateway.settings.dialect.is_sqlite(),
             })
         });
-        let children = self.catalog.referencing(&table.name).map(|(child, key)| Link {
+        let children = self.gateway.catalog.referencing(&table.name).map(|(child, key)| Link {
             child,
             parent: table,
             key,
             is_compound,
             is_deferred: self.is_deferred(key),
-            is_sqlite: self.settings.dialect.is_sqlite(),
+            is_sqlite: self.gateway.settings.dialect.is_sqlite(),
         });
         let mut children: Vec<_> = children.collect();
         children.sort_by_key(|link| link.key.created_at);

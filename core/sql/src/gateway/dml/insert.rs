@@ -7,7 +7,7 @@
 use super::sequence_calls::{CallStep, SequenceRequest};
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Responses};
+use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::{MetadataRequest, MetadataResponse};
 use alloc::boxed::Box;
 use alloc::format;
@@ -54,10 +54,10 @@ impl PendingInsert {
     /// answer. Once it has them all, builds the rows and starts the write.
     pub(crate) fn advance(
         self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         input: &Responses,
     ) -> SqlResult<JobState> {
-        let block = gateway.row_ids.entry(self.table.created_at).or_default();
+        let block = cx.gateway.row_ids.entry(self.table.created_at).or_default();
         if let Some(MetadataResponse::Block(new)) = input.answer()
             && new.end > block.end
         {
@@ -73,17 +73,17 @@ impl PendingInsert {
         if next_id.saturating_add(count) > end {
             return Ok(self.allocate(next_id, count));
         }
-        if let Some(request) = self.missing_reservation(gateway, count) {
+        if let Some(request) = self.missing_reservation(cx.gateway, count) {
             return Ok(request.send(JobState::Insert(self)));
         }
-        let used_memory = gateway.session.memory.used();
-        let rows = self.build_rows(&mut next_id, gateway);
+        let used_memory = cx.session.memory.used();
+        let rows = self.build_rows(&mut next_id, cx);
         // An explicit row ID moves the counter past it, possibly out of the block.
         if next_id > end {
-            gateway.session.memory.restore(used_memory);
+            cx.session.memory.restore(used_memory);
             return Ok(self.allocate(next_id, count));
         }
-        gateway.row_ids.insert(self.table.created_at, next_id..end);
+        cx.gateway.row_ids.insert(self.table.created_at, next_id..end);
         let changes =
             RowChanges { inserted: rows?, writes_unique_keys: true, ..RowChanges::default() };
         Ok(JobState::Write(WriteExecution::new(self.table, changes, self.options, "INSERT").into()))
@@ -116,13 +116,13 @@ impl PendingInsert {
         })
     }
 
-    fn build_rows(&self, next_id: &mut i64, gateway: &mut Gateway) -> SqlResult<Vec<Row>> {
-        let defaults = self.table.default_values(&gateway.settings, &gateway.session.memory)?;
+    fn build_rows(&self, next_id: &mut i64, cx: &mut SessionContext<'_>) -> SqlResult<Vec<Row>> {
+        let defaults = self.table.default_values(&cx.settings(), &cx.session.memory)?;
         let data = match &self.source {
             InsertSource::Rows(rows) => {
                 return rows
                     .iter()
-                    .map(|row| self.build_row(row, &defaults, next_id, gateway))
+                    .map(|row| self.build_row(row, &defaults, next_id, cx))
                     .collect();
             }
             InsertSource::Csv(data) => data,
@@ -135,7 +135,7 @@ impl PendingInsert {
                 return Err(SqlError::new(SqlState::BadCopyFileFormat, message));
             }
             if !core::mem::take(&mut skip_header) {
-                rows.push(self.build_row(cells, &defaults, next_id, gateway)?);
+                rows.push(self.build_row(cells, &defaults, next_id, cx)?);
             }
             Ok(())
         })?;
@@ -148,7 +148,7 @@ impl PendingInsert {
         values: &[Value],
         defaults: &[Value],
         next_id: &mut i64,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
     ) -> SqlResult<Row> {
         let table = &*self.table;
         let mut row = Vec::with_capacity(table.columns.len() + 1);
@@ -164,19 +164,19 @@ impl PendingInsert {
             for &position in
                 self.positions.iter().filter(|it| row.get(**it).is_some_and(|it| !it.is_null()))
             {
-                table.coerce_value(position, &row[position], gateway.settings.dialect)?;
+                table.coerce_value(position, &row[position], cx.gateway.settings.dialect)?;
             }
         }
         for position in self.volatile_columns() {
-            let default = table.columns[position].default.resolve(&gateway.settings)?;
+            let default = table.columns[position].default.resolve(&cx.settings())?;
             let CallStep::Done(value) =
-                gateway.eval_with_sequences(&default, &[], &mut Vec::new(), 1)?
+                cx.eval_with_sequences(&default, &[], &mut Vec::new(), 1)?
             else {
                 return Err(unsupported(
                     "a default that calls setval() or computes a sequence name",
                 ));
             };
-            gateway.session.memory.require(values_bytes(&row) + value_bytes(&value))?;
+            cx.session.memory.require(values_bytes(&row) + value_bytes(&value))?;
             row[position] = value;
         }
         let mut row_id = *next_id;
@@ -190,6 +190,6 @@ impl PendingInsert {
         }
         *next_id = row_id.saturating_add(1).max(*next_id);
         row.push(Value::Integer(row_id));
-        table.coerce_and_validate(row, &gateway.settings, &gateway.session.memory)
+        table.coerce_and_validate(row, &cx.settings(), &cx.session.memory)
     }
 }

@@ -14,9 +14,9 @@
 
 use super::plan::as_row_id;
 use super::write::{Probe, WriteExecution};
-use crate::gateway::Gateway;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::LockBatch;
+use crate::gateway::{Gateway, SessionContext};
 use crate::shard::{ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -49,10 +49,10 @@ pub(crate) struct TentativeLocks {
 }
 
 impl TentativeLocks {
-    fn release(&mut self, gateway: &mut Gateway, is_released: impl Fn(&LockAddress) -> bool) {
+    fn release(&mut self, cx: &mut SessionContext<'_>, is_released: impl Fn(&LockAddress) -> bool) {
         let released =
             self.held.extract_if(.., |address, _| is_released(address)).map(|(_, seq)| seq);
-        gateway.roll_back(released.chain(self.queued.take()));
+        cx.roll_back(released.chain(self.queued.take()));
     }
 }
 
@@ -113,13 +113,13 @@ impl WriteExecution {
     }
 
     /// The requests for the locks on those new keys that the write does not hold yet.
-    pub(crate) fn missing_key_locks(&self, gateway: &mut Gateway) -> LockBatch<KeyPosition> {
+    pub(crate) fn missing_key_locks(&self, cx: &mut SessionContext<'_>) -> LockBatch<KeyPosition> {
         let mut batch = LockBatch::default();
         for position in self.key_positions() {
             if let Some(address) =
-                self.key_lock(gateway, position).filter(|it| !self.locks.held.contains_key(it))
+                self.key_lock(cx.gateway, position).filter(|it| !self.locks.held.contains_key(it))
             {
-                batch.push(gateway, position, address, LockMode::Update);
+                batch.push(cx, position, address, LockMode::Update);
             }
         }
         batch
@@ -139,11 +139,11 @@ impl WriteExecution {
     }
 
     /// Releases the tentative locks, except on the keys of the rows that are still to be inserted.
-    pub(crate) fn release_unused_locks(&mut self, gateway: &mut Gateway) {
+    pub(crate) fn release_unused_locks(&mut self, cx: &mut SessionContext<'_>) {
         if !self.locks.held.is_empty() || self.locks.queued.is_some() {
             let used: BTreeSet<LockAddress> =
-                self.key_positions().filter_map(|it| self.key_lock(gateway, it)).collect();
-            self.locks.release(gateway, |address| !used.contains(address));
+                self.key_positions().filter_map(|it| self.key_lock(cx.gateway, it)).collect();
+            self.locks.release(cx, |address| !used.contains(address));
         }
     }
 
@@ -177,7 +177,7 @@ impl WriteExecution {
     /// The locks that the write needs before it can trust its probes; empty if it can proceed.
     pub(crate) fn locks_after_probes(
         &mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         probes: &[Probe],
         found: &[Vec<ProbedRow>],
     ) -> SqlResult<LockBatch<KeyPosition>> {
@@ -191,10 +191,10 @@ impl WriteExecution {
                     existing.get(&(position.index, self.table.indexes[position.index].key(new)))
                 else {
                     if let Some(key) = self
-                        .key_lock(gateway, position)
+                        .key_lock(cx.gateway, position)
                         .filter(|it| !self.locks.held.contains_key(it))
                     {
-                        batch.push(gateway, position, key, LockMode::Update);
+                        batch.push(cx, position, key, LockMode::Update);
                         break 'rows;
                     }
                     continue;
@@ -203,16 +203,16 @@ impl WriteExecution {
                     row_id: old.row.last().map_or(0, as_row_id),
                     table: self.table.name.as_str().into(),
                 };
-                let address = (gateway.shard_of(&self.table, &old.row), target);
+                let address = (cx.gateway.shard_of(&self.table, &old.row), target);
                 modified.extend(modifies_row.then(|| address.clone()));
                 if (modifies_row || old.has_writer) && !self.locks.held.contains_key(&address) {
-                    batch.push(gateway, position, address, self.conflict_lock_mode(gateway));
+                    batch.push(cx, position, address, self.conflict_lock_mode(cx.gateway));
                 }
                 // Above READ COMMITTED, a conflict may not be resolved against a row version that
                 // the snapshot cannot see.
                 let fails_serialization = old.is_changed
                     && self.tolerates_conflict()
-                    && !gateway.session.txn.is_read_committed();
+                    && !cx.session.txn.is_read_committed();
                 if fails_serialization && batch.is_empty() {
                     return Err(ConcurrentChange::Updated.error());
                 }
@@ -258,7 +258,7 @@ impl WriteExecution {
     /// it keeps only the locks that row-by-row insertion would hold.
     pub(crate) fn restart_after_locks(
         mut self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         batch: LockBatch<KeyPosition>,
         responses: Vec<ShardResponse>,
     ) -> JobState {
@@ -278,15 +278,15 @@ impl WriteExecution {
             };
             let earlier = self.key_positions().take_while(|position| *position < first_released);
             let kept: BTreeSet<LockAddress> =
-                earlier.filter_map(|it| self.key_lock(gateway, it)).collect();
+                earlier.filter_map(|it| self.key_lock(cx.gateway, it)).collect();
             let keeps_rows = self.modifies_conflicting_rows();
-            gateway.roll_back_after(lock.request.seq);
-            self.locks.release(gateway, |address| match address {
+            cx.roll_back_after(lock.request.seq);
+            self.locks.release(cx, |address| match address {
                 (_, LockTarget::Row { .. }) => !keeps_rows,
                 key => !kept.contains(key),
             });
             self.locks.queued = Some(lock.request.seq);
-            return gateway.wait_for_lock(lock.shard, status.blockers, JobState::Write(self));
+            return cx.wait_for_lock(lock.shard, status.blockers, JobState::Write(self));
         }
         JobState::Write(self)
     }

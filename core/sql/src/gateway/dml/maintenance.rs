@@ -5,7 +5,7 @@
 
 use super::foreign_keys::ForeignKeyAction;
 use super::plan::column_position;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::ddl::views_and_indexes::command_complete;
 use crate::gateway::state::JobState;
 use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
@@ -15,11 +15,11 @@ use shardlab_sql_syntax::{parse, quote_identifier, quote_regclass};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Checks that the named tables and columns exist, and does nothing else.
     pub(crate) fn plan_maintenance(&self, statement: &Maintenance) -> SqlResult<JobState> {
         for (name, columns) in &statement.targets {
-            if self.catalog.relation_kind(&name.text).is_none_or(|kind| kind == "table") {
+            if self.gateway.catalog.relation_kind(&name.text).is_none_or(|kind| kind == "table") {
                 let table = self.resolve_target(name)?;
                 columns.iter().try_for_each(|it| column_position(&table, it).map(drop))?;
             }
@@ -31,7 +31,8 @@ impl Gateway {
         let tables = self.truncated_tables(truncate)?;
         let mut script: Vec<String> =
             tables.keys().map(|it| format!("DELETE FROM {}", quote_identifier(it))).collect();
-        for (name, sequence) in self.catalog.sequences.iter().filter(|_| truncate.restart_identity)
+        for (name, sequence) in
+            self.gateway.catalog.sequences.iter().filter(|_| truncate.restart_identity)
         {
             let owner = sequence.owner.as_ref().map(|(table, _)| *table);
             if tables
@@ -49,7 +50,7 @@ impl Gateway {
             }
         }
         self.session.txn.has_foreign_key_actions |= script.len() > 1;
-        let statements = parse(&script.join(";"), self.settings.dialect)?
+        let statements = parse(&script.join(";"), self.gateway.settings.dialect)?
             .into_iter()
             .map(|(it, _)| ForeignKeyAction::run(it));
         Ok(JobState::Script(statements.collect(), "TRUNCATE TABLE"))
@@ -61,10 +62,9 @@ impl Gateway {
         let mut tables = BTreeMap::new();
         for name in &truncate.tables {
             self.check_visible(&name.text)?;
-            let table = self
-                .catalog
-                .table(&name.text)
-                .ok_or_else(|| self.catalog.not_a("table", &name.text).with_span(name.span))?;
+            let table = self.gateway.catalog.table(&name.text).ok_or_else(|| {
+                self.gateway.catalog.not_a("table", &name.text).with_span(name.span)
+            })?;
             if table.partition_key().is_some() && truncate.only.contains(name) {
                 return Err(SqlError::at(
                     SqlState::WrongObjectType,
@@ -76,7 +76,7 @@ impl Gateway {
         }
         let mut unvisited: Vec<_> = tables.values().cloned().collect();
         while let Some(parent) = unvisited.pop() {
-            for (child, _) in self.catalog.referencing(&parent.name) {
+            for (child, _) in self.gateway.catalog.referencing(&parent.name) {
                 if tables.insert(child.name.clone(), Rc::clone(child)).is_some() {
                     continue;
                 }

@@ -13,14 +13,14 @@
 use super::column_defaults;
 use super::plan::{as_row_id, column_position};
 use super::write::{Probe, WriteExecution, WritePhase};
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::queries::read::QueryExecution;
 use crate::shard::ProbedRow;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::bind::{Binder, RowProjection};
+use shardlab_sql_query::bind::RowProjection;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
 use shardlab_sql_query::partial_index::IndexPredicate;
@@ -59,7 +59,7 @@ impl BoundOnConflict {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn bind_on_conflict(
         &self,
         table: &Rc<Table>,
@@ -86,9 +86,9 @@ impl Gateway {
             }
             positions.push(position);
             // The keyword DEFAULT stands for the column's default value.
-            values.push(column_defaults::expand_expr(expr, table, position, &self.settings)?);
+            values.push(column_defaults::expand_expr(expr, table, position, &self.settings())?);
         }
-        let binder = Binder::new(&self.catalog, &self.settings);
+        let binder = self.binder();
         let new_row_name = match &on_conflict.target {
             ConflictTarget::AnyUniqueKey(name) => Some(name),
             _ => None,
@@ -110,7 +110,7 @@ impl Gateway {
         let ConflictTarget::Keys(keys) = target else { return Ok(Vec::new()) };
         let bind = |key: &Expr| match &key.kind {
             ExprKind::Column { table: None, name } => column_position(table, name).map(column_key),
-            _ => Ok(Binder::new(&self.catalog, &self.settings).bind_row_expr(table, key)?.0),
+            _ => Ok(self.binder().bind_row_expr(table, key)?.0),
         };
         keys.iter().map(bind).collect()
     }
@@ -190,7 +190,7 @@ impl WriteExecution {
     /// DO UPDATE, or `None` after applying DO NOTHING.
     pub(crate) fn match_conflicts(
         &mut self,
-        gateway: &Gateway,
+        cx: &SessionContext<'_>,
         probes: &[Probe],
         found: Vec<Vec<ProbedRow>>,
     ) -> SqlResult<Option<QueryExecution>> {
@@ -228,7 +228,7 @@ impl WriteExecution {
             }
         }
         let Some((_, projection)) = &on_conflict.update else {
-            self.apply_on_conflict(gateway, &conflicts, &[])?;
+            self.apply_on_conflict(cx, &conflicts, &[])?;
             return Ok(None);
         };
         let columns_without_row_id = table.columns.len();
@@ -242,14 +242,14 @@ impl WriteExecution {
         };
         let pairs: Vec<Row> = conflicts.iter().map(pair).collect();
         self.phase = WritePhase::EvalOnConflict(conflicts);
-        gateway.plan_projection(projection, &pairs).map(Some)
+        cx.plan_projection(projection, &pairs).map(Some)
     }
 
     /// Inserts, skips or updates for each new row in order. `evaluated` holds the SET values and
     /// WHERE result for each conflict.
     pub(crate) fn apply_on_conflict(
         &mut self,
-        gateway: &Gateway,
+        cx: &SessionContext<'_>,
         conflicts: &[RowConflict],
         evaluated: &[Row],
     ) -> SqlResult<()> {
@@ -273,7 +273,7 @@ impl WriteExecution {
                 .into_iter()
                 .find(|(index, key)| written_keys[*index].find(key).is_some());
             let is_own_row = conflict.is_some_and(|(it, _)| {
-                gateway.session.txn.statement_wrote(&table, it.existing.last().map_or(0, as_row_id))
+                cx.session.txn.statement_wrote(&table, it.existing.last().map_or(0, as_row_id))
             });
             if duplicate.is_some() || is_own_row {
                 if on_conflict.update.is_none() {
@@ -314,8 +314,8 @@ impl WriteExecution {
                         old,
                         positions,
                         evaluated,
-                        &gateway.settings,
-                        &gateway.session.memory,
+                        &cx.settings(),
+                        &cx.session.memory,
                     )?;
                     self.changes.after_update.push(Rc::clone(&new));
                     new

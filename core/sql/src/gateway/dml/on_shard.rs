@@ -5,7 +5,7 @@
 //! catalog must already know a new column, through `ALTER TABLE ... RESERVE COLUMN`.
 
 use super::plan::column_position;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::ddl::schema_edit::drop_column;
 use crate::gateway::ddl::views_and_indexes::command_complete;
 use crate::gateway::state::JobState;
@@ -35,9 +35,9 @@ fn reserved_position(catalog: &Catalog, table: &Table, element: &CreateTable) ->
     Ok(position)
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn plan_on_shard(&mut self, shard: usize, inner: &Statement) -> SqlResult<JobState> {
-        if shard >= self.settings.shards {
+        if shard >= self.gateway.settings.shards {
             let message = format!("shard s{shard} does not exist");
             return Err(SqlError::new(SqlState::UndefinedObject, message));
         }
@@ -80,12 +80,12 @@ impl Gateway {
         let table = self.resolve_table(name)?;
         let (position, exists) = match action {
             AlterTableAction::Add(element) => {
-                (reserved_position(&self.catalog, &table, element)?, true)
+                (reserved_position(&self.gateway.catalog, &table, element)?, true)
             }
             AlterTableAction::DropColumn(column, _) => {
                 // A dry run rejects the columns that the cluster as a whole could not drop.
                 drop_column(
-                    &mut self.catalog.clone(),
+                    &mut self.gateway.catalog.clone(),
                     &mut (*table).clone(),
                     column,
                     /* cascade */ false,

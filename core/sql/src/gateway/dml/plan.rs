@@ -17,7 +17,7 @@ use super::write::{RowChanges, WriteExecution, WriteOptions};
 use crate::gateway::ddl::type_change::PendingTypeChange;
 use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Reply};
+use crate::gateway::{Gateway, Reply, SessionContext};
 use crate::metadata::predicate_locks;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -79,7 +79,7 @@ pub(crate) enum ReadMode<'s> {
     Locking(&'s [ColumnId]),
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Optimizes and distributes a logical plan, and collects its predicate locks under
     /// SERIALIZABLE.
     pub(crate) fn plan_read(
@@ -110,12 +110,12 @@ impl Gateway {
         is_explain: bool,
         mode: ReadMode<'_>,
     ) -> SqlResult<QueryExecution> {
-        let plan = optimize(plan, column_info, self.settings.dialect);
-        let (shards, dialect) = (self.settings.shards, self.settings.dialect);
-        let keep_explain_tree = is_explain || self.settings.keep_explain_trees;
+        let plan = optimize(plan, column_info, self.gateway.settings.dialect);
+        let (shards, dialect) = (self.gateway.settings.shards, self.gateway.settings.dialect);
+        let keep_explain_tree = is_explain || self.gateway.settings.keep_explain_trees;
         let mut planner = Planner::new(
             shards,
-            (&self.estimates.row_counts, &self.estimates.sketches),
+            (&self.gateway.estimates.row_counts, &self.gateway.estimates.sketches),
             column_info,
             dialect,
             keep_explain_tree,
@@ -128,7 +128,7 @@ impl Gateway {
         }
         planner.target_shard = self.target_shard;
         let distributed_plan = planner.build_plan(&plan)?;
-        let mut read = QueryExecution::new(distributed_plan, self.settings);
+        let mut read = QueryExecution::new(distributed_plan, self.settings());
         read.column_types =
             crate::gateway::connections::describe::column_types(&plan.columns, column_info);
         if self.is_serializable() {
@@ -145,7 +145,7 @@ impl Gateway {
     ) -> SqlResult<JobState> {
         // `locks` holds clauses such as FOR UPDATE. EXPLAIN ignores them.
         if !query.locks.is_empty() && explain.is_none() {
-            let mut binder = Binder::new(&self.catalog, &self.settings);
+            let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
             let (bound, locking) = binder.bind_locking(query)?;
             self.session.txn.named_columns.append(&mut binder.named_columns);
             return self.plan_locking_select(bound.plan, &binder.columns, locking);
@@ -155,7 +155,7 @@ impl Gateway {
         {
             return Ok(state);
         }
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
         let mut bound = binder.bind(query)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);
@@ -194,14 +194,14 @@ impl Gateway {
 
     /// Resolves a table or partition. Views are not updatable.
     pub(crate) fn resolve_target(&self, name: &Ident) -> SqlResult<Rc<Table>> {
-        if let Some(table) = self.catalog.table(&name.text) {
+        if let Some(table) = self.gateway.catalog.table(&name.text) {
             self.check_visible(&name.text).map_err(|error| error.with_span(name.span))?;
             return Ok(table);
         }
         if let Some(refusal) = catalog_refusal(name) {
             return Err(refusal);
         }
-        if self.catalog.views.contains_key(&name.text) {
+        if self.gateway.catalog.views.contains_key(&name.text) {
             let message = format!("cannot modify view \"{}\"", name.text);
             return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
         }
@@ -212,7 +212,7 @@ impl Gateway {
         );
         Err(error.with_suggestion(shardlab_base::text::nearest(
             &name.text,
-            self.catalog.relation_names(),
+            self.gateway.catalog.relation_names(),
         )))
     }
 
@@ -225,7 +225,7 @@ impl Gateway {
         let returning = if insert.returning.is_empty() {
             None
         } else {
-            let mut binder = Binder::new(&self.catalog, &self.settings);
+            let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
             let (plan, scope) =
                 binder.bind_dml_target(&table, alias, /* FROM tables */ &[])?;
             let returning = binder.bind_returning(&scope, &plan.columns, &insert.returning)?;
@@ -236,7 +236,7 @@ impl Gateway {
             || on_conflict
                 .is_some_and(|clause| matches!(clause.target, ConflictTarget::AnyUniqueKey(_)));
         let options = WriteOptions {
-            counts_like_mysql: is_mysql_upsert && !self.settings.dialect.is_sqlite(),
+            counts_like_mysql: is_mysql_upsert && !self.gateway.settings.dialect.is_sqlite(),
             default_resolution: insert.default_resolution,
             on_conflict: on_conflict
                 .map(|it| self.bind_on_conflict(&table, alias, it))
@@ -254,7 +254,8 @@ impl Gateway {
             positions.extend((0..table.columns.len()).filter(is_target));
         }
         for (i, name) in insert.columns.iter().enumerate() {
-            if positions[..i].contains(&positions[i]) && !self.settings.dialect.is_sqlite() {
+            if positions[..i].contains(&positions[i]) && !self.gateway.settings.dialect.is_sqlite()
+            {
                 let message = format!("column \"{}\" specified more than once", name.text);
                 return Err(SqlError::at(SqlState::DuplicateColumn, name.span, message));
             }
@@ -272,7 +273,7 @@ impl Gateway {
                 .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
             return Ok(PendingInsert::start(table, positions, source, options));
         };
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
         // Leave string literals in VALUES untyped, so that the target columns determine their
         // types.
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
@@ -281,13 +282,13 @@ impl Gateway {
             &table,
             &positions,
             insert.overriding,
-            &self.settings,
+            &self.settings(),
         )?)?;
         let (value_count, column_count) = (bound.output_names.len(), positions.len());
         // Only PostgreSQL accepts too few values, and only without a column list.
         if value_count > column_count
             || value_count < column_count
-                && (!insert.columns.is_empty() || self.settings.dialect.is_sqlite())
+                && (!insert.columns.is_empty() || self.gateway.settings.dialect.is_sqlite())
         {
             let message = format!(
                 "INSERT into \"{}\" has {value_count} expressions for {column_count} target columns",
@@ -385,25 +386,25 @@ impl Gateway {
                 change.writes_unique_keys = table.has_generated_columns();
                 let width = table.columns.len();
                 let needs_old_rows = self.is_serializable()
-                    || self.catalog.has_foreign_key_links(&table.name)
+                    || self.gateway.catalog.has_foreign_key_links(&table.name)
                     || table.has_index_tables();
                 // An update deletes the old row, located by shard and row ID, and inserts the new.
                 for row in &rows {
                     change.writes_unique_keys |= changes_unique_key(&table, &positions, row);
                     change
                         .deleted_locations
-                        .push((self.shard_of(&table, row), as_row_id(&row[width])));
+                        .push((self.gateway.shard_of(&table, row), as_row_id(&row[width])));
                     let new = table.updated_row(
                         &row[..=width],
                         &positions,
                         &row[width + 1..],
-                        &self.settings,
+                        &self.settings(),
                         &self.session.memory,
                     )?;
                     // A row that changes shards locks its keys, or a concurrent probe could miss
                     // it.
                     change.writes_unique_keys |=
-                        self.shard_of(&table, &new) != self.shard_of(&table, row);
+                        self.gateway.shard_of(&table, &new) != self.gateway.shard_of(&table, row);
                     if needs_old_rows {
                         change.before_update.push(row[..=width].into());
                         change.after_update.push(Rc::clone(&new));
@@ -417,9 +418,12 @@ impl Gateway {
                 let (shard_key_width, rule) = (table.sharding.columns.len(), &table.sharding.rule);
                 for row in &rows {
                     change.deleted_locations.push(match options.reads_full_rows {
-                        true => (self.shard_of(&table, row), as_row_id(&row[table.columns.len()])),
+                        true => (
+                            self.gateway.shard_of(&table, row),
+                            as_row_id(&row[table.columns.len()]),
+                        ),
                         false => (
-                            rule.shard(&row[..shard_key_width], self.settings.shards),
+                            rule.shard(&row[..shard_key_width], self.gateway.settings.shards),
                             as_row_id(&row[shard_key_width]),
                         ),
                     });
@@ -432,7 +436,9 @@ impl Gateway {
         };
         Ok(JobState::Write(WriteExecution::new(table, change, options, command).into()))
     }
+}
 
+impl Gateway {
     pub(crate) fn shard_of(&self, table: &Table, row: &[Value]) -> usize {
         table.sharding.shard(row, self.settings.shards)
     }

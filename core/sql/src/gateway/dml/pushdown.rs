@@ -15,7 +15,7 @@ use super::plan::Continuation;
 use super::row_locks::with_row_locks;
 use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Reply};
+use crate::gateway::{Reply, SessionContext};
 use crate::shard::{Modification, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
 use alloc::format;
@@ -73,7 +73,7 @@ fn is_constrained(table: &Table, column: usize) -> bool {
             .any(|it| (it.unique || it.scope == IndexScope::Global) && it.references_column(column))
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Sends the statement to the shards if it qualifies. Otherwise starts its read phase, followed
     /// by any row locks that it needs.
     pub(crate) fn push_down_or_lock(
@@ -111,7 +111,7 @@ impl Gateway {
                 (table, options, Some(positions.clone()))
             }
             Continuation::Delete(table, options)
-                if self.catalog.referencing(&table.name).next().is_none()
+                if self.gateway.catalog.referencing(&table.name).next().is_none()
                     && table.indexes.iter().all(|it| it.scope != IndexScope::Global) =>
             {
                 (table, options, None)
@@ -161,7 +161,7 @@ impl Pushdown {
     /// the fallback.
     pub(crate) fn advance(
         self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         responses: Vec<ShardResponse>,
     ) -> JobState {
         let mut receipts = Vec::with_capacity(responses.len());
@@ -169,13 +169,13 @@ impl Pushdown {
             match response {
                 ShardResponse::Receipt(receipt) => receipts.push(receipt),
                 ShardResponse::Blocked(blockers) => {
-                    return gateway.wait_for_lock(self.shards[0], blockers, self.send());
+                    return cx.wait_for_lock(self.shards[0], blockers, self.send());
                 }
                 _ => {
                     // A single shard has locked in order and written nothing, so its locks can
                     // stay.
                     if !self.modification.is_single_shard {
-                        gateway.roll_back_after(self.start_seq);
+                        cx.roll_back_after(self.start_seq);
                     }
                     let (read, next) = self.fallback;
                     return with_row_locks(read, next);
@@ -184,7 +184,7 @@ impl Pushdown {
         }
         let count: usize = receipts.iter().map(|it| it.modified_rows).sum();
         if count > 0 {
-            gateway.session.txn.certify_writes(
+            cx.session.txn.certify_writes(
                 &self.modification.table.name,
                 receipts.iter().flat_map(|it| &it.images).map(Some),
             );

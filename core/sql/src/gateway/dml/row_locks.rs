@@ -17,10 +17,10 @@
 //! find out which transactions are running (see `survey`), and poll for the release.
 
 use super::plan::{Continuation, as_row_id};
-use crate::gateway::Gateway;
 use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::state::JobState;
 use crate::gateway::transactions::lock_wait::{BatchedLock, LockBatch};
+use crate::gateway::{Gateway, SessionContext};
 use crate::metadata::MetadataRequest;
 use crate::shard::{ConcurrentChange, LockStatus, LockTarget, ShardResponse};
 use crate::txn::{LiveTxns, RecheckRows, TxnRef};
@@ -143,8 +143,8 @@ impl RowLocker {
     }
 
     /// Accepts the result of the initial read or of a recheck.
-    pub(crate) fn accept_rows(&mut self, gateway: &Gateway, mut rows: Vec<Row>) {
-        let txn = &gateway.session.txn;
+    pub(crate) fn accept_rows(&mut self, cx: &SessionContext<'_>, mut rows: Vec<Row>) {
+        let txn = &cx.session.txn;
         rows.retain(|row| {
             !self
                 .targets
@@ -189,50 +189,46 @@ impl RowLocker {
     /// next batch. Once all rows are processed, passes the locked ones to the continuation.
     pub(crate) fn advance(
         mut self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         responses: Vec<ShardResponse>,
     ) -> SqlResult<JobState> {
         if self.release_polls > 0 && self.running.is_none() {
-            self.running = gateway.session.txn.surveyed.take();
+            self.running = cx.session.txn.surveyed.take();
         }
-        if let Some((lock, status)) = self.accept_locks(gateway, responses)? {
+        if let Some((lock, status)) = self.accept_locks(cx, responses)? {
             self.batch_end = self.next;
             if let Some(ConcurrentChange::Moved(shard)) =
                 status.change.filter(|_| status.blockers.is_empty())
             {
                 // The row is now on another shard. Undo this lock too, and request it there.
-                gateway.roll_back_after(lock.request.seq - 1);
+                cx.roll_back_after(lock.request.seq - 1);
                 self.moved.insert(lock.request.target, shard);
                 return Ok(JobState::LockRows(self));
             }
-            gateway.roll_back_after(lock.request.seq);
+            cx.roll_back_after(lock.request.seq);
             if self.wait_policy != LockWaitPolicy::Wait {
                 return Ok(self.await_release());
             }
-            return Ok(gateway.wait_for_lock(
-                lock.shard,
-                status.blockers,
-                JobState::LockRows(self),
-            ));
+            return Ok(cx.wait_for_lock(lock.shard, status.blockers, JobState::LockRows(self)));
         }
         // With LIMIT, recheck before going on, to avoid locking more rows than it needs.
         if !self.pending_rechecks.is_empty()
             && (self.limit.is_some() || self.next == self.rows.len())
         {
-            gateway.session.txn.recheck_rows = self.recheck_rows();
+            cx.session.txn.recheck_rows = self.recheck_rows();
             return Ok(JobState::Read(self.recheck_query.clone(), Continuation::LockRows(self)));
         }
-        self.upgrade_locks(gateway);
+        self.upgrade_locks(cx.gateway);
         let locked = self.locked.iter().map(Vec::len).sum::<usize>() as u64;
         let wanted = self.limit.unwrap_or(u64::MAX).saturating_sub(locked);
         self.batch_end = self.next + wanted.min((self.rows.len() - self.next) as u64) as usize;
         if self.batch_end == self.next {
-            return gateway.continue_with_rows(
+            return cx.continue_with_rows(
                 self.continuation,
                 self.locked.into_iter().flatten().collect(),
             );
         }
-        self.fill_batch(gateway);
+        self.fill_batch(cx);
         if !matches!(self.continuation, Continuation::LockingSelect(_)) {
             self.batch.mark_for_write();
         }
@@ -277,9 +273,9 @@ impl RowLocker {
     }
 
     /// Adds a lock request for each target of the rows from `next` up to `batch_end`.
-    fn fill_batch(&mut self, gateway: &mut Gateway) {
+    fn fill_batch(&mut self, cx: &mut SessionContext<'_>) {
         for (row_index, row) in self.rows[..self.batch_end].iter().enumerate().skip(self.next) {
-            let changes_key = self.changes_key(gateway, row);
+            let changes_key = self.changes_key(cx.gateway, row);
             for (target_index, RowLockTarget { table, key_positions, row_id_position, strength }) in
                 self.targets.iter().enumerate()
             {
@@ -290,10 +286,10 @@ impl RowLocker {
                     key_positions.iter().map(|position| row[*position].clone()).collect();
                 let shard =
                     self.moved.get(&target).copied().unwrap_or_else(|| {
-                        table.sharding.rule.shard(&key, gateway.settings.shards)
+                        table.sharding.rule.shard(&key, cx.gateway.settings.shards)
                     });
                 let mode = if changes_key { LockMode::Update } else { *strength };
-                self.batch.push(gateway, (row_index, target_index), (shard, target), mode);
+                self.batch.push(cx, (row_index, target_index), (shard, target), mode);
             }
         }
     }
@@ -316,7 +312,7 @@ impl RowLocker {
     /// Processes the batch in order. Stops at a lock that is blocked or whose row has moved.
     fn accept_locks(
         &mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         responses: Vec<ShardResponse>,
     ) -> SqlResult<Option<(RowLock, LockStatus)>> {
         let mut statuses = core::mem::take(&mut self.batch).statuses(responses).peekable();
@@ -327,12 +323,12 @@ impl RowLocker {
             {
                 let is_blocked = !status.blockers.is_empty();
                 match (status.change, self.wait_policy) {
-                    _ if is_skipped => gateway.roll_back([lock.request.seq]),
-                    (Some(change), _) if !gateway.session.txn.is_read_committed() => {
+                    _ if is_skipped => cx.roll_back([lock.request.seq]),
+                    (Some(change), _) if !cx.session.txn.is_read_committed() => {
                         return Err(change.error());
                     }
                     (_, LockWaitPolicy::SkipLocked | LockWaitPolicy::NoWait)
-                        if is_blocked && self.expects_release(gateway, &status.blockers) =>
+                        if is_blocked && self.expects_release(cx.gateway, &status.blockers) =>
                     {
                         return Ok(Some((lock, status)));
                     }

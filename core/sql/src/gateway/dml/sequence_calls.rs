@@ -12,7 +12,7 @@
 
 use super::plan::Continuation;
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Responses};
+use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::{MetadataRequest, MetadataResponse, SequenceUpdate};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
@@ -67,26 +67,26 @@ impl SequenceRequest {
 
     pub(crate) fn advance(
         self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         next: JobState,
         input: &Responses,
     ) -> JobState {
         let Self(sequence, update) = self;
-        let old = gateway.sequence_blocks.remove(&sequence.id);
+        let old = cx.gateway.sequence_blocks.remove(&sequence.id);
         if let (
             SequenceUpdate::Reserve(count),
             Some(&MetadataResponse::SequencePosition(position)),
         ) = (update, input.answer())
         {
-            let reserved_at = input.metadata.last().map_or(gateway.now, |it| it.now);
+            let reserved_at = input.metadata.last().map_or(cx.gateway.now, |it| it.now);
             // Keep the rest of the old block if the new one directly follows it.
             let adjacent = old.filter(|it| sequence.skip(it.position, it.remaining) == position);
             let mut block =
                 adjacent.unwrap_or(SequenceBlock { sequence, position, remaining: 0, reserved_at });
             block.remaining = block.remaining.saturating_add(count);
-            gateway.sequence_blocks.insert(block.sequence.id.clone(), block);
+            cx.gateway.sequence_blocks.insert(block.sequence.id.clone(), block);
             // The reply may have been overtaken by the news of a later `setval`.
-            gateway.discard_reservations_before_setval();
+            cx.gateway.discard_reservations_before_setval();
         }
         if matches!(update, SequenceUpdate::Set(_)) { JobState::survey(next) } else { next }
     }
@@ -121,7 +121,7 @@ impl SequenceCalls {
         }))
     }
 
-    pub(crate) fn advance(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
+    pub(crate) fn advance(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> SqlResult<JobState> {
         let (outputs, row_count) = (Rc::clone(&self.outputs), self.rows.len());
         while let Some(row) = self.rows.get_mut(self.finished_rows) {
             let list = outputs.lists.get(self.finished_rows).or(outputs.lists.first());
@@ -130,14 +130,14 @@ impl SequenceCalls {
                 (self.finished_rows, self.finished_outputs) = (self.finished_rows + 1, 0);
                 continue;
             };
-            match gateway.eval_with_sequences(
+            match cx.eval_with_sequences(
                 expr,
                 row,
                 &mut self.results,
                 (row_count - self.finished_rows) as i64,
             )? {
                 CallStep::Done(value) => {
-                    gateway.session.memory.charge(payload_bytes(&value))?;
+                    cx.session.memory.charge(payload_bytes(&value))?;
                     Rc::make_mut(row)[*position] = value;
                 }
                 CallStep::Request(request) => {
@@ -147,7 +147,7 @@ impl SequenceCalls {
             self.finished_outputs += 1;
             self.results.clear();
         }
-        gateway.continue_with_rows(self.next, self.rows)
+        cx.continue_with_rows(self.next, self.rows)
     }
 }
 
@@ -166,7 +166,7 @@ impl Continuation {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Evaluates as far as the reserved values allow. `demand` is the number of rows still to come.
     pub(crate) fn eval_with_sequences(
         &mut self,
@@ -175,14 +175,16 @@ impl Gateway {
         results: &mut Vec<Value>,
         demand: i64,
     ) -> SqlResult<CallStep> {
-        let seed = self.next_random_seed();
+        let seed = self.gateway.next_random_seed();
         while results.len() <= MAX_SEQUENCE_CALLS {
-            let meter = self.settings.meter_within(&self.session.memory).with_random_seed(seed);
-            let (function, args) =
-                match Executor::scalar(self.settings.dialect, &meter).resume(expr, row, results)? {
-                    Evaluation::Done(value) => return Ok(CallStep::Done(value)),
-                    Evaluation::Call(function, args) => (function, args),
-                };
+            let meter =
+                self.gateway.settings.meter_within(&self.session.memory).with_random_seed(seed);
+            let (function, args) = match Executor::scalar(self.gateway.settings.dialect, &meter)
+                .resume(expr, row, results)?
+            {
+                Evaluation::Done(value) => return Ok(CallStep::Done(value)),
+                Evaluation::Call(function, args) => (function, args),
+            };
             match self.call_sequence(function, &args, demand)? {
                 CallStep::Done(value) => results.push(value),
                 request => {
@@ -206,13 +208,14 @@ impl Gateway {
             return Ok(CallStep::Done(Value::Null));
         }
         let Some(name) = args.first() else {
-            let exists = |id: &&SequenceId| self.catalog.sequences.values().any(|it| it.id == **id);
+            let exists =
+                |id: &&SequenceId| self.gateway.catalog.sequences.values().any(|it| it.id == **id);
             return self
                 .current_value(function, self.session.sequences.last_used.as_ref().filter(exists));
         };
         let name = relation_name(&name.to_text(Dialect::Postgres))?;
         self.check_visible(&name)?;
-        let sequence = Rc::clone(self.catalog.sequence(&name)?);
+        let sequence = Rc::clone(self.gateway.catalog.sequence(&name)?);
         match function {
             SequenceFunction::Current => self.current_value(function, Some(&sequence.id)),
             _ if self.session.txn.modes.read_only == Some(true) => {
@@ -238,7 +241,8 @@ impl Gateway {
     }
 
     fn next_value(&mut self, sequence: &Rc<Sequence>, demand: i64) -> SqlResult<CallStep> {
-        let Some(block) = self.sequence_blocks.get_mut(&sequence.id).filter(|it| it.remaining > 0)
+        let Some(block) =
+            self.gateway.sequence_blocks.get_mut(&sequence.id).filter(|it| it.remaining > 0)
         else {
             return Ok(CallStep::Request(reservation(sequence, demand)));
         };
@@ -267,7 +271,9 @@ impl Gateway {
         }
         Ok(CallStep::Request(SequenceRequest(sequence, SequenceUpdate::Set(position))))
     }
+}
 
+impl Gateway {
     /// Drops the blocks that were reserved before the latest known `setval` of their sequence.
     pub(crate) fn discard_reservations_before_setval(&mut self) {
         self.sequence_blocks.retain(|id, block| {

@@ -12,7 +12,7 @@ use super::plan::{Continuation, as_row_id};
 use super::write::RowChanges;
 use crate::gateway::state::JobState;
 use crate::gateway::transactions::transaction::Transaction;
-use crate::gateway::{Gateway, Reply};
+use crate::gateway::{Reply, SessionContext};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
@@ -108,7 +108,7 @@ impl Transaction {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Plans `statement`, or else the first substatement whose rows it lacks.
     pub(crate) fn plan_next_part(&mut self, statement: &Rc<Statement>) -> SqlResult<JobState> {
         let (txn, ctes) = (&mut self.session.txn, statement.ctes());
@@ -125,9 +125,11 @@ impl Gateway {
             _ => SubstatementMode::Run,
         };
         let results = txn.compound.as_ref().map(|it| it.results.clone()).unwrap_or_default();
-        self.catalog.substatements = Substatements { mode, results, ..Substatements::default() };
+        self.gateway.catalog.substatements =
+            Substatements { mode, results, ..Substatements::default() };
         let planned = self.plan_statement(statement);
-        let requested = core::mem::take(&mut self.catalog.substatements).requested.into_inner();
+        let requested =
+            core::mem::take(&mut self.gateway.catalog.substatements).requested.into_inner();
         let (Ok(_), Some((id, substatement))) = (&planned, requested) else { return planned };
         self.session.txn.compound_mut().start(id, Some(Rc::clone(statement)))?;
         match substatement {

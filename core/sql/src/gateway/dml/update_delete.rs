@@ -7,7 +7,7 @@
 use super::column_defaults;
 use super::plan::{Continuation, ReadMode, column_position, with_filter};
 use super::write::WriteOptions;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -32,7 +32,7 @@ fn dedup_target_rows(
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn plan_update(
         &mut self,
         update: &Update,
@@ -45,7 +45,7 @@ impl Gateway {
             let message = "UPDATE OR IGNORE and UPDATE OR REPLACE do not support FROM";
             return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
         }
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
         let (mut plan, scope) =
             binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
         let input_columns = plan.columns.clone();
@@ -76,7 +76,7 @@ impl Gateway {
             binder.named_columns.push((Rc::clone(&table), position));
             // `expand_expr` replaces the keyword DEFAULT with the column's default value.
             exprs.push(binder.bind_scalar(
-                &*column_defaults::expand_expr(expr, &table, position, &self.settings)?,
+                &*column_defaults::expand_expr(expr, &table, position, &self.settings())?,
                 &scope,
             )?);
             binder.check_assignment(
@@ -117,7 +117,7 @@ impl Gateway {
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
         let table = self.resolve_target(&delete.table)?;
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
         let (mut plan, scope) =
             binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.using)?;
         let input_columns = plan.columns.clone();
@@ -125,7 +125,7 @@ impl Gateway {
         // Only the shard key and row ID are read, unless RETURNING, SSI, foreign keys or global
         // indexes need the whole deleted row.
         let tracks_old_rows =
-            self.is_serializable() || self.catalog.has_foreign_key_links(&table.name);
+            self.is_serializable() || self.gateway.catalog.has_foreign_key_links(&table.name);
         let reads_full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();
         let options = WriteOptions { returning, reads_full_rows, ..WriteOptions::default() };
         if let Some(filter) = &delete.filter {

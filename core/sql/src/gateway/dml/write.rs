@@ -21,7 +21,7 @@ use super::on_conflict::{BoundOnConflict, RowConflict};
 use super::plan::{Continuation, as_row_id};
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::LockBatch;
-use crate::gateway::{Gateway, Reply};
+use crate::gateway::{Gateway, Reply, SessionContext};
 use crate::metadata::PredicateLock;
 use crate::shard::{ProbedRow, RowWrite, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
@@ -168,48 +168,46 @@ impl WriteExecution {
     /// foreign key checks and cascades that must follow to `actions`.
     pub(crate) fn advance(
         mut self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         responses: Vec<ShardResponse>,
         actions: &mut Vec<ForeignKeyAction>,
     ) -> SqlResult<JobState> {
         match core::mem::replace(&mut self.phase, WritePhase::Begin) {
-            WritePhase::Begin => self.begin(gateway),
+            WritePhase::Begin => self.begin(cx),
             WritePhase::LockKeys(batch) => {
                 self.accept_key_locks(batch, responses);
                 let arbiters = self.options.on_conflict.as_ref().map(|it| it.arbiters.clone());
                 let (requests, probes) = self.probe_requests(
-                    gateway,
+                    cx.gateway,
                     &arbiters.unwrap_or_else(|| self.unique_indexes().collect()),
                 );
                 Ok(self.send(requests, WritePhase::Probe(probes)))
             }
             WritePhase::Probe(probes) => {
                 let found = probed_rows(responses)?;
-                let requests = self.base_row_probes(gateway, &probes, &found);
+                let requests = self.base_row_probes(cx.gateway, &probes, &found);
                 Ok(self.send(requests, WritePhase::ProbeBaseRows(probes, found)))
             }
             WritePhase::ProbeBaseRows(probes, mut found) => {
                 merge_base_rows(&mut found, &probed_rows(responses)?);
-                self.after_probes(gateway, &probes, found)
+                self.after_probes(cx, &probes, found)
             }
-            WritePhase::LockConflicts(batch) => {
-                Ok(self.restart_after_locks(gateway, batch, responses))
-            }
+            WritePhase::LockConflicts(batch) => Ok(self.restart_after_locks(cx, batch, responses)),
             WritePhase::EvalOnConflict(_) => Err(protocol_error()),
-            WritePhase::EvalReturning => Ok(self.apply(gateway)),
+            WritePhase::EvalReturning => Ok(self.apply(cx)),
             WritePhase::Apply { start_seq, .. }
                 if responses.iter().any(|it| matches!(it, ShardResponse::Conflict)) =>
             {
                 // A shard refused the optimistic write. Undo it, and retry with locks and probes.
-                gateway.roll_back_after(start_seq);
+                cx.roll_back_after(start_seq);
                 self.is_optimistic = false;
-                self.begin(gateway)
+                self.begin(cx)
             }
             WritePhase::Apply { actions: new_actions, .. } => {
                 // Actions are popped from the end, so these run after those already queued.
                 actions.splice(0..0, new_actions.into_iter().rev());
-                gateway.session.txn.record_statement_writes(&self.table, &self.changes);
-                let sketches = &mut Rc::make_mut(&mut gateway.estimates).sketches;
+                cx.session.txn.record_statement_writes(&self.table, &self.changes);
+                let sketches = &mut Rc::make_mut(&mut cx.gateway.estimates).sketches;
                 sketches
                     .entry(self.table.name.clone())
                     .or_default()
@@ -243,35 +241,34 @@ impl WriteExecution {
         JobState::send(requests, JobState::Write(self))
     }
 
-    fn begin(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
+    fn begin(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> SqlResult<JobState> {
         let RowChanges { deleted_locations, inserted, before_update, deleted_rows, .. } =
             &self.changes;
         if inserted.is_empty() && deleted_locations.is_empty() {
-            return Ok(self.apply(gateway));
+            return Ok(self.apply(cx));
         }
         let lacks_before_images =
             deleted_locations.len() > before_update.len().max(deleted_rows.len());
         let images = inserted.iter().chain(before_update).chain(deleted_rows).map(Some);
-        gateway
-            .session
+        cx.session
             .txn
             .certify_writes(&self.table.name, images.chain(lacks_before_images.then_some(None)));
-        self.is_optimistic &= self.has_only_local_keys(gateway);
+        self.is_optimistic &= self.has_only_local_keys(cx.gateway);
         if self.is_optimistic || !self.changes.writes_unique_keys {
-            return self.begin_apply(gateway);
+            return self.begin_apply(cx);
         }
-        let batch = self.missing_key_locks(gateway);
+        let batch = self.missing_key_locks(cx);
         Ok(self.send(batch.requests(/* wait */ false), WritePhase::LockKeys(batch)))
     }
 
     /// Takes any further locks that the probes call for, or else resolves the conflicts they found.
     fn after_probes(
         mut self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         probes: &[Probe],
         found: Vec<Vec<ProbedRow>>,
     ) -> SqlResult<JobState> {
-        let batch = self.locks_after_probes(gateway, probes, &found)?;
+        let batch = self.locks_after_probes(cx, probes, &found)?;
         if !batch.is_empty() {
             return Ok(self.send(batch.requests(/* wait */ true), WritePhase::LockConflicts(batch)));
         }
@@ -279,14 +276,14 @@ impl WriteExecution {
             // Skipping a new row amounts to reading the one that it conflicts with.
             let reads =
                 found.iter().flatten().map(|it| PredicateLock::on_row(&self.table.name, &it.row));
-            gateway.session.txn.certify_reads(reads.collect());
+            cx.session.txn.certify_reads(reads.collect());
         }
         if self.options.on_conflict.is_none() {
             self.resolve_conflicts(probes, found)?;
-            return self.begin_apply(gateway);
+            return self.begin_apply(cx);
         }
         // Once the ON CONFLICT clause is applied, the write restarts as a plain one.
-        Ok(match self.match_conflicts(gateway, probes, found)? {
+        Ok(match self.match_conflicts(cx, probes, found)? {
             Some(read) => JobState::Read(read.into(), Continuation::Write(self)),
             None => JobState::Write(self),
         })
@@ -294,33 +291,31 @@ impl WriteExecution {
 
     /// Evaluates RETURNING before writing, so that its subqueries see the old state and an error
     /// changes nothing.
-    fn begin_apply(mut self: Box<Self>, gateway: &mut Gateway) -> SqlResult<JobState> {
+    fn begin_apply(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> SqlResult<JobState> {
         let Some(returning) = self.options.returning.clone() else {
-            return Ok(self.apply(gateway));
+            return Ok(self.apply(cx));
         };
         self.phase = WritePhase::EvalReturning;
         let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.changes;
         let projection = match self.command {
-            "DELETE" => gateway.plan_projection(&returning, deleted_rows)?,
+            "DELETE" => cx.plan_projection(&returning, deleted_rows)?,
             _ if joined_values.iter().all(|it| it.is_empty()) => {
-                gateway.plan_projection(&returning, inserted)?
+                cx.plan_projection(&returning, inserted)?
             }
             _ => {
                 let joined_rows = inserted.iter().zip(joined_values);
                 let joined_rows =
                     joined_rows.map(|(row, joined)| row.iter().chain(&**joined).cloned().collect());
-                gateway.plan_projection(&returning, &joined_rows.collect::<Vec<Row>>())?
+                cx.plan_projection(&returning, &joined_rows.collect::<Vec<Row>>())?
             }
         };
         Ok(JobState::Read(projection.into(), Continuation::Write(self)))
     }
 
     /// Accepts the result of the DO UPDATE or RETURNING query.
-    pub(crate) fn accept_rows(&mut self, gateway: &Gateway, rows: Vec<Row>) -> SqlResult<()> {
+    pub(crate) fn accept_rows(&mut self, cx: &SessionContext<'_>, rows: Vec<Row>) -> SqlResult<()> {
         match core::mem::replace(&mut self.phase, WritePhase::EvalReturning) {
-            WritePhase::EvalOnConflict(conflicts) => {
-                self.apply_on_conflict(gateway, &conflicts, &rows)
-            }
+            WritePhase::EvalOnConflict(conflicts) => self.apply_on_conflict(cx, &conflicts, &rows),
             _ => {
                 self.returned = rows;
                 Ok(())
@@ -483,14 +478,14 @@ impl WriteExecution {
     }
 
     /// Sends the writes. If they all go to one shard, the same request may also commit.
-    fn apply(mut self: Box<Self>, gateway: &mut Gateway) -> JobState {
-        self.release_unused_locks(gateway);
-        let actions = gateway.foreign_key_actions(&self.table, &self.changes, self.command);
-        gateway.session.txn.has_foreign_key_actions |= !actions.is_empty();
-        let (writes, txn) = (self.write_set(gateway), &gateway.session.txn);
+    fn apply(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> JobState {
+        self.release_unused_locks(cx);
+        let actions = cx.foreign_key_actions(&self.table, &self.changes, self.command);
+        cx.session.txn.has_foreign_key_actions |= !actions.is_empty();
+        let (writes, txn) = (self.write_set(cx.gateway), &cx.session.txn);
         // After probing other shards, the commit needs a timestamp later than what the probes saw.
         let commit = writes.only_shard().is_some_and(|shard| txn.can_commit_with_write(shard))
-            && (self.has_only_local_keys(gateway) || !self.changes.writes_unique_keys);
+            && (self.has_only_local_keys(cx.gateway) || !self.changes.writes_unique_keys);
         let claim_keys = self.is_optimistic && self.changes.writes_unique_keys;
         let requests =
             writes.into_requests(|writes| ShardRequest::Write { writes, claim_keys, commit });

@@ -4,14 +4,13 @@
 //! 300,000 rows, for example, each row is kept with a probability of about 1%. The gateway
 //! summarizes the sample, and its heartbeats share the result with the other gateways.
 
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::ddl::views_and_indexes::command_complete;
 use crate::gateway::dml::plan::{Continuation, with_filter};
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::plan::{ColumnId, Expr, Function, PlanExpr};
 use shardlab_sql_syntax::ast::Ident;
@@ -30,15 +29,17 @@ fn is_sampled(row_id: ColumnId, row_count: u64) -> PlanExpr {
     Expr::Compare(Comparison::LessEqual, operands.into())
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Analyzes all tables if `names` is empty.
     pub(crate) fn plan_analyze(&self, names: &[Ident]) -> SqlResult<JobState> {
-        let named = names.iter().filter(|name| !self.catalog.views.contains_key(&name.text));
+        let named =
+            names.iter().filter(|name| !self.gateway.catalog.views.contains_key(&name.text));
         self.sample_next(match names {
-            [] => self.catalog.tables.values().cloned().collect(),
+            [] => self.gateway.catalog.tables.values().cloned().collect(),
             _ => named
                 .map(|name| {
-                    self.resolve_target(name).map(|it| self.catalog.table(&it.name).unwrap_or(it))
+                    self.resolve_target(name)
+                        .map(|it| self.gateway.catalog.table(&it.name).unwrap_or(it))
                 })
                 .collect::<SqlResult<_>>()?,
         })
@@ -47,11 +48,11 @@ impl Gateway {
     /// Starts the scan of the next table, or completes the statement if none remains.
     fn sample_next(&self, mut remaining: Vec<Rc<Table>>) -> SqlResult<JobState> {
         let Some(table) = remaining.pop() else { return Ok(command_complete("ANALYZE")) };
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = self.binder();
         let (scan, _) =
             binder.bind_dml_target(&table, /* alias */ None, /* from */ &[])?;
         let row_count =
-            shardlab_sql_query::statistics::row_count(&self.estimates.row_counts, &table);
+            shardlab_sql_query::statistics::row_count(&self.gateway.estimates.row_counts, &table);
         let condition = is_sampled(scan.columns[table.columns.len()], row_count);
         let plan = with_filter(scan, condition);
         let mut read = self.plan_read(plan, &binder.columns, /* is_explain */ false)?;
@@ -67,8 +68,9 @@ impl Gateway {
         sample: &[Row],
         remaining: Vec<Rc<Table>>,
     ) -> SqlResult<JobState> {
-        let statistics = Rc::make_mut(&mut self.estimates).sketches.entry(table.name.clone());
-        statistics.or_default().analyze(sample, self.now);
+        let statistics =
+            Rc::make_mut(&mut self.gateway.estimates).sketches.entry(table.name.clone());
+        statistics.or_default().analyze(sample, self.gateway.now);
         self.sample_next(remaining)
     }
 }

@@ -17,7 +17,7 @@ use crate::gateway::ddl::views_and_indexes::command_complete;
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::LockBatch;
-use crate::gateway::{Gateway, Reply, Responses};
+use crate::gateway::{Gateway, Reply, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
 use crate::shard::{Change, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse};
 use crate::txn::Timestamp;
@@ -128,18 +128,20 @@ fn change_row((shard, change): &(usize, Rc<Change>)) -> Row {
     .into()
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn create_feed(&mut self, name: &Ident, table: &Ident) -> SqlResult<JobState> {
-        self.check_name_conflict(name, /* if_not_exists */ false)?;
+        self.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
         let feed = Feed {
             table: self.resolve_table(table)?.name.clone(),
             created_at: self.txn_id(),
             is_for_index: false,
         };
-        self.catalog.feeds.insert(name.text.clone(), feed);
-        Ok(self.change_schema(self.schema_ops([]), "CREATE CHANGEFEED"))
+        self.gateway.catalog.feeds.insert(name.text.clone(), feed);
+        Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE CHANGEFEED"))
     }
+}
 
+impl Gateway {
     pub(crate) fn fetch_changes(
         &self,
         name: &Ident,
@@ -218,9 +220,9 @@ impl FeedRead {
         JobState::ask(self.acknowledge(acknowledged), JobState::Feed(self))
     }
 
-    fn request_lock(mut self: Box<Self>, gateway: &mut Gateway) -> JobState {
+    fn request_lock(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> JobState {
         let mut batch = LockBatch::default();
-        batch.push(gateway, (), (0, LockTarget::Feed(self.name.as_str().into())), LockMode::Update);
+        batch.push(cx, (), (0, LockTarget::Feed(self.name.as_str().into())), LockMode::Update);
         let requests = batch.requests(/* wait */ true);
         self.phase = Phase::Locking(batch);
         JobState::send(requests, JobState::Feed(self))
@@ -228,7 +230,7 @@ impl FeedRead {
 
     pub(crate) fn advance(
         mut self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         input: Responses,
     ) -> SqlResult<JobState> {
         Ok(match core::mem::replace(&mut self.phase, Phase::ReadingChanges) {
@@ -241,17 +243,17 @@ impl FeedRead {
                         format!("the changes up to {cursor} were already acknowledged"),
                     ));
                 }
-                gateway.session.txn.set_snapshot(gateway.now);
+                cx.session.txn.set_snapshot(cx.gateway.now);
                 // Even a reference table may have changes from a time when it was sharded.
-                let shards = gateway.settings.shards;
+                let shards = cx.gateway.settings.shards;
                 JobState::send(change_requests(&self.table, shards, cursor), JobState::Feed(self))
             }
-            Phase::ReadingChanges => self.consume(gateway, input.shards),
+            Phase::ReadingChanges => self.consume(cx, input.shards),
             Phase::Locking(batch) => {
                 match batch.statuses(input.shards).find(|(_, status)| !status.blockers.is_empty()) {
                     Some((lock, status)) => {
-                        let retry = self.request_lock(gateway);
-                        gateway.wait_for_lock(lock.shard, status.blockers, retry)
+                        let retry = self.request_lock(cx);
+                        cx.wait_for_lock(lock.shard, status.blockers, retry)
                     }
                     None => self.request_cursor(Timestamp::ZERO),
                 }
@@ -262,10 +264,10 @@ impl FeedRead {
     /// Returns the changes to the client, or writes them to the index.
     fn consume(
         mut self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         responses: Vec<ShardResponse>,
     ) -> JobState {
-        let acknowledge = self.acknowledge(gateway.session.txn.snapshot);
+        let acknowledge = self.acknowledge(cx.session.txn.snapshot);
         match &mut self.consumer {
             Consumer::Client { after } => {
                 let rows: Vec<Row> = merge_feeds(responses).iter().map(change_row).collect();
@@ -280,7 +282,7 @@ impl FeedRead {
                     return done;
                 }
                 if !core::mem::replace(is_locked, true) {
-                    return self.request_lock(gateway);
+                    return self.request_lock(cx);
                 }
                 let requests = writes.into_requests(|writes| ShardRequest::Write {
                     writes,

@@ -8,7 +8,7 @@
 //! The sessions of a gateway share the cache, and a new catalog version empties it.
 
 use super::read::QueryExecution;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::Continuation;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
@@ -204,33 +204,34 @@ impl CachedPlan {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Starts `query` from a cached plan, if there is one. The cache is bypassed if planning must
     /// also produce an EXPLAIN tree or, under SERIALIZABLE, the predicate locks, and if the
     /// enclosing statement has CTEs, which could shadow the table.
     pub(crate) fn start_from_cached_plan(&mut self, query: &Query) -> Option<JobState> {
-        if self.settings.keep_explain_trees
+        if self.gateway.settings.keep_explain_trees
             || self.is_serializable()
             || self.target_shard.is_some()
-            || !self.catalog.statement_ctes.is_empty()
+            || !self.gateway.catalog.statement_ctes.is_empty()
         {
             return None;
         }
         let lookup = PointLookup::from_query(query)?;
-        let table = self.catalog.tables.get(&lookup.table.text)?;
+        let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
         let cache_key = lookup.cache_key();
-        let cached = self.plan_cache.iter_mut().find(|it| it.cache_key == cache_key)?;
+        let settings = self.settings();
+        let cached = self.gateway.plan_cache.iter_mut().find(|it| it.cache_key == cache_key)?;
         let is_schema_unchanged = Rc::ptr_eq(table, &cached.table);
         // The planner prefers a sequential scan once the table is small.
-        let rows: u64 = self.estimates.row_counts.get(&lookup.table.text)?.iter().sum();
+        let rows: u64 = self.gateway.estimates.row_counts.get(&lookup.table.text)?.iter().sum();
         if !is_schema_unchanged
             || rows <= shardlab_sql_query::distributed_planner::SEQ_SCAN_MAX_ROWS
         {
             return None;
         }
-        cached.rebind(lookup.parameter, self.settings.shards)?;
+        cached.rebind(lookup.parameter, settings.shards)?;
         self.session.txn.named_columns.clone_from(&cached.named_columns);
-        let mut read = QueryExecution::new(cached.plan.clone(), self.settings);
+        let mut read = QueryExecution::new(cached.plan.clone(), settings);
         read.column_types.clone_from(&cached.column_types);
         Some(JobState::Read(read.into(), Continuation::Return(cached.column_names.clone())))
     }
@@ -242,15 +243,15 @@ impl Gateway {
         read: &QueryExecution,
         column_names: &[String],
     ) {
-        if self.settings.keep_explain_trees
+        if self.gateway.settings.keep_explain_trees
             || self.is_serializable()
             || self.target_shard.is_some()
-            || !self.catalog.statement_ctes.is_empty()
+            || !self.gateway.catalog.statement_ctes.is_empty()
         {
             return;
         }
         let Some(lookup) = PointLookup::from_query(query) else { return };
-        let Some(table) = self.catalog.tables.get(&lookup.table.text) else { return };
+        let Some(table) = self.gateway.catalog.tables.get(&lookup.table.text) else { return };
         let mut cached = CachedPlan {
             cache_key: lookup.cache_key(),
             table: Rc::clone(table),
@@ -260,10 +261,12 @@ impl Gateway {
             named_columns: self.session.txn.named_columns.clone(),
         };
         // Sessions share the cache, but not their temporary tables.
-        if !table.is_temporary && cached.rebind(lookup.parameter, self.settings.shards).is_some() {
-            self.plan_cache.retain(|it| it.cache_key != cached.cache_key);
-            self.plan_cache.truncate(CAPACITY - 1);
-            self.plan_cache.insert(0, cached);
+        if !table.is_temporary
+            && cached.rebind(lookup.parameter, self.gateway.settings.shards).is_some()
+        {
+            self.gateway.plan_cache.retain(|it| it.cache_key != cached.cache_key);
+            self.gateway.plan_cache.truncate(CAPACITY - 1);
+            self.gateway.plan_cache.insert(0, cached);
         }
     }
 }

@@ -18,7 +18,7 @@ use super::ddl::views_and_indexes::command_complete;
 use super::dml::global_index::{WriteSet, global_index_table};
 use super::queries::change_feed::{change_requests, replay_changes};
 use super::state::{JobState, ShardRequests};
-use super::{Gateway, Responses};
+use super::{Gateway, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
 use crate::shard::{Relocation, SchemaOp, ShardRequest, ShardResponse};
 use crate::txn::Timestamp;
@@ -27,7 +27,6 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Catalog, Index, Table};
 use shardlab_sql_query::storage::{ShardingRule, Split};
 use shardlab_sql_syntax::ast::{Expr, Ident};
@@ -107,10 +106,10 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::InvalidParameterValue, message)
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Computes the catalog that `action` leads to, and the relocations that fill its shards.
     pub(crate) fn plan_reshard(&self, action: &ReshardAction) -> SqlResult<JobState> {
-        let (mut catalog, shards) = (self.catalog.clone(), self.settings.shards);
+        let (mut catalog, shards) = (self.gateway.catalog.clone(), self.gateway.settings.shards);
         let relocations = match action {
             ReshardAction::ShardBy(table, clause) => {
                 self.change_shard_key(&mut catalog, table, clause)?
@@ -152,14 +151,14 @@ impl Gateway {
 
     /// Returns the table's rule, and `value` cast to the type of its first shard key column.
     fn bind_split_value(&self, table: &Ident, value: &Expr) -> SqlResult<(ShardingRule, Value)> {
-        let (table, dialect) = (self.resolve_table(table)?, self.settings.dialect);
+        let (table, dialect) = (self.resolve_table(table)?, self.gateway.settings.dialect);
         if table.is_reference() {
             return Err(invalid(format!("reference table \"{}\" has no shard key", table.name)));
         }
         if !table.sharding.rule.has_key() {
             return Err(invalid(format!("table \"{}\" is not sharded", table.name)));
         }
-        let value = Binder::new(&self.catalog, &self.settings).eval_constant(value)?;
+        let value = self.binder().eval_constant(value)?;
         Ok((
             table.sharding.rule.clone(),
             table.columns[table.sharding.columns[0]].declared_type().cast(&value, dialect)?,
@@ -174,7 +173,7 @@ impl Gateway {
         name: &Ident,
         clause: &ShardBy,
     ) -> SqlResult<Vec<Relocation>> {
-        let (old, shards) = (self.resolve_table(name)?, self.settings.shards);
+        let (old, shards) = (self.resolve_table(name)?, self.gateway.settings.shards);
         let mut new =
             Table { sharding: self.resolve_sharding(&old, Some(clause))?, ..(*old).clone() };
         for (position, index) in old.indexes.iter().enumerate() {
@@ -284,16 +283,16 @@ impl Reshard {
 
     pub(crate) fn advance(
         mut self: Box<Self>,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         input: Responses,
         progress: &mut ReshardProgress,
     ) -> SqlResult<JobState> {
         let shard_count = self.catalog.layout.shard_count();
         // This request lets the job notice a cancellation, and its reply refreshes `gateway.now`.
-        let check_in = MetadataRequest::ContinueSchemaChange { txn: gateway.txn_id(), shard_count };
+        let check_in = MetadataRequest::ContinueSchemaChange { txn: cx.txn_id(), shard_count };
         Ok(match self.step {
             Step::Start => {
-                self.start_scans(gateway, progress);
+                self.start_scans(cx.gateway, progress);
                 // Waits for a new shard to exist, so that the cut-over does not have to.
                 let probe = vec![(shard_count - 1, ShardRequest::Import(Vec::new()))];
                 JobState::ask(check_in, JobState::send(probe, self.then(Step::Export)))
@@ -303,7 +302,7 @@ impl Reshard {
                 JobState::ask(check_in, self.then(Step::ReadChanges))
             }
             Step::Export => {
-                gateway.session.txn.notifications.push(check_in);
+                cx.session.txn.notifications.push(check_in);
                 let export = |Scan { relocation, shard, from_row_id }| {
                     (shard, ShardRequest::Export { relocation, from_row_id })
                 };
@@ -318,9 +317,9 @@ impl Reshard {
             Step::ReadChanges => {
                 // At the cut-over, the snapshot is the end of the drain.
                 if progress.phase != ReshardPhase::CutOver {
-                    gateway.session.txn.set_snapshot(gateway.now);
+                    cx.session.txn.set_snapshot(cx.gateway.now);
                 }
-                let after = core::mem::replace(&mut self.copied_at, gateway.session.txn.snapshot);
+                let after = core::mem::replace(&mut self.copied_at, cx.session.txn.snapshot);
                 let requests = self
                     .relocations
                     .iter()
@@ -334,11 +333,11 @@ impl Reshard {
                 let is_caught_up =
                     count <= CUTOVER_LAG_CHANGES || self.catch_up_rounds >= MAX_CATCH_UP_ROUNDS;
                 match progress.phase {
-                    ReshardPhase::CutOver if gateway.settings.bugs.skip_final_catch_up => {
-                        self.cut_over(&gateway.catalog)
+                    ReshardPhase::CutOver if cx.gateway.settings.bugs.skip_final_catch_up => {
+                        self.cut_over(&cx.gateway.catalog)
                     }
                     ReshardPhase::CutOver => {
-                        JobState::send(imports, self.cut_over(&gateway.catalog))
+                        JobState::send(imports, self.cut_over(&cx.gateway.catalog))
                     }
                     _ if is_caught_up => JobState::send(imports, self.then(Step::Verify)),
                     _ => JobState::send(

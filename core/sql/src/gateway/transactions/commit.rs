@@ -20,7 +20,7 @@
 
 use super::transaction::{Transaction, TxnStatus};
 use crate::gateway::state::{JobState, ShardRequests};
-use crate::gateway::{CommitInfo, Gateway, Job, Responses};
+use crate::gateway::{CommitInfo, Gateway, Job, Responses, SessionContext};
 use crate::metadata::{DecidedTxn, MetadataRequest, MetadataResponse, Participants, PreparedTxn};
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Timestamp, TxnRef};
@@ -80,7 +80,7 @@ impl Transaction {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Takes one step of the commit protocol. The job enters `next` once the protocol is complete.
     pub(crate) fn advance_commit(
         &mut self,
@@ -129,7 +129,7 @@ impl Gateway {
                 JobState::ask(request, then(CommitPhase::AwaitTimestamp { one_phase: false }, next))
             }
             (CommitPhase::AwaitTimestamp { one_phase }, Some(primary)) => {
-                let forget = self.settled_commits.remove(&primary).unwrap_or_default();
+                let forget = self.gateway.settled_commits.remove(&primary).unwrap_or_default();
                 let timestamp = input.timestamp()?;
                 let deadline = txn.must_report_commit.then(|| timestamp.commit_deadline());
                 let request = ShardRequest::Commit { timestamp, deadline, one_phase, forget };
@@ -190,7 +190,7 @@ impl Gateway {
         let session = &mut *self.session;
         let mut txn = core::mem::take(&mut session.txn);
         if let Some(id) = txn.id.filter(|_| txn.must_report_commit) {
-            self.serializable_commits.push(id);
+            self.gateway.serializable_commits.push(id);
             txn.notifications.push(MetadataRequest::CommitSerializable(id));
         }
         session.last_commit = session.last_commit.max(timestamp);
@@ -222,6 +222,37 @@ impl Gateway {
         }
     }
 
+    pub(crate) fn advance_cleanup(
+        &mut self,
+        cleanup: Cleanup,
+        input: &Responses,
+    ) -> SqlResult<JobState> {
+        let txn = &self.session.txn;
+        match cleanup {
+            Cleanup::AbortingUnprepared => {
+                let has_ended = input.shards.first().and_then(ShardResponse::outcome).is_some();
+                Ok(if has_ended { JobState::Exit } else { resolve(txn) })
+            }
+            Cleanup::Resolving => {
+                let outcome = match (txn.primary, input.answer()) {
+                    (None, Some(MetadataResponse::Outcome(outcome))) => Some(*outcome),
+                    _ => input.shards.first().and_then(ShardResponse::outcome),
+                };
+                let requests =
+                    finish_requests(txn, outcome.ok_or_else(protocol_error)?, txn.primary);
+                Ok(JobState::send(requests, JobState::Exit))
+            }
+            Cleanup::Settled => {
+                if let Some(primary) = txn.primary {
+                    self.gateway.settled_commits.entry(primary).or_default().extend(txn.id);
+                }
+                Ok(JobState::Exit)
+            }
+        }
+    }
+}
+
+impl Gateway {
     /// A background job that ends another gateway's abandoned transaction on `shard`.
     #[must_use]
     pub fn resolver(&self, shard: usize, txn: &TxnRef) -> Job {
@@ -249,35 +280,6 @@ impl Gateway {
         let state =
             JobState::Commit(CommitPhase::Finish(decided.clone()), Box::new(JobState::Exit));
         Job::background(Rc::clone(&decided.txn.context.txn.client), state, Transaction::default())
-    }
-
-    pub(crate) fn advance_cleanup(
-        &mut self,
-        cleanup: Cleanup,
-        input: &Responses,
-    ) -> SqlResult<JobState> {
-        let txn = &self.session.txn;
-        match cleanup {
-            Cleanup::AbortingUnprepared => {
-                let has_ended = input.shards.first().and_then(ShardResponse::outcome).is_some();
-                Ok(if has_ended { JobState::Exit } else { resolve(txn) })
-            }
-            Cleanup::Resolving => {
-                let outcome = match (txn.primary, input.answer()) {
-                    (None, Some(MetadataResponse::Outcome(outcome))) => Some(*outcome),
-                    _ => input.shards.first().and_then(ShardResponse::outcome),
-                };
-                let requests =
-                    finish_requests(txn, outcome.ok_or_else(protocol_error)?, txn.primary);
-                Ok(JobState::send(requests, JobState::Exit))
-            }
-            Cleanup::Settled => {
-                if let Some(primary) = txn.primary {
-                    self.settled_commits.entry(primary).or_default().extend(txn.id);
-                }
-                Ok(JobState::Exit)
-            }
-        }
     }
 }
 

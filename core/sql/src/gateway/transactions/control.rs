@@ -3,7 +3,7 @@
 //! and leaves the commit protocol to `commit`.
 
 use super::commit::CommitPhase;
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::ddl::views_and_indexes::command_complete;
 use shardlab_sql_value::error::unsupported;
 
@@ -18,7 +18,7 @@ use shardlab_sql_syntax::statement::{Statement, TransactionControl, TransactionM
 
 use alloc::format;
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn run_transaction_control(
         &mut self,
         control: &TransactionControl,

@@ -14,7 +14,7 @@
 //! garbage collection therefore wait for local transactions like for any other.
 
 use super::transaction::{Transaction, TxnStatus};
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::Continuation;
 use crate::gateway::state::JobState;
 use crate::txn::{Timestamp, TxnId, restart_error};
@@ -47,7 +47,7 @@ impl Transaction {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Begins a local transaction if the statement is eligible and the gateway has a grant that is
     /// newer than the catalog. Returns whether it did.
     pub(crate) fn begin_local(&mut self, statement: &Statement) -> bool {
@@ -56,12 +56,13 @@ impl Gateway {
         let is_eligible = matches!(statement, Query(_) | Insert(_) | Update(_) | Delete(_))
             && !txn.in_block
             && txn.is_read_committed();
-        let is_usable = |id: &TxnId| *id > self.catalog.version && id.logical < u32::MAX;
-        let Some(last) = self.grant.last_id.filter(|id| is_eligible && is_usable(id)) else {
+        let is_usable = |id: &TxnId| *id > self.gateway.catalog.version && id.logical < u32::MAX;
+        let Some(last) = self.gateway.grant.last_id.filter(|id| is_eligible && is_usable(id))
+        else {
             return false;
         };
-        self.grant.last_id = Some(last.successor());
-        (txn.id, txn.schema_version) = (self.grant.last_id, self.catalog.version);
+        self.gateway.grant.last_id = Some(last.successor());
+        (txn.id, txn.schema_version) = (self.gateway.grant.last_id, self.gateway.catalog.version);
         txn.set_snapshot(last.whole_tick());
         true
     }

@@ -8,7 +8,7 @@
 //! holds b. The statement keeps a, releases c and waits for b. If it kept c, the holder of b might
 //! request c next, and cause a deadlock that locking in order would have avoided.
 
-use crate::gateway::Gateway;
+use crate::gateway::SessionContext;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::metadata::MetadataRequest;
 use crate::shard::{LockRequest, LockStatus, LockTarget, ShardRequest, ShardResponse};
@@ -41,13 +41,13 @@ impl<T> LockBatch<T> {
     /// Appends a lock under its own sequence number, so that it can be released alone.
     pub(crate) fn push(
         &mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         purpose: T,
         (shard, target): (usize, LockTarget),
         mode: LockMode,
     ) {
         let request =
-            LockRequest { target, mode, seq: gateway.session.txn.next_seq(), is_for_write: false };
+            LockRequest { target, mode, seq: cx.session.txn.next_seq(), is_for_write: false };
         self.0.push(BatchedLock { purpose, shard, request });
     }
 
@@ -101,19 +101,19 @@ impl LockWait {
     /// again. Otherwise the wait is over, and the job enters `retry`.
     pub(crate) fn advance(
         self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         retry: JobState,
         mut responses: Vec<ShardResponse>,
     ) -> JobState {
         if let Some(ShardResponse::Blocked(blockers)) = responses.pop() {
-            return gateway.wait_for_lock(self.shard, blockers, retry);
+            return cx.wait_for_lock(self.shard, blockers, retry);
         }
-        gateway.session.txn.stop_waiting();
+        cx.session.txn.stop_waiting();
         retry
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Reports the wait to the deadlock detector, and enters `retry` once the lock is available.
     pub(crate) fn wait_for_lock(
         &mut self,

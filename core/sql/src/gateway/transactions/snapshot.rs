@@ -10,7 +10,7 @@
 //! level, and a stale read uses a timestamp that the gateway already has.
 
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Responses};
+use crate::gateway::{Responses, SessionContext};
 use crate::metadata::{MetadataRequest, SerializableMode};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
@@ -44,7 +44,7 @@ fn ask(request: MetadataRequest, phase: SnapshotPhase, next: JobState) -> JobSta
     JobState::ask(request, JobState::Snapshot(phase, Box::new(next)))
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Takes a new snapshot if the isolation level calls for one, then enters `next`.
     pub(crate) fn take_snapshot(&mut self, next: JobState) -> JobState {
         let txn = &mut self.session.txn;
@@ -82,10 +82,15 @@ impl Gateway {
         let session = &mut *self.session;
         let is_eligible = !session.txn.in_block
             && !session.options.leader_reads
-            && self.catalog.version > Timestamp::ZERO;
-        let Some(snapshot) = self.stale_snapshot.filter(|_| is_eligible) else { return false };
-        session.txn.set_snapshot(snapshot.max(session.last_commit).max(self.catalog.version));
-        (session.txn.is_stale_read, session.txn.schema_version) = (true, self.catalog.version);
+            && self.gateway.catalog.version > Timestamp::ZERO;
+        let Some(snapshot) = self.gateway.stale_snapshot.filter(|_| is_eligible) else {
+            return false;
+        };
+        session
+            .txn
+            .set_snapshot(snapshot.max(session.last_commit).max(self.gateway.catalog.version));
+        (session.txn.is_stale_read, session.txn.schema_version) =
+            (true, self.gateway.catalog.version);
         true
     }
 
@@ -102,19 +107,19 @@ impl Gateway {
         txn.begins_after = None;
         Ok(match phase {
             SnapshotPhase::Begin => {
-                txn.begins_after = Some(self.now);
+                txn.begins_after = Some(self.gateway.now);
                 ask(MetadataRequest::Begin(mode), SnapshotPhase::AwaitBegin, next)
             }
             // The reply may also have been overtaken by one with a newer catalog.
             SnapshotPhase::AwaitBegin
-                if input.must_retry() || input.timestamp()? < self.catalog.version =>
+                if input.must_retry() || input.timestamp()? < self.gateway.catalog.version =>
             {
                 JobState::Sleep(Box::new(self.take_snapshot(next)))
             }
             SnapshotPhase::AwaitBegin => {
                 let (id, is_deferrable) =
                     (input.timestamp()?, mode == Some(SerializableMode::Deferrable));
-                (txn.id, txn.schema_version) = (Some(id), self.catalog.version);
+                (txn.id, txn.schema_version) = (Some(id), self.gateway.catalog.version);
                 txn.is_certified = mode.is_some() && !is_deferrable;
                 txn.set_snapshot(id);
                 if is_deferrable { await_safe(id, next) } else { next }

@@ -12,7 +12,7 @@
 //! lease ends.
 
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Responses};
+use crate::gateway::{Responses, SessionContext};
 use crate::metadata::{MetadataRequest, MetadataResponse};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
@@ -38,7 +38,7 @@ impl JobState {
     }
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     pub(crate) fn advance_survey(
         &mut self,
         phase: SurveyPhase,
@@ -46,7 +46,9 @@ impl Gateway {
         input: &Responses,
     ) -> SqlResult<JobState> {
         Ok(match (phase, input.answer()) {
-            (SurveyPhase::Start, _) => JobState::Survey(SurveyPhase::Poll(self.informed_at), next),
+            (SurveyPhase::Start, _) => {
+                JobState::Survey(SurveyPhase::Poll(self.gateway.informed_at), next)
+            }
             (SurveyPhase::Poll(since), _) => {
                 let own_report = MetadataRequest::Heartbeat(Rc::new(self.report()));
                 self.session.txn.notifications.push(own_report);

@@ -15,7 +15,7 @@ use crate::gateway::dml::foreign_keys::ForeignKeyAction;
 use crate::gateway::dml::sequence_calls::SessionSequences;
 use crate::gateway::dml::substatements::CompoundStatement;
 use crate::gateway::state::JobState;
-use crate::gateway::{Footprint, Gateway, PreparedStatements};
+use crate::gateway::{Footprint, Gateway, PreparedStatements, SessionContext};
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
 use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
@@ -26,6 +26,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Time;
+use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::TableColumn;
 use shardlab_sql_query::variables::Variables;
 use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
@@ -61,6 +62,12 @@ pub(crate) struct Session {
 }
 
 impl Session {
+    /// The gateway's `settings` with this session's start times, which `now()` reads.
+    pub(crate) fn settings(&self, settings: Settings) -> Settings {
+        let Self { txn_started_at, statement_started_at, .. } = *self;
+        Settings { txn_started_at, statement_started_at, ..settings }
+    }
+
     /// Returns the trace of the statement that has just ended, and resets it for the next one.
     pub(crate) fn take_trace(&mut self) -> TxnTrace {
         TxnTrace {
@@ -294,13 +301,15 @@ impl Gateway {
 
     /// Rolls back the session's transaction. The caller must cancel its job first.
     pub fn close_session(&mut self, session: u32) {
-        self.with_session(session, Self::abort_txn);
-        self.sessions.remove(&session);
+        if let Some(mut session) = self.sessions.remove(&session) {
+            SessionContext::new(self, &mut session).abort_txn();
+        }
     }
 
     /// Puts the session's transaction into the failed state, as an error in a statement does.
+    #[expect(clippy::redundant_closure_for_method_calls, reason = "a path fixes the lifetime")]
     pub fn fail_session(&mut self, session: u32) {
-        self.with_session(session, Self::fail_statement);
+        self.with_session(session, |cx| cx.fail_statement());
     }
 
     #[must_use]
@@ -308,33 +317,34 @@ impl Gateway {
         self.sessions.get(&session).is_some_and(|it| it.txn.in_block)
     }
 
-    /// Runs `action` with the numbered session swapped into `self.session`.
+    /// Runs `action` in the numbered session, which is created if necessary. The session is absent
+    /// from `sessions` meanwhile, because the context borrows it beside the gateway.
     pub(crate) fn with_session<T>(
         &mut self,
-        session: u32,
-        action: impl FnOnce(&mut Self) -> T,
+        number: u32,
+        action: impl FnOnce(&mut SessionContext<'_>) -> T,
     ) -> T {
-        core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
-        self.settings.txn_started_at = self.session.txn_started_at;
-        self.settings.statement_started_at = self.session.statement_started_at;
-        let result = action(self);
-        core::mem::swap(&mut self.session, self.sessions.entry(session).or_default());
+        let mut session = self.sessions.remove(&number).unwrap_or_default();
+        let result = action(&mut SessionContext::new(self, &mut session));
+        self.sessions.insert(number, session);
         result
     }
 
-    /// Whether one of this gateway's other sessions is running the transaction.
+    /// Whether a session other than the executing one is running the transaction.
     pub(crate) fn is_running(&self, txn: TxnId) -> bool {
         self.sessions.values().any(|session| session.txn.id == Some(txn))
-    }
-
-    pub(crate) fn is_serializable(&self) -> bool {
-        self.session.txn.is_certified
     }
 
     /// The ID of the session's open transaction, once it has one.
     #[must_use]
     pub fn session_txn_id(&self, session: u32) -> Option<TxnId> {
         self.sessions.get(&session)?.txn.id
+    }
+}
+
+impl SessionContext<'_> {
+    pub(crate) fn is_serializable(&self) -> bool {
+        self.session.txn.is_certified
     }
 
     pub(crate) fn txn_id(&self) -> TxnId {
@@ -362,7 +372,7 @@ impl Gateway {
             recheck_rows: txn.recheck_rows.clone(),
             read_seq: txn.compound.as_ref().map(|it| it.start_seq),
             named_columns: txn.named_columns.clone(),
-            settings: self.settings,
+            settings: self.settings(),
             fan_out: 1,
         }
     }

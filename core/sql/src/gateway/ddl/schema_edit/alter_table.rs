@@ -16,10 +16,10 @@ use shardlab_sql_syntax::statement::CreateTable;
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     pub(super) fn alter_table(&mut self, alter: &AlterTable) -> SqlResult<JobState> {
-        let (name, kind) = (&alter.name, self.gateway.catalog.relation_kind(&alter.name.text));
-        self.gateway.check_visible(&name.text)?;
+        let (name, kind) = (&alter.name, self.cx.gateway.catalog.relation_kind(&alter.name.text));
+        self.cx.check_visible(&name.text)?;
         let mut actions: Vec<_> =
             alter.actions.iter().filter(|_| kind.is_some() || !alter.if_exists).collect();
         // As in PostgreSQL, drops come first.
@@ -35,13 +35,13 @@ impl SchemaEdit<'_> {
                 Action::Attach(child, bound) => self.attach_partition(name, child, bound)?,
                 Action::Detach(child) => self.detach_partition(name, child)?,
                 Action::Partitions(action, bound) => {
-                    self.gateway.alter_partitions(name, *action, bound)?;
+                    self.cx.alter_partitions(name, *action, bound)?;
                 }
                 Action::Add(element) if self.repeats_key_of_root(element) => {}
                 _ => self.alter_definition(name, action, alter.actions.len() == 1)?,
             }
         }
-        if let Some(view) = self.gateway.affected_views().first() {
+        if let Some(view) = self.cx.affected_views().first() {
             let message = format!("cannot alter the columns used by view \"{view}\"");
             return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
                 .hint("drop that view first"));
@@ -67,6 +67,7 @@ impl SchemaEdit<'_> {
             ),
         };
         let has_partitions = self
+            .cx
             .gateway
             .catalog
             .table(&name.text)
@@ -84,7 +85,7 @@ impl SchemaEdit<'_> {
         action: &Action,
         is_only_action: bool,
     ) -> SqlResult<()> {
-        let mut table = Table::clone(&*self.gateway.resolve_table(name)?);
+        let mut table = Table::clone(&*self.cx.resolve_table(name)?);
         match action {
             Action::Add(element) => self.add_element(&mut table, element, is_only_action)?,
             Action::Reserve(element) => self.reserve_column(&mut table, element, is_only_action)?,
@@ -122,7 +123,7 @@ impl SchemaEdit<'_> {
         if element.if_not_exists && table.column_position(&spec.name.text).is_some() {
             return Ok(());
         }
-        let (position, settings) = (table.columns.len(), self.gateway.settings);
+        let (position, settings) = (table.columns.len(), self.cx.settings());
         self.add_columns(table, &element.columns)?;
         if let Some(value) = self
             .uniform_default(table, position)
@@ -135,7 +136,7 @@ impl SchemaEdit<'_> {
         for row in &mut rows {
             let mut values = row.to_vec();
             values.insert(position, self.next_default(&table.columns[position])?);
-            *row = table.coerce_and_validate(values, &settings, &self.gateway.session.memory)?;
+            *row = table.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
         }
         *self.rewrite(table) = rows;
         self.add_constraints(table, element)
@@ -143,7 +144,7 @@ impl SchemaEdit<'_> {
 
     /// The value of a new column, if it is valid and the same in all rows.
     fn uniform_default(&self, table: &Table, position: usize) -> Option<Value> {
-        let (column, settings) = (&table.columns[position], &self.gateway.settings);
+        let (column, settings) = (&table.columns[position], &self.cx.settings());
         let default = column
             .default_value(settings)
             .ok()
@@ -182,7 +183,9 @@ impl SchemaEdit<'_> {
                 .for_each(|name| name.clone_from(&new.text));
         }
         let owner = Some((table.created_at, old.text.clone()));
-        for sequence in self.gateway.catalog.sequences.values_mut().filter(|it| it.owner == owner) {
+        for sequence in
+            self.cx.gateway.catalog.sequences.values_mut().filter(|it| it.owner == owner)
+        {
             Rc::make_mut(sequence).owner = Some((table.created_at, new.text.clone()));
         }
         if table.has_index_tables() {
@@ -193,8 +196,8 @@ impl SchemaEdit<'_> {
 
     /// Renames a view, sequence, index, table or partition, whichever has the name `old`.
     fn rename(&mut self, old: &Ident, new: &Ident) -> SqlResult<()> {
-        self.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
-        let catalog = &mut self.gateway.catalog;
+        self.cx.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
+        let catalog = &mut self.cx.gateway.catalog;
         if let Some(view) = catalog.views.remove(&old.text) {
             catalog.views.insert(new.text.clone(), view);
         } else if catalog.sequences.contains_key(&old.text) {
@@ -218,18 +221,19 @@ impl SchemaEdit<'_> {
     }
 
     fn rename_table(&mut self, old: &Ident, new: &str) -> SqlResult<()> {
-        let mut table = Table::clone(&*self.gateway.resolve_target(old)?);
-        if self.gateway.catalog.feeds.values().any(|it| it.table == old.text) {
+        let mut table = Table::clone(&*self.cx.resolve_target(old)?);
+        if self.cx.gateway.catalog.feeds.values().any(|it| it.table == old.text) {
             return Err(unsupported("renaming a table with a change feed"));
         }
-        if self.gateway.catalog.tables.remove(&old.text).is_some() {
+        if self.cx.gateway.catalog.tables.remove(&old.text).is_some() {
             table.name = new.into();
             self.rewrite(&table);
         } else {
             Rc::make_mut(&mut table.partitions).rename(&old.text, new);
         }
         self.store(table);
-        for child in self.gateway.catalog.tables.values_mut().filter(|it| it.references(&old.text))
+        for child in
+            self.cx.gateway.catalog.tables.values_mut().filter(|it| it.references(&old.text))
         {
             let keys = Rc::make_mut(child).foreign_keys.iter_mut();
             keys.filter(|it| it.referenced_table == old.text)

@@ -65,7 +65,7 @@ fn objection(
     }
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     /// Appends columns to the table's definition. The caller must extend any existing rows.
     pub(super) fn add_columns(&mut self, table: &mut Table, specs: &[ColumnDef]) -> SqlResult<()> {
         let (first, count) = (table.columns.len(), table.columns.len() + specs.len());
@@ -78,7 +78,7 @@ impl SchemaEdit<'_> {
         }
         for spec in specs {
             check_new_column(table, &spec.name.text).map_err(|it| it.with_span(spec.name.span))?;
-            let declared = self.gateway.catalog.resolve_type(&spec.data_type)?;
+            let declared = self.cx.gateway.catalog.resolve_type(&spec.data_type)?;
             table
                 .columns
                 .push(Column { not_null: spec.not_null, ..Column::new(&spec.name.text, declared) });
@@ -116,7 +116,7 @@ impl SchemaEdit<'_> {
             }
             Some(ColumnDefault::Generated(expr)) => {
                 table.columns[position].generated =
-                    Some(self.binder().bind_row_expr(table, expr)?.0);
+                    Some(self.cx.binder().bind_row_expr(table, expr)?.0);
                 Ok(())
             }
             Some(default) => self.add_column_sequence(table, position, default),
@@ -133,12 +133,12 @@ impl SchemaEdit<'_> {
         column.default_source = expr.or(column.refinement.domain_default()).cloned().map(Rc::new);
         column.default = match &column.default_source {
             Some(expr) => {
-                self.binder().check_default(expr, column)?;
-                self.binder().bind_default(expr)?
+                self.cx.binder().check_default(expr, column)?;
+                self.cx.binder().bind_default(expr)?
             }
             None => StoredExpr::constant(Value::Null),
         };
-        self.gateway.session.memory.charge(column.default.expr.literal().map_or(0, value_bytes))?;
+        self.cx.session.memory.charge(column.default.expr.literal().map_or(0, value_bytes))?;
         column.is_identity = has_volatile_call(&column.default.expr);
         Ok(())
     }
@@ -173,7 +173,8 @@ impl SchemaEdit<'_> {
             }
             ColumnAction::DropIdentity { .. } => {
                 if column.identity.take().is_some() {
-                    self.gateway
+                    self.cx
+                        .gateway
                         .catalog
                         .sequences
                         .retain(|name, _| !column.sequences().contains(name));
@@ -200,18 +201,19 @@ impl SchemaEdit<'_> {
         using: Option<&Expr>,
     ) -> SqlResult<()> {
         let (position, target) =
-            (column_position(table, name)?, self.gateway.catalog.resolve_type(type_name)?);
+            (column_position(table, name)?, self.cx.gateway.catalog.resolve_type(type_name)?);
         let itself = Expr {
             kind: ExprKind::Column { table: None, name: name.clone() },
             span: name.span,
             height: 1,
         };
         let using = using.unwrap_or(&itself);
-        let (expr, source) = self.binder().bind_if_immutable(table, using)?.ok_or_else(|| {
-            unsupported("ALTER COLUMN TYPE with a USING expression that is not immutable")
-                .with_span(using.span)
-                .hint("convert with an immutable expression, and then UPDATE the column")
-        })?;
+        let (expr, source) =
+            self.cx.binder().bind_if_immutable(table, using)?.ok_or_else(|| {
+                unsupported("ALTER COLUMN TYPE with a USING expression that is not immutable")
+                    .with_span(using.span)
+                    .hint("convert with an immutable expression, and then UPDATE the column")
+            })?;
         if expr.literal().is_none()
             && !source.can_cast_to(target.data_type, CastContext::Assignment)
         {
@@ -229,9 +231,9 @@ impl SchemaEdit<'_> {
         self.retype_identity(column)?;
         let default = column.default_source.clone();
         self.set_default_expr(column, default.as_deref())?;
-        let (settings, meter) = (self.gateway.settings, self.gateway.settings.meter());
+        let (settings, meter) = (self.cx.settings(), self.cx.gateway.settings.meter());
         let mut rows = core::mem::take(self.rewrite(table));
-        let memory = &self.gateway.session.memory;
+        let memory = &self.cx.session.memory;
         for row in &mut rows {
             let value = Executor::scalar(settings.dialect, &meter).evaluate(&expr, row)?;
             *row = table.updated_row(row, &[position], &[value], &settings, memory)?;

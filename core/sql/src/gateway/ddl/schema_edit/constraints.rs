@@ -93,7 +93,7 @@ pub(super) fn drop_constraint(
     Ok(())
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     pub(super) fn add_constraints(
         &mut self,
         table: &mut Table,
@@ -122,7 +122,7 @@ impl SchemaEdit<'_> {
         }
         for spec in &create.foreign_keys {
             let key = self.bind_foreign_key(table, spec)?;
-            if !create.skips_validation && table.created_at != self.gateway.txn_id() {
+            if !create.skips_validation && table.created_at != self.cx.txn_id() {
                 self.validate_foreign_key(table, &key)?;
             }
             table.foreign_keys.push(key);
@@ -139,11 +139,11 @@ impl SchemaEdit<'_> {
         columns: &[usize],
         suffix: &str,
     ) -> SqlResult<String> {
-        match name.filter(|_| !self.gateway.settings.dialect.is_sqlite()) {
+        match name.filter(|_| !self.cx.gateway.settings.dialect.is_sqlite()) {
             Some(name) => {
                 require_constraint(table, name, /* must_exist */ false).map(|()| name.text.clone())
             }
-            None => Ok(choose_name(&self.gateway.catalog, table, columns, suffix)),
+            None => Ok(choose_name(&self.cx.gateway.catalog, table, columns, suffix)),
         }
     }
 
@@ -175,10 +175,10 @@ impl SchemaEdit<'_> {
         };
         check_partitioned_index(table, &index)?;
         // SQLite lets the columns of a primary key be NULL.
-        if !self.gateway.settings.dialect.is_sqlite() {
+        if !self.cx.gateway.settings.dialect.is_sqlite() {
             spec.name
                 .iter()
-                .try_for_each(|it| self.gateway.check_name_conflict(it, false).map(drop))?;
+                .try_for_each(|it| self.cx.gateway.check_name_conflict(it, false).map(drop))?;
             index
                 .columns
                 .iter()
@@ -197,7 +197,7 @@ impl SchemaEdit<'_> {
     }
 
     fn bind_check(&self, table: &Table, name: Option<&Ident>, expr: &Expr) -> SqlResult<Check> {
-        let mut binder = self.binder();
+        let mut binder = self.cx.binder();
         let (plan, scope) =
             binder.bind_dml_target(&Rc::new(table.clone()), /* alias */ None, &[])?;
         let (text, condition) = binder.bind_check(expr, &scope, plan.columns)?;
@@ -217,7 +217,7 @@ impl SchemaEdit<'_> {
         if child.name == name {
             return Ok(Rc::new(child.clone()));
         }
-        self.gateway.resolve_table(&Ident {
+        self.cx.resolve_table(&Ident {
             text: name.into(),
             span: shardlab_sql_value::error::Span::default(),
         })
@@ -260,7 +260,7 @@ impl SchemaEdit<'_> {
             on_delete,
             on_update,
             deferral,
-            created_at: self.gateway.txn_id(),
+            created_at: self.cx.txn_id(),
         };
         self.check_key_types(table, &key, &parent).map_err(|it| it.with_span(span))?;
         Ok(key)
@@ -277,7 +277,7 @@ impl SchemaEdit<'_> {
             .columns
             .iter()
             .zip(&key.referenced_columns)
-            .filter(|_| !self.gateway.settings.dialect.is_sqlite())
+            .filter(|_| !self.cx.gateway.settings.dialect.is_sqlite())
         {
             let (source, target) =
                 (child.columns[*column].data_type, parent.columns[*referenced].data_type);
@@ -306,7 +306,7 @@ impl SchemaEdit<'_> {
     fn validate_check(&mut self, table: &Table, check: &Check) -> SqlResult<()> {
         self.read(table)
             .iter()
-            .try_for_each(|row| table.enforce_check(check, row, &self.gateway.settings))
+            .try_for_each(|row| table.enforce_check(check, row, &self.cx.settings()))
     }
 
     fn validate_foreign_key(&mut self, child: &Table, key: &ForeignKeyConstraint) -> SqlResult<()> {
@@ -330,7 +330,7 @@ impl SchemaEdit<'_> {
             .try_for_each(|index| table.check_unique(index, self.stored_rows(table)))?;
         self.store(table.clone());
         table.foreign_keys.iter().try_for_each(|key| self.validate_foreign_key(table, key))?;
-        let catalog = self.gateway.catalog.clone();
+        let catalog = self.cx.gateway.catalog.clone();
         catalog
             .referencing(&table.name)
             .try_for_each(|(child, key)| self.validate_foreign_key(child, key))
@@ -362,7 +362,7 @@ impl SchemaEdit<'_> {
             table.indexes.iter_mut().find(|it| it.is_constraint && it.name == old.text)
         {
             // The constraint's index is a relation, so its name must be free in the schema too.
-            self.gateway.check_name_conflict(new, false)?;
+            self.cx.gateway.check_name_conflict(new, false)?;
             return is_free.map(|()| index.name.clone_from(&new.text));
         }
         is_free?;
@@ -377,13 +377,14 @@ impl SchemaEdit<'_> {
 
     /// Drops the foreign keys whose referenced table or unique key is gone.
     pub(super) fn drop_dangling_keys(&mut self, cascade: bool) -> SqlResult<()> {
-        let tables = self.gateway.catalog.tables.clone();
+        let tables = self.cx.gateway.catalog.tables.clone();
         let is_intact = |key: &ForeignKeyConstraint| {
             tables
                 .get(&key.referenced_table)
                 .is_some_and(|it| has_unique_key(&it.indexes, &key.referenced_columns))
         };
         for table in self
+            .cx
             .gateway
             .catalog
             .tables

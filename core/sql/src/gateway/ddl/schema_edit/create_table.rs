@@ -3,12 +3,12 @@
 //! key.
 
 use super::{SchemaEdit, choose_name};
-use crate::gateway::Gateway;
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
 use crate::gateway::ddl::views_and_indexes::command_complete;
 use crate::gateway::dml::column_defaults::check_writable;
 use crate::gateway::dml::plan::{Continuation, as_row_id};
 use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, SessionContext};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -23,7 +23,7 @@ use shardlab_sql_syntax::statement::{CreateTable, IndexScope};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
-impl Gateway {
+impl SessionContext<'_> {
     /// Plans the query of CREATE TABLE AS, whose rows go to `next`.
     pub(super) fn plan_source_query(
         &self,
@@ -31,14 +31,16 @@ impl Gateway {
         next: Continuation,
     ) -> SqlResult<JobState> {
         let own_temporaries = Some(self.session.temporaries.clone());
-        let catalog = Catalog { own_temporaries, ..self.catalog.clone() };
-        let mut binder = Binder::new(&catalog, &self.settings);
+        let catalog = Catalog { own_temporaries, ..self.gateway.catalog.clone() };
+        let mut binder = Binder::new(&catalog, &self.settings());
         let mut plan = binder.bind(query)?.plan;
         let deferred = binder.defer_sequence_calls(&mut plan)?;
         let read = self.plan_read(plan, &binder.columns, /* is_explain */ false)?;
         Ok(JobState::Read(read.into(), next.after_sequence_calls(deferred)))
     }
+}
 
+impl Gateway {
     /// Gives the planner statistics on the rows of a new table, as an INSERT would have.
     pub(crate) fn finish_table_fill(&mut self, table: String, rows: &[Row]) -> JobState {
         Rc::make_mut(&mut self.estimates).sketches.entry(table).or_default().observe(rows);
@@ -46,18 +48,18 @@ impl Gateway {
     }
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     pub(super) fn create_table(&mut self, create: &CreateTable) -> SqlResult<JobState> {
         let done = command_complete("CREATE TABLE");
-        self.gateway.check_persistence(&create.name, create.is_temporary)?;
-        if self.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
+        self.cx.check_persistence(&create.name, create.is_temporary)?;
+        if self.cx.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
             return Ok(done);
         }
         if let Some((parent, bound)) = &create.partition_of {
             return self.create_partition(create, parent, bound).map(|()| done);
         }
         let table = self.bind_table(create)?;
-        self.gateway.claim_if(create.is_temporary);
+        self.cx.claim_if(create.is_temporary);
         self.store(table.clone());
         let Some(query) = create.query.as_deref().filter(|_| !create.with_no_data) else {
             return Ok(done);
@@ -75,8 +77,8 @@ impl SchemaEdit<'_> {
             let values = values.iter().cloned().chain([Value::Integer(row_id)]);
             table.coerce_and_validate(
                 values.collect(),
-                &self.gateway.settings,
-                &self.gateway.session.memory,
+                &self.cx.settings(),
+                &self.cx.session.memory,
             )
         };
         let rows = source.iter().zip(1..).map(stored_row).collect::<SqlResult<Vec<_>>>()?;
@@ -103,7 +105,7 @@ impl SchemaEdit<'_> {
             is_temporary: create.is_temporary,
             rowid_alias: None,
             min_row_id: 1,
-            created_at: self.gateway.txn_id(),
+            created_at: self.cx.txn_id(),
         };
         if let Some(like) = &create.like {
             self.copy_definition(&mut table, like)?;
@@ -113,12 +115,12 @@ impl SchemaEdit<'_> {
             self.add_query_columns(&mut table, create, query)?;
         }
         if let Some(clause) = &create.partition_by {
-            table.time_partitions = Some(self.gateway.bind_partition_by(&table, clause)?);
+            table.time_partitions = Some(self.cx.bind_partition_by(&table, clause)?);
         }
         self.add_partition_key(&mut table, create)?;
         self.add_constraints(&mut table, create)?;
         table.indexes.iter().try_for_each(|index| check_partitioned_index(&table, index))?;
-        table.sharding = self.gateway.resolve_sharding(&table, create.sharding.as_ref())?;
+        table.sharding = self.cx.resolve_sharding(&table, create.sharding.as_ref())?;
         Ok(table)
     }
 
@@ -130,10 +132,10 @@ impl SchemaEdit<'_> {
         create: &CreateTable,
         query: &Query,
     ) -> SqlResult<()> {
-        let mut binder = self.binder();
+        let mut binder = self.cx.binder();
         let bound = binder.bind(query)?;
         let fallback =
-            if self.gateway.settings.dialect.is_sqlite() { Type::Any } else { Type::Text };
+            if self.cx.gateway.settings.dialect.is_sqlite() { Type::Any } else { Type::Text };
         for (i, (name, id)) in bound
             .output_names
             .iter()
@@ -142,9 +144,10 @@ impl SchemaEdit<'_> {
             .filter(|_| create.columns.is_empty())
         {
             let declared = binder.declared_type_of(&PlanExpr::Column(*id));
-            let declared = declared.unwrap_or_else(|| self.gateway.catalog.declared_type(fallback));
+            let declared =
+                declared.unwrap_or_else(|| self.cx.gateway.catalog.declared_type(fallback));
             let name = create.column_aliases.get(i).map_or(name, |it| &it.text);
-            if !self.gateway.settings.dialect.is_sqlite() {
+            if !self.cx.gateway.settings.dialect.is_sqlite() {
                 super::columns::check_new_column(table, name)?;
             }
             let mut column = Column::new(name, declared);
@@ -167,7 +170,7 @@ impl SchemaEdit<'_> {
     /// Copies the columns of a LIKE clause's table, and whatever its INCLUDING options name.
     fn copy_definition(&mut self, table: &mut Table, like: &LikeClause) -> SqlResult<()> {
         let (source, includes) =
-            (self.gateway.resolve_target(&like.table)?, |option| like.including.contains(&option));
+            (self.cx.resolve_target(&like.table)?, |option| like.including.contains(&option));
         for (position, column) in source.columns.iter().enumerate() {
             let generated = column.generated.clone().filter(|_| includes("generated"));
             table.columns.push(Column {
@@ -192,7 +195,7 @@ impl SchemaEdit<'_> {
     pub(super) fn copy_indexes(&self, table: &mut Table, source: &Table) {
         for index in source.indexes.iter().filter(|it| !source.partitions.owns_index(&it.name)) {
             let name =
-                choose_name(&self.gateway.catalog, table, &index.columns, index.name_suffix());
+                choose_name(&self.cx.gateway.catalog, table, &index.columns, index.name_suffix());
             table.indexes.push(Index {
                 name,
                 scope: IndexScope::Local,

@@ -21,16 +21,22 @@ pub(super) fn require_cascade(cascade: bool, kind: &str, dependent: &str) -> Sql
         .hint(format!("drop that {kind} first")))
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     pub(super) fn drop_objects(&mut self, statement: &DropStatement) -> SqlResult<JobState> {
         let DropStatement { kind, options, .. } = *statement;
         for name @ Ident { text, span } in &statement.names {
-            let is_visible = self.gateway.check_visible(text).is_ok();
-            match self.gateway.committed_catalog.relation_kind(text).filter(|_| is_visible) {
+            let is_visible = self.cx.check_visible(text).is_ok();
+            match self.cx.gateway.committed_catalog.relation_kind(text).filter(|_| is_visible) {
                 Some(actual) if actual == kind => self.drop_object(name, options.cascade)?,
                 Some(actual) => {
                     let hint = format!("use DROP {} to remove a {actual}", actual.to_uppercase());
-                    return Err(self.gateway.catalog.not_a(kind, text).with_span(*span).hint(hint));
+                    return Err(self
+                        .cx
+                        .gateway
+                        .catalog
+                        .not_a(kind, text)
+                        .with_span(*span)
+                        .hint(hint));
                 }
                 None if options.if_exists => {}
                 None => {
@@ -52,7 +58,7 @@ impl SchemaEdit<'_> {
     }
 
     fn drop_object(&mut self, Ident { text: name, .. }: &Ident, cascade: bool) -> SqlResult<()> {
-        let catalog = &mut self.gateway.catalog;
+        let catalog = &mut self.cx.gateway.catalog;
         catalog.tables.remove(name);
         catalog.views.remove(name);
         catalog.sequences.remove(name);
@@ -79,7 +85,7 @@ impl SchemaEdit<'_> {
 
     /// Drops the sequences that have lost their owners and, under CASCADE, whatever else is broken.
     pub(super) fn drop_dependents(&mut self, cascade: bool) -> SqlResult<()> {
-        let catalog = &mut self.gateway.catalog;
+        let catalog = &mut self.cx.gateway.catalog;
         catalog.sequences.retain(|_, sequence| {
             sequence.owner.as_ref().is_none_or(|(table, column)| {
                 catalog
@@ -94,11 +100,11 @@ impl SchemaEdit<'_> {
             edit.set_default_expr(column, None)
         })?;
         // SQLite keeps a view whose table is gone. Dropping a view can break further ones.
-        while !self.gateway.settings.dialect.is_sqlite()
-            && let Some(view) = self.gateway.affected_views().pop()
+        while !self.cx.gateway.settings.dialect.is_sqlite()
+            && let Some(view) = self.cx.affected_views().pop()
         {
             require_cascade(cascade, "view", &view)?;
-            self.gateway.catalog.views.remove(&view);
+            self.cx.gateway.catalog.views.remove(&view);
         }
         Ok(())
     }
@@ -108,9 +114,9 @@ impl SchemaEdit<'_> {
         &mut self,
         update: impl Fn(&Self, &mut Column) -> SqlResult<()>,
     ) -> SqlResult<()> {
-        let mut tables = self.gateway.catalog.tables.clone();
+        let mut tables = self.cx.gateway.catalog.tables.clone();
         let is_dangling = |column: &Column| {
-            column.sequences().iter().any(|it| !self.gateway.catalog.sequences.contains_key(it))
+            column.sequences().iter().any(|it| !self.cx.gateway.catalog.sequences.contains_key(it))
         };
         for table in tables.values_mut().filter(|it| it.columns.iter().any(is_dangling)) {
             Rc::make_mut(table)
@@ -119,7 +125,7 @@ impl SchemaEdit<'_> {
                 .filter(|it| is_dangling(it))
                 .try_for_each(|it| update(self, it))?;
         }
-        self.gateway.catalog.tables = tables;
+        self.cx.gateway.catalog.tables = tables;
         Ok(())
     }
 }

@@ -116,7 +116,7 @@ pub(crate) fn drop_column(
     Ok(())
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     /// Drops a column from both the definition and the rows, which rewrites the table.
     pub(super) fn remove_column(
         &mut self,
@@ -143,13 +143,13 @@ impl SchemaEdit<'_> {
         // A shard key that the user did not choose is replaced.
         let reshards = table.has_default_sharding
             && table.sharding.columns == [position]
-            && table.sharding == self.gateway.resolve_sharding(table, None)?;
+            && table.sharding == self.cx.resolve_sharding(table, None)?;
         if reshards {
             table.sharding.columns.clear();
         }
-        drop_column(&mut self.gateway.catalog, table, name, options.cascade)?;
+        drop_column(&mut self.cx.gateway.catalog, table, name, options.cascade)?;
         if reshards {
-            table.sharding = self.gateway.resolve_sharding(table, None)?;
+            table.sharding = self.cx.resolve_sharding(table, None)?;
         }
         Ok(())
     }

@@ -28,11 +28,11 @@ pub(crate) use constraints::choose_name;
 pub(crate) use drop_column::drop_column;
 
 use super::schema_change::SchemaOps;
-use crate::gateway::Gateway;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::dml::plan::Continuation;
 use crate::gateway::queries::read::QueryExecution;
 use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, SessionContext};
 use crate::shard::SchemaOp;
 use crate::txn::Timestamp;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -70,7 +70,7 @@ impl PendingEdit {
     /// Adds the rows that were awaited to the inputs, and runs the statement again.
     pub(crate) fn resume(
         mut self,
-        gateway: &mut Gateway,
+        cx: &mut SessionContext<'_>,
         mut rows: Vec<Row>,
     ) -> SqlResult<JobState> {
         if let Some(table) = self.awaited {
@@ -80,16 +80,16 @@ impl PendingEdit {
         } else {
             self.inputs.query_rows = Some(rows);
         }
-        gateway.edit_schema(&self.statement, self.inputs)
+        cx.edit_schema(&self.statement, self.inputs)
     }
 }
 
 /// One run of a DDL statement, which modifies the gateway's working copy of the catalog.
-struct SchemaEdit<'g> {
-    gateway: &'g mut Gateway,
+struct SchemaEdit<'e, 'g> {
+    cx: &'e mut SessionContext<'g>,
     /// The rows of the tables that this run has used, including its modifications of them.
     rows: TableRows,
-    query_rows: Option<&'g [Row]>,
+    query_rows: Option<&'e [Row]>,
     /// A query whose rows are needed but have not been read.
     unread_query: Option<Query>,
     /// A table whose rows were requested but have not been read.
@@ -100,11 +100,12 @@ struct SchemaEdit<'g> {
     shard_ops: Vec<SchemaOp>,
 }
 
-impl Gateway {
+impl SessionContext<'_> {
     /// The views that the edit has invalidated, or whose columns it has changed. This can happen
     /// because views are bound on every use.
     pub(crate) fn affected_views(&self) -> Vec<String> {
-        let Self { catalog, committed_catalog, settings, .. } = self;
+        let Gateway { catalog, committed_catalog, .. } = &*self.gateway;
+        let settings = &self.settings();
         let affected = catalog.views.iter().filter(|(_, view)| {
             let columns =
                 |catalog: &Catalog| Binder::new(catalog, settings).view_columns(view).ok();
@@ -115,7 +116,7 @@ impl Gateway {
 
     /// Plans a scan of all columns and the row ID.
     pub(crate) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
-        let mut binder = Binder::new(&self.catalog, &self.settings);
+        let mut binder = self.binder();
         let plan = binder.bind_scan(table)?;
         self.plan_read(plan, &binder.columns, /* is_explain */ false)
     }
@@ -128,7 +129,7 @@ impl Gateway {
         inputs: EditInputs,
     ) -> SqlResult<JobState> {
         let mut edit = SchemaEdit {
-            gateway: self,
+            cx: self,
             rows: inputs.tables.clone(),
             query_rows: inputs.query_rows.as_deref(),
             unread_query: None,
@@ -140,9 +141,9 @@ impl Gateway {
         let (unread, unread_query) = (edit.unread.take(), edit.unread_query.take());
         if next.is_ok() && unread.is_none() && unread_query.is_none() && edit.has_changes() {
             let ops = edit.into_ops();
-            return Ok(self.change_schema_then(ops, next?));
+            return Ok(self.gateway.change_schema_then(ops, next?));
         }
-        self.catalog = (*self.committed_catalog).clone();
+        self.gateway.catalog = (*self.gateway.committed_catalog).clone();
         let next = next?;
         let resume = |awaited| {
             let pending = PendingEdit { statement: statement.clone(), inputs, awaited };
@@ -159,7 +160,7 @@ impl Gateway {
     }
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     /// Applies the statement to the catalog, and returns the state to enter after the commit.
     fn run(&mut self, statement: &Statement) -> SqlResult<JobState> {
         match statement {
@@ -171,13 +172,10 @@ impl SchemaEdit<'_> {
         }
     }
 
-    fn binder(&self) -> Binder<'_> {
-        Binder::new(&self.gateway.catalog, &self.gateway.settings)
-    }
-
     /// Puts an edited table definition into the working catalog.
     fn store(&mut self, table: Table) {
-        self.gateway
+        self.cx
+            .gateway
             .catalog
             .tables
             .insert(table.name.clone(), Rc::new(Table { target_partition: None, ..table }));
@@ -188,6 +186,7 @@ impl SchemaEdit<'_> {
     fn stored_rows(&mut self, table: &Table) -> &mut Vec<Row> {
         self.rows.entry(table.created_at).or_insert_with(|| {
             let old = self
+                .cx
                 .gateway
                 .committed_catalog
                 .tables
@@ -210,7 +209,7 @@ impl SchemaEdit<'_> {
 
     /// Once rows have been read, the change must commit even if it only validated them.
     fn has_changes(&self) -> bool {
-        let (new, old) = (&self.gateway.catalog, &self.gateway.committed_catalog);
+        let (new, old) = (&self.cx.gateway.catalog, &self.cx.gateway.committed_catalog);
         !self.rows.is_empty()
             || new.tables.values().map(Rc::as_ptr).ne(old.tables.values().map(Rc::as_ptr))
             || new.views.keys().ne(old.views.keys())
@@ -221,8 +220,8 @@ impl SchemaEdit<'_> {
     /// ones again, and redefine those whose definition alone has changed.
     fn into_ops(mut self) -> SchemaOps {
         let adds_column = !self.shard_ops.is_empty();
-        let mut ops = self.gateway.schema_ops(self.shard_ops);
-        let (new, old) = (&mut self.gateway.catalog, &self.gateway.committed_catalog);
+        let mut ops = self.cx.gateway.schema_ops(self.shard_ops);
+        let (new, old) = (&mut self.cx.gateway.catalog, &self.cx.gateway.committed_catalog);
         let kept: BTreeSet<_> = new
             .stored_tables()
             .filter(|it| !self.rewritten.contains(&it.created_at))

@@ -31,7 +31,7 @@ fn invalid(message: &str) -> SqlError {
     SqlError::new(SqlState::InvalidObjectDefinition, message)
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     /// Binds the PARTITION BY key of a new table or partition, if the statement has one.
     pub(super) fn add_partition_key(
         &self,
@@ -51,7 +51,7 @@ impl SchemaEdit<'_> {
         }
         let (exprs, types): (Vec<_>, Vec<Type>) = keys
             .iter()
-            .map(|it| self.binder().bind_row_expr(table, it))
+            .map(|it| self.cx.binder().bind_row_expr(table, it))
             .collect::<SqlResult<_>>()?;
         if exprs.iter().any(|it| it.literal().is_some()) {
             return Err(invalid("cannot use constant expression as partition key"));
@@ -96,7 +96,7 @@ impl SchemaEdit<'_> {
         spec: &BoundSpec,
         is_temporary: bool,
     ) -> SqlResult<Table> {
-        let parent = self.gateway.resolve_target(parent)?;
+        let parent = self.cx.resolve_target(parent)?;
         let key = parent.partition_key().ok_or_else(|| {
             invalid(&format!("\"{}\" is not partitioned", parent.relation_name()))
         })?;
@@ -172,9 +172,9 @@ impl SchemaEdit<'_> {
     }
 
     fn eval_bound(&self, expr: &Expr, data_type: Type) -> SqlResult<Value> {
-        let value = self.binder().eval_constant(expr)?;
-        self.gateway.session.memory.charge(value_bytes(&value))?;
-        self.binder().cast_value(&value, data_type)
+        let value = self.cx.binder().eval_constant(expr)?;
+        self.cx.session.memory.charge(value_bytes(&value))?;
+        self.cx.binder().cast_value(&value, data_type)
     }
 
     fn bind_range_limit(&self, key: &PartitionKey, exprs: &[Expr]) -> SqlResult<Vec<RangeValue>> {
@@ -201,9 +201,9 @@ impl SchemaEdit<'_> {
 
     /// The rows of the root that are in `partition`, and the others.
     fn split_rows(&mut self, partition: &Table) -> SqlResult<(Vec<Row>, Vec<Row>)> {
-        let (meter, tree) = (self.gateway.settings.meter(), &partition.partitions);
+        let (meter, tree) = (self.cx.gateway.settings.meter(), &partition.partitions);
         let (executor, mut inside, mut outside) =
-            (Executor::scalar(self.gateway.settings.dialect, &meter), Vec::new(), Vec::new());
+            (Executor::scalar(self.cx.gateway.settings.dialect, &meter), Vec::new(), Vec::new());
         for row in self.read(partition) {
             let is_inside = tree.is_within(tree.route(&row, &executor)?, partition.tree_node());
             if is_inside { inside.push(row) } else { outside.push(row) }
@@ -219,10 +219,8 @@ impl SchemaEdit<'_> {
         name: &Ident,
         bound: &BoundSpec,
     ) -> SqlResult<()> {
-        let child = self.gateway.resolve_target(name)?;
-        if child.target_partition.is_some()
-            || child.name == self.gateway.resolve_target(parent)?.name
-        {
+        let child = self.cx.resolve_target(name)?;
+        if child.target_partition.is_some() || child.name == self.cx.resolve_target(parent)?.name {
             return Err(SqlError::at(
                 SqlState::WrongObjectType,
                 name.span,
@@ -245,15 +243,15 @@ impl SchemaEdit<'_> {
         tree.keys.append(&mut subtree.keys);
         tree.partitions.append(&mut subtree.partitions);
         root.indexes.iter().try_for_each(|index| check_partitioned_index(&root, index))?;
-        self.gateway.catalog.tables.remove(&child.name);
-        let (rows, settings) = (self.read(&child), self.gateway.settings);
+        self.cx.gateway.catalog.tables.remove(&child.name);
+        let (rows, settings) = (self.read(&child), self.cx.settings());
         if rows.is_empty() {
             self.store(root);
             return Ok(());
         }
         // Generated row IDs are positive, so the attached rows get negative ones.
         let mut merged = core::mem::take(self.rewrite(&root));
-        let memory = &self.gateway.session.memory;
+        let memory = &self.cx.session.memory;
         let lowest = merged.iter().filter_map(|it| it.last()).map(as_row_id).fold(0, i64::min);
         for (row, row_id) in rows.iter().zip(lowest.saturating_sub(rows.len() as i64)..) {
             let values = row[..root.columns.len()].iter().cloned().chain([Value::Integer(row_id)]);
@@ -282,7 +280,7 @@ impl SchemaEdit<'_> {
             return Err(SqlError::new(SqlState::DatatypeMismatch, message));
         }
         let (catalog, mut columns) =
-            (&self.gateway.catalog, child.columns.iter().zip(&root.columns));
+            (&self.cx.gateway.catalog, child.columns.iter().zip(&root.columns));
         if columns.clone().any(|(a, b)| a.name != b.name) {
             return Err(unsupported("attaching a table whose columns are in a different order"));
         }
@@ -326,7 +324,7 @@ impl SchemaEdit<'_> {
     }
 
     pub(super) fn drop_partition(&mut self, partition: &Table, cascade: bool) -> SqlResult<()> {
-        if let Some((child, _)) = self.gateway.catalog.referencing(&partition.name).next() {
+        if let Some((child, _)) = self.cx.gateway.catalog.referencing(&partition.name).next() {
             require_cascade(cascade, "table", &child.name)?;
             return Err(unsupported("DROP ... CASCADE of a partition of a referenced table"));
         }
@@ -335,8 +333,7 @@ impl SchemaEdit<'_> {
 
     /// Turns a partition into a standalone table, with its rows and copies of the root's indexes.
     pub(super) fn detach_partition(&mut self, parent: &Ident, name: &Ident) -> SqlResult<()> {
-        let (parent, partition) =
-            (self.gateway.resolve_target(parent)?, self.gateway.resolve_target(name)?);
+        let (parent, partition) = (self.cx.resolve_target(parent)?, self.cx.resolve_target(name)?);
         if parent.partitions.children(parent.tree_node()).all(|(it, _)| *it != name.text) {
             let message = format!(
                 "relation \"{}\" is not a partition of \"{}\"",
@@ -362,10 +359,10 @@ impl SchemaEdit<'_> {
             indexes: Vec::new(),
             partitions: subtree.into(),
             min_row_id,
-            created_at: self.gateway.txn_id(),
+            created_at: self.cx.txn_id(),
             ..Table::clone(&Rc::clone(&partition).with_partition_defaults())
         };
-        self.gateway.claim_if(table.is_temporary);
+        self.cx.claim_if(table.is_temporary);
         self.copy_indexes(&mut table, &partition);
         for column in table.columns.iter_mut().filter(|it| it.identity.is_some()) {
             column.identity = None;
@@ -379,6 +376,7 @@ impl SchemaEdit<'_> {
     /// Whether `element` adds a key to a partition whose root already has it, as `pg_dump` does.
     pub(super) fn repeats_key_of_root(&self, element: &CreateTable) -> bool {
         let partition = self
+            .cx
             .gateway
             .catalog
             .table(&element.name.text)

@@ -35,20 +35,21 @@ fn require_plain_nextval(column: &Column) -> SqlResult<()> {
     }
 }
 
-impl SchemaEdit<'_> {
+impl SchemaEdit<'_, '_> {
     pub(super) fn define_sequence(&mut self, define: &DefineSequence) -> SqlResult<JobState> {
         let DefineSequence { name, options, .. } = define;
         if !define.is_new {
-            self.gateway.check_visible(&name.text)?;
-            if !define.is_conditional || self.gateway.catalog.relation_kind(&name.text).is_some() {
+            self.cx.check_visible(&name.text)?;
+            if !define.is_conditional || self.cx.gateway.catalog.relation_kind(&name.text).is_some()
+            {
                 self.alter_sequence(&name.text, options)?;
             }
             return Ok(command_complete("ALTER SEQUENCE"));
         }
-        self.gateway.check_persistence(name, define.is_temporary)?;
-        if !self.gateway.check_name_conflict(name, define.is_conditional)? {
-            let mut sequence = Sequence::new((self.gateway.txn_id(), name.text.clone()), options)?;
-            sequence.is_temporary = self.gateway.claim_if(define.is_temporary).is_some();
+        self.cx.check_persistence(name, define.is_temporary)?;
+        if !self.cx.gateway.check_name_conflict(name, define.is_conditional)? {
+            let mut sequence = Sequence::new((self.cx.txn_id(), name.text.clone()), options)?;
+            sequence.is_temporary = self.cx.claim_if(define.is_temporary).is_some();
             self.store_sequence(&name.text, sequence, options)?;
         }
         Ok(command_complete("CREATE SEQUENCE"))
@@ -59,9 +60,9 @@ impl SchemaEdit<'_> {
         name: &str,
         options: &SequenceOptions,
     ) -> SqlResult<()> {
-        let mut sequence = Sequence::clone(self.gateway.catalog.sequence(name)?);
+        let mut sequence = Sequence::clone(self.cx.gateway.catalog.sequence(name)?);
         sequence.alter(options)?;
-        self.gateway.check_position(&sequence)?;
+        self.cx.gateway.check_position(&sequence)?;
         self.store_sequence(name, sequence, options)
     }
 
@@ -73,6 +74,7 @@ impl SchemaEdit<'_> {
         options: &SequenceOptions,
     ) -> SqlResult<()> {
         let mut identities = self
+            .cx
             .gateway
             .catalog
             .tables
@@ -86,12 +88,12 @@ impl SchemaEdit<'_> {
             }
             Some(None) => sequence.owner = None,
             Some(Some((table, column))) => {
-                let table = self.gateway.resolve_table(table)?;
+                let table = self.cx.resolve_table(table)?;
                 column_position(&table, column)?;
                 sequence.owner = Some((table.created_at, column.text.clone()));
             }
         }
-        self.gateway.catalog.sequences.insert(name.into(), Rc::new(sequence));
+        self.cx.gateway.catalog.sequences.insert(name.into(), Rc::new(sequence));
         Ok(())
     }
 
@@ -112,11 +114,11 @@ impl SchemaEdit<'_> {
         options.cache.get_or_insert(COLUMN_CACHE);
         let name = match &options.name {
             Some(name) => {
-                self.gateway.check_name_conflict(name, false).map(|_| name.text.clone())?
+                self.cx.gateway.check_name_conflict(name, false).map(|_| name.text.clone())?
             }
-            None => choose_name(&self.gateway.catalog, table, &[position], "seq"),
+            None => choose_name(&self.cx.gateway.catalog, table, &[position], "seq"),
         };
-        let sequence = Sequence::new((self.gateway.txn_id(), name), &options)?;
+        let sequence = Sequence::new((self.cx.txn_id(), name), &options)?;
         self.attach_sequence(table, position, sequence)
     }
 
@@ -128,10 +130,10 @@ impl SchemaEdit<'_> {
         source: &Table,
     ) -> SqlResult<()> {
         let mut sequence = Sequence::clone(
-            self.gateway.catalog.sequence(&source.columns[position].sequences().concat())?,
+            self.cx.gateway.catalog.sequence(&source.columns[position].sequences().concat())?,
         );
         sequence.id =
-            (self.gateway.txn_id(), choose_name(&self.gateway.catalog, table, &[position], "seq"));
+            (self.cx.txn_id(), choose_name(&self.cx.gateway.catalog, table, &[position], "seq"));
         sequence.alter(&SequenceOptions { restart: Some(None), ..SequenceOptions::default() })?;
         self.attach_sequence(table, position, sequence)
     }
@@ -145,7 +147,7 @@ impl SchemaEdit<'_> {
     ) -> SqlResult<()> {
         let (column, name) = (&mut table.columns[position], sequence.id.1.clone());
         sequence.owner = Some((table.created_at, column.name.clone()));
-        self.gateway.catalog.sequences.insert(name.clone(), Rc::new(sequence));
+        self.cx.gateway.catalog.sequences.insert(name.clone(), Rc::new(sequence));
         self.set_generator(column, &name)
     }
 
@@ -166,8 +168,8 @@ impl SchemaEdit<'_> {
     }
 
     pub(super) fn rename_sequence(&mut self, old: &str, new: &str) -> SqlResult<()> {
-        let sequence = self.gateway.catalog.sequences.remove(old);
-        self.gateway.catalog.sequences.extend(sequence.map(|it| (new.into(), it)));
+        let sequence = self.cx.gateway.catalog.sequences.remove(old);
+        self.cx.gateway.catalog.sequences.extend(sequence.map(|it| (new.into(), it)));
         self.update_dangling_defaults(|edit, column| {
             require_plain_nextval(column).and_then(|()| edit.set_generator(column, new))
         })
@@ -177,14 +179,15 @@ impl SchemaEdit<'_> {
     /// this same statement, so that values can be drawn by advancing its initial position.
     pub(super) fn next_default(&mut self, column: &Column) -> SqlResult<Value> {
         if !has_call(&column.default.expr) {
-            let settings = self.gateway.settings;
-            let meter = settings.meter().with_random_seed(self.gateway.next_random_seed());
+            let settings = self.cx.settings();
+            let meter = settings.meter().with_random_seed(self.cx.gateway.next_random_seed());
             return Executor::scalar(settings.dialect, &meter)
                 .evaluate(&*column.default.resolve(&settings)?, &[]);
         }
         require_plain_nextval(column)?;
-        let txn = self.gateway.txn_id();
+        let txn = self.cx.txn_id();
         let sequence = self
+            .cx
             .gateway
             .catalog
             .sequences

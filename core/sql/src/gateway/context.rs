@@ -1,0 +1,41 @@
+//! The context in which a statement runs: the gateway, and the session that issued the statement.
+//!
+//! All sessions of a gateway share its catalog and caches, but each has its own transaction and
+//! variables. Code that needs only the shared state is a method of `Gateway`. Code that acts for a
+//! session is a method of `SessionContext`, or takes one as `cx`.
+
+use super::Gateway;
+use super::transactions::transaction::Session;
+use crate::metadata::GatewayReport;
+use shardlab_sql_query::Settings;
+use shardlab_sql_query::bind::Binder;
+
+/// A gateway together with its executing session. A context lasts for one step of a job, so
+/// anything that a later step needs belongs in the session or in the `JobState`.
+pub(crate) struct SessionContext<'g> {
+    pub(super) gateway: &'g mut Gateway,
+    pub(super) session: &'g mut Session,
+    /// Set while a statement with ON SHARD is being planned.
+    pub(super) target_shard: Option<usize>,
+}
+
+impl<'g> SessionContext<'g> {
+    pub(super) fn new(gateway: &'g mut Gateway, session: &'g mut Session) -> Self {
+        Self { gateway, session, target_shard: None }
+    }
+
+    /// The settings under which the session's statement is planned and executed.
+    pub(super) fn settings(&self) -> Settings {
+        self.session.settings(self.gateway.settings)
+    }
+
+    /// A binder for the gateway's working copy of the catalog.
+    pub(super) fn binder(&self) -> Binder<'_> {
+        Binder::new(&self.gateway.catalog, &self.settings())
+    }
+
+    /// The gateway's report of its running transactions, including this session's.
+    pub(super) fn report(&mut self) -> GatewayReport {
+        self.gateway.report(Some(self.session))
+    }
+}
