@@ -5,7 +5,7 @@
 //! session is a method of `SessionContext`, or takes one as `cx`.
 
 use super::Gateway;
-use super::transactions::transaction::Session;
+use super::connections::session::Session;
 use crate::metadata::GatewayReport;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::bind::Binder;

@@ -12,12 +12,13 @@
 //! When a statement has its result, the same job runs its foreign key checks and cascades. Outside
 //! a transaction block, it then commits, and only afterwards replies.
 
-use super::ddl::views_and_indexes::command_complete;
+use super::connections::session::Session;
+use super::reply::command_complete;
 use super::dml::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
 use super::dml::plan::Continuation;
 use super::queries::read::{QueryExecution, QueryStep};
 use super::state::{JobState, ShardRequests};
-use super::transactions::transaction::{Session, Transaction, TxnStatus};
+use super::transactions::transaction::{Transaction, TxnStatus};
 use super::{Gateway, Reply, ReshardProgress, SessionContext, Traffic, TxnTrace};
 use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
 use crate::shard::{ShardRequest, ShardResponse};

@@ -61,6 +61,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use connections::session::Session;
 use context::SessionContext;
 use core::ops::Range;
 use shardlab_base::Time;
@@ -68,7 +69,6 @@ use shardlab_base::hash::StableHasher;
 use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_query::sequence::SequenceId;
 use shardlab_sql_query::statistics::Estimates;
-use transactions::transaction::Session;
 
 /// The state of one gateway node: its sessions, and its cached copies of the catalog, the
 /// statistics and the oracle's time.

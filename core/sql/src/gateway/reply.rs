@@ -1,6 +1,7 @@
 //! What a client receives for a successful statement: its rows and command tag, and a count of the
 //! network traffic that it caused.
 
+use super::state::JobState;
 use crate::shard::{ShardRequest, ShardResponse, WireSize};
 use alloc::format;
 use alloc::string::String;
@@ -17,6 +18,11 @@ pub struct Reply {
     /// PostgreSQL-style command tag, such as `INSERT 3`.
     pub command_tag: String,
     pub traffic: Traffic,
+}
+
+/// The final state of a statement that returns only a command tag, such as `CREATE VIEW`.
+pub(super) fn command_complete(tag: &str) -> JobState {
+    JobState::Done(Reply { command_tag: tag.into(), ..Reply::default() })
 }
 
 /// Network traffic between the gateway and the shards for one statement, up to its commit point.

@@ -5,6 +5,7 @@
 //! the previous round, and each state returns its successor. For example, an autocommit SELECT
 //! typically passes through `Start`, `Snapshot`, `Plan`, `Read` and `Commit`, and ends in `Done`.
 
+use super::reply::command_complete;
 use super::ddl::schema_change::SchemaPhase;
 use super::ddl::schema_edit::EditInputs;
 use super::dml::foreign_keys::ForeignKeyAction;
@@ -16,7 +17,7 @@ use super::dml::sequence_calls::{SequenceCalls, SequenceRequest};
 use super::dml::write::WriteExecution;
 use super::queries::change_feed::FeedRead;
 use super::queries::read::QueryExecution;
-use super::resharding::Reshard;
+use super::resharding::copy::Reshard;
 use super::transactions::commit::{Cleanup, CommitPhase};
 use super::transactions::lock_wait::LockWait;
 use super::transactions::snapshot::SnapshotPhase;
@@ -201,7 +202,7 @@ impl SessionContext<'_> {
             Statement::Reshard(action) => self.plan_reshard(action),
             Statement::CancelResharding => Ok(JobState::ask(
                 MetadataRequest::CancelSchemaChange,
-                super::ddl::views_and_indexes::command_complete("CANCEL RESHARDING"),
+                command_complete("CANCEL RESHARDING"),
             )),
             Statement::ShowColumns(table) => self.show_columns(table),
             Statement::ShowSnapshot => Ok(self.show_snapshot()),

@@ -2,7 +2,8 @@
 //! running statements: it describes prepared statements, reports the transaction status, and drops
 //! the temporary relations of a client that has disconnected.
 
-use crate::gateway::transactions::transaction::{Session, TxnStatus};
+use crate::gateway::connections::session::Session;
+use crate::gateway::transactions::transaction::TxnStatus;
 use crate::gateway::{Cluster, Footprint, PreparedStatement, PreparedStatements};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -130,14 +131,5 @@ impl Cluster {
         }
         // The next call retries any relation that remains.
         self.orphaned_tables = orphaned;
-    }
-}
-
-impl Session {
-    /// Discards the values of SET LOCAL once their transaction has ended.
-    pub(crate) fn expire_local_variables(&mut self) {
-        if !self.txn.in_block && self.variables.has_local_values() {
-            Rc::make_mut(&mut self.variables).end_transaction();
-        }
     }
 }

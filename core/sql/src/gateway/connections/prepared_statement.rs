@@ -3,7 +3,7 @@
 //! arguments determine the shards.
 
 use crate::gateway::SessionContext;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::txn::Timestamp;
 use alloc::collections::BTreeMap;

@@ -2,12 +2,13 @@
 //! `set_config`. As in PostgreSQL, variables are transactional: they are saved at BEGIN and at each
 //! savepoint, and a rollback restores them.
 
+use super::session::Session;
 use super::options::SessionOptions;
 use super::show::show;
 use crate::gateway::SessionContext;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
-use crate::gateway::transactions::transaction::{Session, TxnStatus};
+use crate::gateway::transactions::transaction::TxnStatus;
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::vec;

@@ -10,7 +10,7 @@
 //! the drop on each shard. If the gateway crashes before the catalog is committed, the staged steps
 //! never take effect and `t` remains on all shards.
 
-use super::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::transaction::TxnStatus;
 use crate::gateway::{Gateway, Responses, SessionContext};

@@ -3,12 +3,13 @@
 //! A *local* index covers each shard's own rows, whereas a *global* index is stored in a separately
 //! sharded backing table.
 
+use crate::gateway::reply::command_complete;
 use super::schema_edit::choose_name;
 use super::time_partitions::check_partitioned_index;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::dml::plan::{Continuation, column_positions};
 use crate::gateway::state::JobState;
-use crate::gateway::{Gateway, Reply, SessionContext};
+use crate::gateway::{Gateway, SessionContext};
 use crate::shard::SchemaOp;
 use alloc::format;
 use alloc::rc::Rc;
@@ -23,11 +24,6 @@ use shardlab_sql_syntax::quote_identifier;
 use shardlab_sql_syntax::statement::{CreateIndex, CreateView, IndexScope, Statement};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
-
-/// The final state of a statement that returns only a command tag, such as `CREATE VIEW`.
-pub(crate) fn command_complete(tag: &str) -> JobState {
-    JobState::Done(Reply { command_tag: tag.into(), ..Reply::default() })
-}
 
 /// Returns the value that `choices` gives for `keyword`, or an error that lists the choices.
 pub(crate) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {

@@ -6,7 +6,7 @@
 use super::foreign_keys::ForeignKeyAction;
 use super::plan::column_position;
 use crate::gateway::SessionContext;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
 use shardlab_sql_query::catalog::Table;

@@ -7,7 +7,7 @@
 use super::plan::column_position;
 use crate::gateway::SessionContext;
 use crate::gateway::ddl::schema_edit::drop_column;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::shard::{ColumnName, ShardRequest};
 use alloc::{format, vec};

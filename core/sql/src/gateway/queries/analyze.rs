@@ -5,7 +5,7 @@
 //! summarizes the sample, and its heartbeats share the result with the other gateways.
 
 use crate::gateway::SessionContext;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::dml::plan::{Continuation, with_filter};
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;

@@ -13,7 +13,7 @@
 //! The metadata service stores it, and holds back garbage collection of the table accordingly.
 
 use crate::gateway::ddl::schema_change::to_all_shards;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::LockBatch;

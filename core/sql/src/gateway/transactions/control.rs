@@ -4,7 +4,7 @@
 
 use super::commit::CommitPhase;
 use crate::gateway::SessionContext;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use shardlab_sql_value::error::unsupported;
 
 use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};

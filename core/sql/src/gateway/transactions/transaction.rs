@@ -1,4 +1,4 @@
-//! Sessions and the gateway's side of their transactions.
+//! The gateway's side of a transaction.
 //!
 //! Locks and write intents live on the shards. The gateway remembers only which shards take part,
 //! and numbers each command with a *sequence number*. A partial rollback adds numbers to
@@ -10,12 +10,10 @@
 //! to ignore those writes.
 
 use crate::gateway::connections::cursors::Cursors;
-use crate::gateway::connections::options::SessionOptions;
 use crate::gateway::dml::foreign_keys::ForeignKeyAction;
-use crate::gateway::dml::sequence_calls::SessionSequences;
 use crate::gateway::dml::substatements::CompoundStatement;
 use crate::gateway::state::JobState;
-use crate::gateway::{Footprint, Gateway, PreparedStatements, SessionContext};
+use crate::gateway::SessionContext;
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
 use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
@@ -26,57 +24,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Time;
-use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::TableColumn;
-use shardlab_sql_query::variables::Variables;
 use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
-use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 pub(crate) const TXN_ABORTED_MESSAGE: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
-
-/// The gateway's state for one client connection, including its current transaction.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Session {
-    /// The client's name in lock wait reports.
-    pub(crate) client: Rc<str>,
-    pub(crate) options: SessionOptions,
-    pub(crate) variables: Rc<Variables>,
-    /// The variables at BEGIN and at each savepoint.
-    pub(crate) saved_variables: Vec<Rc<Variables>>,
-    pub(crate) statements: PreparedStatements,
-    pub(crate) footprint: Footprint,
-    pub(crate) txn: Transaction,
-    pub(crate) sequences: SessionSequences,
-    /// The transactions in which the session has created temporary relations.
-    pub(crate) temporaries: Vec<Timestamp>,
-    /// Stale reads never go back before this, so that the session reads its own writes.
-    pub(crate) last_commit: Timestamp,
-    /// The wall clock at the start of the latest transaction.
-    pub(crate) txn_started_at: Time,
-    pub(crate) statement_started_at: Time,
-    pub(crate) trace: TxnTrace,
-    /// The memory that the running statement holds between its steps.
-    pub(crate) memory: MemoryBudget,
-}
-
-impl Session {
-    /// The gateway's `settings` with this session's start times, which `now()` reads.
-    pub(crate) fn settings(&self, settings: Settings) -> Settings {
-        let Self { txn_started_at, statement_started_at, .. } = *self;
-        Settings { txn_started_at, statement_started_at, ..settings }
-    }
-
-    /// Returns the trace of the statement that has just ended, and resets it for the next one.
-    pub(crate) fn take_trace(&mut self) -> TxnTrace {
-        TxnTrace {
-            started_at: self.txn_started_at,
-            statement_started_at: self.statement_started_at,
-            ..core::mem::take(&mut self.trace)
-        }
-    }
-}
 
 /// The position of a statement in the global order, for checkers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -290,55 +243,6 @@ impl Transaction {
             let writes = images.map(|row| (Rc::clone(&table), row.cloned())).collect();
             self.notifications.push(MetadataRequest::Certify { txn, reads: Vec::new(), writes });
         }
-    }
-}
-
-impl Gateway {
-    /// Names a session's client in lock wait reports.
-    pub fn open_session(&mut self, session: u32, client: Rc<str>) {
-        self.sessions.entry(session).or_default().client = client;
-    }
-
-    /// Rolls back the session's transaction. The caller must cancel its job first.
-    pub fn close_session(&mut self, session: u32) {
-        if let Some(mut session) = self.sessions.remove(&session) {
-            SessionContext::new(self, &mut session).abort_txn();
-        }
-    }
-
-    /// Puts the session's transaction into the failed state, as an error in a statement does.
-    #[expect(clippy::redundant_closure_for_method_calls, reason = "a path fixes the lifetime")]
-    pub fn fail_session(&mut self, session: u32) {
-        self.with_session(session, |cx| cx.fail_statement());
-    }
-
-    #[must_use]
-    pub fn in_transaction_block(&self, session: u32) -> bool {
-        self.sessions.get(&session).is_some_and(|it| it.txn.in_block)
-    }
-
-    /// Runs `action` in the numbered session, which is created if necessary. The session is absent
-    /// from `sessions` meanwhile, because the context borrows it beside the gateway.
-    pub(crate) fn with_session<T>(
-        &mut self,
-        number: u32,
-        action: impl FnOnce(&mut SessionContext<'_>) -> T,
-    ) -> T {
-        let mut session = self.sessions.remove(&number).unwrap_or_default();
-        let result = action(&mut SessionContext::new(self, &mut session));
-        self.sessions.insert(number, session);
-        result
-    }
-
-    /// Whether a session other than the executing one is running the transaction.
-    pub(crate) fn is_running(&self, txn: TxnId) -> bool {
-        self.sessions.values().any(|session| session.txn.id == Some(txn))
-    }
-
-    /// The ID of the session's open transaction, once it has one.
-    #[must_use]
-    pub fn session_txn_id(&self, session: u32) -> Option<TxnId> {
-        self.sessions.get(&session)?.txn.id
     }
 }
 

@@ -4,7 +4,7 @@
 use super::SchemaEdit;
 use super::columns::check_new_column;
 use super::constraints::drop_constraint;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::dml::plan::column_position;
 use crate::gateway::state::JobState;
 use crate::shard::{ColumnName, SchemaOp};

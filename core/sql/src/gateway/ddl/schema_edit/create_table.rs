@@ -4,7 +4,7 @@
 
 use super::{SchemaEdit, choose_name};
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::dml::column_defaults::check_writable;
 use crate::gateway::dml::plan::{Continuation, as_row_id};
 use crate::gateway::state::JobState;

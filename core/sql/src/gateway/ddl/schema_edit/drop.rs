@@ -3,7 +3,7 @@
 //! are dropped under CASCADE, and are an error otherwise.
 
 use super::SchemaEdit;
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::{format, rc::Rc};
 use shardlab_sql_query::catalog::{Column, Table};

@@ -3,7 +3,7 @@
 //! their values.
 
 use super::{SchemaEdit, choose_name};
-use crate::gateway::ddl::views_and_indexes::command_complete;
+use crate::gateway::reply::command_complete;
 use crate::gateway::dml::plan::column_position;
 use crate::gateway::state::JobState;
 use alloc::format;

@@ -1,0 +1,258 @@
+//! Copies the rows of a planned resharding, catches up with later commits, and cuts over.
+//!
+//! The gateway relays every row: it asks the source shards to export a page or their recent
+//! changes, computes where each row belongs under the new catalog, and has those shards import it.
+
+use super::{ReshardPhase, ReshardProgress};
+use crate::gateway::ddl::schema_change::{SchemaOps, SchemaPhase};
+use crate::gateway::reply::command_complete;
+use crate::gateway::dml::global_index::WriteSet;
+use crate::gateway::queries::change_feed::{change_requests, replay_changes};
+use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::{Gateway, Responses, SessionContext};
+use crate::metadata::MetadataRequest;
+use crate::shard::{Relocation, SchemaOp, ShardRequest, ShardResponse};
+use crate::txn::Timestamp;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use alloc::vec;
+use shardlab_sql_query::catalog::Catalog;
+use shardlab_sql_value::error::protocol_error;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// Catching up ends once a round has replayed at most this many changes.
+const CUTOVER_LAG_CHANGES: u64 = 100;
+/// Forces the cut-over, since clients may write as fast as the changes are replayed.
+const MAX_CATCH_UP_ROUNDS: u32 = 8;
+
+/// The state of a resharding statement between rounds of requests.
+#[derive(Clone, Debug)]
+pub(crate) struct Reshard {
+    /// The new catalog, which takes effect at the cut-over.
+    catalog: Rc<Catalog>,
+    /// One entry for each table or global index whose rows may have to be copied.
+    relocations: Vec<Rc<Relocation>>,
+    command_tag: &'static str,
+    step: Step,
+    /// The unfinished scans of the initial copy.
+    scans: Vec<Scan>,
+    /// The copies reflect all commits up to this timestamp.
+    copied_at: Timestamp,
+    catch_up_rounds: u32,
+}
+
+/// The position of the initial copy in one source table on one shard.
+#[derive(Clone, Debug)]
+struct Scan {
+    relocation: Rc<Relocation>,
+    shard: usize,
+    from_row_id: i64,
+}
+
+/// The next action of `Reshard::advance`. An `Await` step consumes the responses to the step
+/// before.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Start,
+    Export,
+    AwaitPages,
+    ReadChanges,
+    AwaitChanges,
+    Verify,
+    AwaitChecksums,
+}
+
+impl Reshard {
+    /// Prepares to copy the rows of `relocations` as of `snapshot`.
+    pub(super) fn new(
+        catalog: Catalog,
+        relocations: Vec<Relocation>,
+        command_tag: &'static str,
+        snapshot: Timestamp,
+    ) -> Self {
+        Self {
+            catalog: Rc::new(catalog),
+            relocations: relocations.into_iter().map(Rc::new).collect(),
+            command_tag,
+            step: Step::Start,
+            scans: Vec::new(),
+            copied_at: snapshot,
+            catch_up_rounds: 0,
+        }
+    }
+
+    fn then(mut self: Box<Self>, step: Step) -> JobState {
+        self.step = step;
+        JobState::Reshard(self)
+    }
+
+    pub(crate) fn advance(
+        mut self: Box<Self>,
+        cx: &mut SessionContext<'_>,
+        input: Responses,
+        progress: &mut ReshardProgress,
+    ) -> SqlResult<JobState> {
+        let shard_count = self.catalog.layout.shard_count();
+        // This request lets the job notice a cancellation, and its reply refreshes `gateway.now`.
+        let check_in = MetadataRequest::ContinueSchemaChange { txn: cx.txn_id(), shard_count };
+        Ok(match self.step {
+            Step::Start => {
+                self.start_scans(cx.gateway, progress);
+                // Waits for a new shard to exist, so that the cut-over does not have to.
+                let probe = vec![(shard_count - 1, ShardRequest::Import(Vec::new()))];
+                JobState::ask(check_in, JobState::send(probe, self.then(Step::Export)))
+            }
+            Step::Export if self.scans.is_empty() => {
+                progress.phase = ReshardPhase::CatchUp;
+                JobState::ask(check_in, self.then(Step::ReadChanges))
+            }
+            Step::Export => {
+                cx.session.txn.notifications.push(check_in);
+                let export = |Scan { relocation, shard, from_row_id }| {
+                    (shard, ShardRequest::Export { relocation, from_row_id })
+                };
+                JobState::send(
+                    self.scans.iter().cloned().map(export).collect(),
+                    self.then(Step::AwaitPages),
+                )
+            }
+            Step::AwaitPages => {
+                JobState::send(self.import_pages(input.shards, progress)?, self.then(Step::Export))
+            }
+            Step::ReadChanges => {
+                // At the cut-over, the snapshot is the end of the drain.
+                if progress.phase != ReshardPhase::CutOver {
+                    cx.session.txn.set_snapshot(cx.gateway.now);
+                }
+                let after = core::mem::replace(&mut self.copied_at, cx.session.txn.snapshot);
+                let requests = self
+                    .relocations
+                    .iter()
+                    .flat_map(|it| change_requests(&it.source, it.shards_to_read(), after));
+                JobState::send(requests.collect(), self.then(Step::AwaitChanges))
+            }
+            Step::AwaitChanges => {
+                let (imports, count) = self.import_changes(input.shards);
+                progress.replayed_changes += count;
+                self.catch_up_rounds += 1;
+                let is_caught_up =
+                    count <= CUTOVER_LAG_CHANGES || self.catch_up_rounds >= MAX_CATCH_UP_ROUNDS;
+                match progress.phase {
+                    ReshardPhase::CutOver if cx.gateway.settings.bugs.skip_final_catch_up => {
+                        self.cut_over(&cx.gateway.catalog)
+                    }
+                    ReshardPhase::CutOver => {
+                        JobState::send(imports, self.cut_over(&cx.gateway.catalog))
+                    }
+                    _ if is_caught_up => JobState::send(imports, self.then(Step::Verify)),
+                    _ => JobState::send(
+                        imports,
+                        JobState::ask(check_in, self.then(Step::ReadChanges)),
+                    ),
+                }
+            }
+            Step::Verify => {
+                progress.phase = ReshardPhase::Verify;
+                let verify = |shard| {
+                    (shard, ShardRequest::Verify { relocations: self.relocations.clone(), shard })
+                };
+                JobState::send(
+                    (0..shard_count).map(verify).collect(),
+                    self.then(Step::AwaitChecksums),
+                )
+            }
+            Step::AwaitChecksums => {
+                verify_checksums(&input.shards)?;
+                progress.phase = ReshardPhase::CutOver;
+                JobState::Schema(SchemaPhase::Drain(Box::new(self.then(Step::ReadChanges))))
+            }
+        })
+    }
+
+    fn start_scans(&mut self, gateway: &Gateway, progress: &mut ReshardProgress) {
+        for relocation in &self.relocations {
+            let row_counts = gateway.row_counts(&relocation.source.name).unwrap_or_default();
+            for shard in 0..relocation.shards_to_read() {
+                progress.total_rows += row_counts.get(shard).copied().unwrap_or(0);
+                self.scans.push(Scan {
+                    relocation: Rc::clone(relocation),
+                    shard,
+                    from_row_id: i64::MIN,
+                });
+            }
+        }
+    }
+
+    /// Turns one exported page per scan into import requests, and keeps the scans that have more
+    /// pages.
+    fn import_pages(
+        &mut self,
+        pages: Vec<ShardResponse>,
+        progress: &mut ReshardProgress,
+    ) -> SqlResult<ShardRequests> {
+        let mut writes = WriteSet::default();
+        for (scan, page) in core::mem::take(&mut self.scans).into_iter().zip(pages) {
+            let ShardResponse::Page { rows, scanned, next_row_id } = page else {
+                return Err(protocol_error());
+            };
+            progress.scanned_rows += scanned;
+            for (shard, copy) in rows.iter().flat_map(|row| scan.relocation.copies(row)) {
+                progress.copied_rows += 1;
+                writes.put(shard, &scan.relocation.target, copy);
+            }
+            self.scans.extend(next_row_id.map(|from_row_id| Scan { from_row_id, ..scan }));
+        }
+        Ok(writes.into_requests(ShardRequest::Import))
+    }
+
+    /// Turns the change feed responses into import requests. Also returns the number of changes.
+    fn import_changes(&self, responses: Vec<ShardResponse>) -> (ShardRequests, u64) {
+        let (mut writes, mut responses) = (WriteSet::default(), responses.into_iter());
+        let replay = |it: &Rc<Relocation>| {
+            replay_changes(it, responses.by_ref().take(it.shards_to_read()), &mut writes)
+        };
+        let count = self.relocations.iter().map(replay).sum();
+        (writes.into_requests(ShardRequest::Import), count)
+    }
+
+    /// Stages the new table definitions on all shards, each of which prunes the rows it has lost.
+    fn cut_over(&self, old_catalog: &Catalog) -> JobState {
+        let shard_count = self.catalog.layout.shard_count();
+        let mut ops = SchemaOps::new(shard_count);
+        // An unchanged shard count means a new shard key, which replaces the old index tables.
+        if shard_count == old_catalog.layout.shard_count() {
+            let rekeyed = self.relocations.iter().filter(|it| it.index.is_none());
+            for index_table in rekeyed.flat_map(|it| it.source.index_tables()) {
+                ops.push_to_all(&SchemaOp::Drop(index_table.name.clone()));
+            }
+        }
+        for table in self.relocations.iter().map(|it| &it.target) {
+            ops.push_to_all(&SchemaOp::Define(Rc::clone(table)));
+            for (shard, ops) in ops.0.iter_mut().enumerate() {
+                ops.push(SchemaOp::Prune { table: table.name.clone(), shard, shard_count });
+            }
+        }
+        JobState::Schema(SchemaPhase::Stage(
+            Rc::clone(&self.catalog),
+            ops,
+            Box::new(command_complete(self.command_tag)),
+        ))
+    }
+}
+
+/// Each shard reports the checksum of its exported rows minus that of its imported rows, so the
+/// reports add up to zero if every copy arrived intact.
+fn verify_checksums(responses: &[ShardResponse]) -> SqlResult<()> {
+    let sum = responses.iter().try_fold(0_u64, |sum, response| match response {
+        ShardResponse::Checksum(checksum) => Ok(sum.wrapping_add(*checksum)),
+        _ => Err(protocol_error()),
+    });
+    match sum? {
+        0 => Ok(()),
+        _ => Err(SqlError::new(
+            SqlState::InternalError,
+            "resharding was rolled back because the copied rows failed verification",
+        )),
+    }
+}
