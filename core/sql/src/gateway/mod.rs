@@ -6,18 +6,24 @@
 //! step. `Cluster` drives one gateway in process. The SQL lab drives many over the simulated
 //! network.
 //!
-//! `job` and `state` hold that state machine. A typical write passes through these modules:
+//! Start with `job` and `state`, which hold that state machine. Each step runs in a
+//! `SessionContext` (`context`), and the last one returns a `Reply` (`reply`). The folders hold the
+//! states' code, by subject:
 //!
-//! 1. `snapshot` obtains a timestamp from the *oracle*, the clock of the metadata service.
-//! 2. `dml` or `update_delete` plans a query for the rows that the statement needs.
-//! 3. `read` runs the query, and `row_locks` locks the rows that will change. If the shards can do
-//!    all the work alone, `pushdown` sends them the statement instead.
-//! 4. `write` sends the new rows, with `key_locks`, `on_conflict` and `global_index`.
-//! 5. `foreign_keys` generates the checks and cascades, which run as further statements.
-//! 6. `commit` commits the transaction in one or two phases.
+//! | Folder | Subject |
+//! | --- | --- |
+//! | `connections` | Sessions, with their variables, prepared statements and cursors |
+//! | `transactions` | Snapshots, lock waits and the commit protocol |
+//! | `queries` | The execution of distributed plans, EXPLAIN and change feeds |
+//! | `dml` | The planning of reads and writes, row locks and constraints |
+//! | `ddl` | Edits of the catalog, and the protocol that applies them |
+//! | `resharding` | Moving rows between shards while traffic continues |
+//! | `cluster` | The in-process driver |
 //!
-//! DDL is planned in `ddl` and `schema_edit`, and takes effect through `schema_change`. `reshard`
-//! copies rows between shards, and `transaction` holds the state of each session.
+//! For example, an UPDATE obtains a snapshot from the *oracle*, which is the clock of the metadata
+//! service (`transactions::snapshot`). It plans a query for its rows (`dml::update_delete`), runs
+//! the query (`queries::read`) and locks the rows (`dml::row_locks`). It then sends their new
+//! versions (`dml::write`) and commits (`transactions::commit`).
 //!
 //! The modules share these terms:
 //!

@@ -3,6 +3,9 @@
 //! `Cluster` is the simplest driver of a `Job`: it delivers each round by calling the receivers
 //! directly. No other session can run in the meantime, so a statement that must wait for one is set
 //! aside as *blocked*. The caller runs other statements and then calls `resume_next_blocked`.
+//!
+//! This module runs statements. The others extend `Cluster` for particular callers:
+//! `client_session` for servers, `prepared` for fast point lookups, and `reference` for checkers.
 
 pub(super) mod client_session;
 pub(super) mod prepared;

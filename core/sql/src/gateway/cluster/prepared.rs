@@ -1,7 +1,7 @@
 //! Prepared point lookups for the in-process `Cluster`. Like Citus's fast path, they skip the
 //! planner: the parameter selects the shard and probes an index there. If the column is not the
 //! shard key, every shard's index is probed. The statements of SQL's PREPARE are in
-//! `prepared_statement`.
+//! `connections::prepared_statement`.
 
 use crate::gateway::{Cluster, PreparedStatement};
 use alloc::rc::Rc;

@@ -1,4 +1,15 @@
 //! Schema changes: planning the edit of the catalog, and applying it to all shards at once.
+//!
+//! Every DDL statement has two halves. A planner first edits the gateway's working copy of the
+//! catalog, and lists the steps that each shard must take. `schema_change` then makes the catalog
+//! and the steps take effect atomically. Read that module first, since all the others end in it.
+//!
+//! - `schema_edit` plans CREATE TABLE, ALTER TABLE, DROP and sequences. It leaves SHARD BY to
+//!   `sharding`, and time partitions to `time_partitions`.
+//! - `views_and_indexes` plans CREATE VIEW and CREATE INDEX.
+//! - `user_types` plans enum types and domains, and `type_change` checks the stored values against
+//!   a new constraint.
+//! - `temporary` decides which session owns a temporary relation.
 
 pub(super) mod schema_change;
 pub(super) mod schema_edit;

@@ -1,4 +1,21 @@
 //! INSERT, UPDATE and DELETE: finding the rows, locking them, enforcing constraints and writing.
+//!
+//! The rows that a statement reads, the rows that it writes and their index entries may all be on
+//! different shards. The gateway therefore runs a write in phases, each with its own requests:
+//!
+//! 1. `plan` (for SELECT and INSERT) or `update_delete` plans a query for the rows that the
+//!    statement needs. `column_defaults` and `cte` prepare the statement for the binder.
+//! 2. When the query has run, `row_locks` locks the rows that will change, or `insert` completes
+//!    the new rows with defaults, row IDs and the values of `sequence_calls`.
+//! 3. `write` sends the rows to their shards. Before that, `key_locks` locks their unique keys,
+//!    `on_conflict` resolves duplicates, and `global_index` adds the index entries.
+//! 4. `foreign_keys` generates the checks and cascades, which run as further statements.
+//!
+//! If the shards can do all the work of an UPDATE or DELETE alone, `pushdown` sends them the
+//! statement instead.
+//!
+//! Three modules build on these phases: `substatements` runs data-modifying CTEs, `on_shard`
+//! confines a statement to one shard, and `maintenance` runs TRUNCATE as DELETE statements.
 
 pub(super) mod column_defaults;
 pub(super) mod cte;

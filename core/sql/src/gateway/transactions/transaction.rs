@@ -110,7 +110,7 @@ pub(crate) struct Transaction {
     pub(crate) conflict_snapshot: Timestamp,
     /// The catalog version at the start. The transaction fails if the catalog changes under it.
     pub(crate) schema_version: Timestamp,
-    /// The rows that a READ COMMITTED recheck reads at their latest version (see `row_locks`).
+    /// The rows that a READ COMMITTED recheck reads at their latest version (`dml::row_locks`).
     pub(crate) recheck_rows: RecheckRows,
     /// Set while a statement with substatements is running.
     pub(crate) compound: Option<Box<CompoundStatement>>,

@@ -1,5 +1,5 @@
 //! CREATE and ALTER SEQUENCE, and the sequences that serial and identity columns create implicitly.
-//! This module edits only their definitions in the catalog; `gateway::sequence_calls` hands out
+//! This module edits only their definitions in the catalog; `dml::sequence_calls` hands out
 //! their values.
 
 use super::{SchemaEdit, choose_name};
