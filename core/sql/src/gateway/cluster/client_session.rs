@@ -102,7 +102,7 @@ impl Cluster {
 
     /// Drops the temporary relations of closed sessions. Does nothing while a transaction is open,
     /// because DDL would have to wait for it.
-    pub(crate) fn drop_orphaned_tables(&mut self) {
+    pub(super) fn drop_orphaned_tables(&mut self) {
         if self.orphaned_tables.is_empty()
             || self.gateway.sessions.values().any(|it| it.txn.id.is_some())
         {

@@ -19,7 +19,7 @@ use shardlab_sql_syntax::statement::{
 };
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, cast};
 
-pub(crate) fn on_off(is_on: bool) -> &'static str {
+pub(super) fn on_off(is_on: bool) -> &'static str {
     if is_on { "on" } else { "off" }
 }
 

@@ -10,7 +10,7 @@ use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::{Row, SqlResult, Type, Value};
 
 /// Builds the reply to a SHOW statement. A column is BOOLEAN if it holds a boolean, else TEXT.
-pub(crate) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
+pub(super) fn show(columns: &[&str], rows: Vec<Row>) -> JobState {
     let is_boolean =
         |position: usize| rows.iter().any(|row| matches!(row[position], Value::Boolean(_)));
     let column_types = (0..columns.len())

@@ -75,7 +75,7 @@ impl Gateway {
 
     /// Like `change_schema`, but enters `next` after the commit. The modified catalog moves into
     /// the returned state, and `self.catalog` reverts to the committed one in the meantime.
-    pub(crate) fn change_schema_then(&mut self, ops: SchemaOps, next: JobState) -> JobState {
+    pub(super) fn change_schema_then(&mut self, ops: SchemaOps, next: JobState) -> JobState {
         let catalog = core::mem::replace(&mut self.catalog, (*self.committed_catalog).clone());
         JobState::Schema(SchemaPhase::Stage(Rc::new(catalog), ops, Box::new(next)))
     }

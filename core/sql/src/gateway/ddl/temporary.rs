@@ -18,7 +18,7 @@ impl SessionContext<'_> {
     }
 
     /// Refuses a new relation whose name PostgreSQL would keep in a different schema.
-    pub(crate) fn check_persistence(&self, name: &Ident, is_temporary: bool) -> SqlResult<()> {
+    pub(super) fn check_persistence(&self, name: &Ident, is_temporary: bool) -> SqlResult<()> {
         let is_same_schema = match self.gateway.catalog.temporary_id(&name.text) {
             Some(id) => is_temporary && self.session.temporaries.contains(&id),
             None => !is_temporary || self.gateway.catalog.relation_kind(&name.text).is_none(),
@@ -32,7 +32,7 @@ impl SessionContext<'_> {
 
     /// If the running statement creates a temporary relation, makes the session its owner and
     /// returns its ID.
-    pub(crate) fn claim_if(&mut self, is_temporary: bool) -> Option<Timestamp> {
+    pub(super) fn claim_if(&mut self, is_temporary: bool) -> Option<Timestamp> {
         let id = is_temporary.then_some(self.txn_id())?;
         if !self.session.temporaries.contains(&id) {
             self.session.temporaries.push(id);

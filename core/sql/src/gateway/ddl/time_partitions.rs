@@ -23,7 +23,7 @@ const MAX_POSITION: u64 = 1 << 62;
 
 /// Refuses an index that would have to span partitions, as PostgreSQL does. A unique index must
 /// include the partitioning columns, and a table with time partitions cannot have a global index.
-pub(crate) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
+pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
     let mut keys = table.partitions.keys.values().flat_map(|it| &it.exprs);
     let is_indexed = |key: &PhysicalExpr| matches!(key, PhysicalExpr::Column(ColumnSlot::Local(it)) if index.columns.contains(it));
     let message = match table.time_partitions {
@@ -44,7 +44,7 @@ pub(crate) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult
 impl SessionContext<'_> {
     /// Binds the clause to a window of `MAX_PARTITIONS` partitions. Without an explicit start, the
     /// window is centered on the current time, or on zero for an integer column.
-    pub(crate) fn bind_partition_by(
+    pub(super) fn bind_partition_by(
         &self,
         table: &Table,
         clause: &PartitionBy,
@@ -101,7 +101,7 @@ impl SessionContext<'_> {
 
     /// Drops the partitions that end at or before `bound`, or moves them to the cold tier. If there
     /// are none, the catalog stays unchanged, so other transactions need not be drained.
-    pub(crate) fn alter_partitions(
+    pub(super) fn alter_partitions(
         &mut self,
         name: &Ident,
         action: PartitionAction,

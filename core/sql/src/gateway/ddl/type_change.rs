@@ -27,7 +27,7 @@ pub(crate) struct PendingTypeChange {
 
 impl SessionContext<'_> {
     /// Scans the next unchecked table, or commits the change if none is left.
-    pub(crate) fn continue_type_change(
+    pub(super) fn continue_type_change(
         &mut self,
         change: Box<PendingTypeChange>,
     ) -> SqlResult<JobState> {

@@ -31,7 +31,7 @@ pub(crate) fn check_writable(column: &Column, overriding: Option<Overriding>) ->
 }
 
 /// Checks the target columns of an INSERT from `source`, and marks the values to discard.
-pub(crate) fn check_targets(
+pub(super) fn check_targets(
     source: &Query,
     table: &Table,
     positions: &mut [usize],
@@ -62,7 +62,7 @@ fn default_expr(keyword: &Expr, column: &Column, settings: &Settings) -> SqlResu
 }
 
 /// Expands the right side of an assignment.
-pub(crate) fn expand_expr<'e>(
+pub(super) fn expand_expr<'e>(
     expr: &'e Expr,
     table: &Table,
     position: usize,
@@ -75,7 +75,7 @@ pub(crate) fn expand_expr<'e>(
 }
 
 /// Expands DEFAULT in the VALUES list of an INSERT into the columns at `positions`.
-pub(crate) fn expand_values<'q>(
+pub(super) fn expand_values<'q>(
     query: &'q Query,
     table: &Table,
     positions: &[usize],

@@ -46,7 +46,7 @@ impl WriteSet {
     }
 
     /// The shard that receives all the writes, if there is exactly one.
-    pub(crate) fn only_shard(&self) -> Option<usize> {
+    pub(super) fn only_shard(&self) -> Option<usize> {
         self.0.keys().next().copied().filter(|_| self.0.len() == 1)
     }
 
@@ -85,7 +85,7 @@ pub(crate) fn global_index_table(
 
 impl Gateway {
     /// Adds the writes that keep a table's synchronous global indexes up to date.
-    pub(crate) fn add_index_writes(
+    pub(super) fn add_index_writes(
         &self,
         table: &Table,
         changes: &RowChanges,

@@ -57,7 +57,7 @@ impl TentativeLocks {
 }
 
 /// Adds the results of `base_row_probes` to the index entries in `found`.
-pub(crate) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<ProbedRow>]) {
+pub(super) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<ProbedRow>]) {
     let by_row_id: BTreeMap<_, _> =
         base_rows.iter().flatten().map(|it| (it.row.last(), it)).collect();
     for entry in found.iter_mut().flatten() {
@@ -85,7 +85,7 @@ impl WriteExecution {
     }
 
     /// Whether the statement can handle a duplicate key by skipping, updating or replacing a row.
-    pub(crate) fn tolerates_conflict(&self) -> bool {
+    pub(super) fn tolerates_conflict(&self) -> bool {
         self.options.on_conflict.is_some()
             || self.options.default_resolution != ConflictResolution::Fail
     }
@@ -113,7 +113,7 @@ impl WriteExecution {
     }
 
     /// The requests for the locks on those new keys that the write does not hold yet.
-    pub(crate) fn missing_key_locks(&self, cx: &mut SessionContext<'_>) -> LockBatch<KeyPosition> {
+    pub(super) fn missing_key_locks(&self, cx: &mut SessionContext<'_>) -> LockBatch<KeyPosition> {
         let mut batch = LockBatch::default();
         for position in self.key_positions() {
             if let Some(address) =
@@ -127,7 +127,7 @@ impl WriteExecution {
 
     /// Records the key locks that were granted. `locks_after_probes` later decides whether the
     /// write must wait for any of the others.
-    pub(crate) fn accept_key_locks(
+    pub(super) fn accept_key_locks(
         &mut self,
         batch: LockBatch<KeyPosition>,
         responses: Vec<ShardResponse>,
@@ -139,7 +139,7 @@ impl WriteExecution {
     }
 
     /// Releases the tentative locks, except on the keys of the rows that are still to be inserted.
-    pub(crate) fn release_unused_locks(&mut self, cx: &mut SessionContext<'_>) {
+    pub(super) fn release_unused_locks(&mut self, cx: &mut SessionContext<'_>) {
         if !self.locks.held.is_empty() || self.locks.queued.is_some() {
             let used: BTreeSet<LockAddress> =
                 self.key_positions().filter_map(|it| self.key_lock(cx.gateway, it)).collect();
@@ -149,7 +149,7 @@ impl WriteExecution {
 
     /// Probes the table for the rows that were found through global indexes. An index entry does
     /// not show writes to its row's other columns.
-    pub(crate) fn base_row_probes(
+    pub(super) fn base_row_probes(
         &self,
         gateway: &Gateway,
         probes: &[Probe],
@@ -175,7 +175,7 @@ impl WriteExecution {
     }
 
     /// The locks that the write needs before it can trust its probes; empty if it can proceed.
-    pub(crate) fn locks_after_probes(
+    pub(super) fn locks_after_probes(
         &mut self,
         cx: &mut SessionContext<'_>,
         probes: &[Probe],
@@ -256,7 +256,7 @@ impl WriteExecution {
 
     /// Handles the responses to `locks_after_probes`, and restarts the write. While it is blocked,
     /// it keeps only the locks that row-by-row insertion would hold.
-    pub(crate) fn restart_after_locks(
+    pub(super) fn restart_after_locks(
         mut self: Box<Self>,
         cx: &mut SessionContext<'_>,
         batch: LockBatch<KeyPosition>,

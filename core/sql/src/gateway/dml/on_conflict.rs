@@ -42,7 +42,7 @@ pub(crate) struct RowConflict {
 #[derive(Clone, Debug)]
 pub(crate) struct BoundOnConflict {
     /// Positions of the unique indexes checked for conflicts.
-    pub(crate) arbiters: Vec<usize>,
+    pub(super) arbiters: Vec<usize>,
     /// The positions of the SET columns, and a projection that computes their new values followed
     /// by the WHERE condition, if any. `None` for DO NOTHING.
     update: Option<(Vec<usize>, RowProjection)>,
@@ -50,17 +50,17 @@ pub(crate) struct BoundOnConflict {
 
 impl BoundOnConflict {
     /// The positions of the columns that DO UPDATE sets; empty for DO NOTHING.
-    pub(crate) fn assigned_columns(&self) -> &[usize] {
+    pub(super) fn assigned_columns(&self) -> &[usize] {
         self.update.as_ref().map_or(&[], |(columns, _)| columns)
     }
 
-    pub(crate) fn is_do_update(&self) -> bool {
+    pub(super) fn is_do_update(&self) -> bool {
         self.update.is_some()
     }
 }
 
 impl SessionContext<'_> {
-    pub(crate) fn bind_on_conflict(
+    pub(super) fn bind_on_conflict(
         &self,
         table: &Rc<Table>,
         alias: Option<&Ident>,
@@ -116,7 +116,7 @@ impl SessionContext<'_> {
     }
 
     /// Plans a query that evaluates `projection` over `rows`, which the gateway already holds.
-    pub(crate) fn plan_projection(
+    pub(super) fn plan_projection(
         &self,
         projection: &RowProjection,
         rows: &[Row],
@@ -188,7 +188,7 @@ fn arbiters(
 impl WriteExecution {
     /// Pairs new rows with the existing rows they conflict with. Returns the query that evaluates
     /// DO UPDATE, or `None` after applying DO NOTHING.
-    pub(crate) fn match_conflicts(
+    pub(super) fn match_conflicts(
         &mut self,
         cx: &SessionContext<'_>,
         probes: &[Probe],
@@ -247,7 +247,7 @@ impl WriteExecution {
 
     /// Inserts, skips or updates for each new row in order. `evaluated` holds the SET values and
     /// WHERE result for each conflict.
-    pub(crate) fn apply_on_conflict(
+    pub(super) fn apply_on_conflict(
         &mut self,
         cx: &SessionContext<'_>,
         conflicts: &[RowConflict],

@@ -70,7 +70,7 @@ pub(crate) enum Continuation {
 
 /// The purpose of a read, which limits the plans that the distributed planner may choose.
 #[derive(Clone, Copy)]
-pub(crate) enum ReadMode<'s> {
+pub(super) enum ReadMode<'s> {
     /// The rows must be exactly those of the transaction's snapshot.
     Snapshot,
     /// The plan may use asynchronous indexes, which can lag behind their tables.
@@ -91,7 +91,7 @@ impl SessionContext<'_> {
         self.plan_read_with(plan, column_info, is_explain, ReadMode::Snapshot)
     }
 
-    pub(crate) fn plan_locking_select(
+    pub(super) fn plan_locking_select(
         &self,
         plan: LogicalPlan,
         column_info: &[ColumnInfo],
@@ -103,7 +103,7 @@ impl SessionContext<'_> {
     }
 
     /// Like `plan_read`, but for any `ReadMode`.
-    pub(crate) fn plan_read_with(
+    pub(super) fn plan_read_with(
         &self,
         plan: LogicalPlan,
         column_info: &[ColumnInfo],
@@ -439,7 +439,7 @@ impl SessionContext<'_> {
 }
 
 impl Gateway {
-    pub(crate) fn shard_of(&self, table: &Table, row: &[Value]) -> usize {
+    pub(super) fn shard_of(&self, table: &Table, row: &[Value]) -> usize {
         table.sharding.shard(row, self.settings.shards)
     }
 }

@@ -46,7 +46,7 @@ type RowLock = BatchedLock<(usize, usize)>;
 #[derive(Clone, Debug)]
 pub(crate) struct RowLocker {
     /// The rest of the statement, which receives the rows once they are locked.
-    pub(crate) continuation: Continuation,
+    pub(super) continuation: Continuation,
     /// An unstarted copy of the statement's query, which is run again for each recheck.
     recheck_query: Box<QueryExecution>,
     /// The tables to lock. A row of a join holds a row ID for each of them.
@@ -81,7 +81,7 @@ pub(crate) struct RowLocker {
 
 /// Whether an UPDATE changes a column of a unique index. `row` holds the old values, the row ID and
 /// then a new value for each column in `assigned_columns`.
-pub(crate) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row: &[Value]) -> bool {
+pub(super) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row: &[Value]) -> bool {
     let new = row.get(table.columns.len() + 1..).unwrap_or_default();
     let mut changed =
         assigned_columns.iter().zip(new).filter(|(position, new)| row[**position] != **new);
@@ -91,7 +91,7 @@ pub(crate) fn changes_unique_key(table: &Table, assigned_columns: &[usize], row:
 }
 
 /// Runs `read`, and locks its rows if `continuation` needs that.
-pub(crate) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuation) -> JobState {
+pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuation) -> JobState {
     // The row ID follows the columns that were read: all of them, or only the shard key.
     let target = |table: &Rc<Table>, has_full_rows: bool, strength| {
         let key = &table.sharding.columns;
@@ -143,7 +143,7 @@ impl RowLocker {
     }
 
     /// Accepts the result of the initial read or of a recheck.
-    pub(crate) fn accept_rows(&mut self, cx: &SessionContext<'_>, mut rows: Vec<Row>) {
+    pub(super) fn accept_rows(&mut self, cx: &SessionContext<'_>, mut rows: Vec<Row>) {
         let txn = &cx.session.txn;
         rows.retain(|row| {
             !self

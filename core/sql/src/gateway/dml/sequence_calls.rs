@@ -48,7 +48,7 @@ pub(crate) struct SessionSequences {
 }
 
 /// The outcome of trying to evaluate a sequence call, or an expression that contains some.
-pub(crate) enum CallStep {
+pub(super) enum CallStep {
     Done(Value),
     /// Evaluation can continue once this request has completed.
     Request(SequenceRequest),
@@ -168,7 +168,7 @@ impl Continuation {
 
 impl SessionContext<'_> {
     /// Evaluates as far as the reserved values allow. `demand` is the number of rows still to come.
-    pub(crate) fn eval_with_sequences(
+    pub(super) fn eval_with_sequences(
         &mut self,
         expr: &PhysicalExpr,
         row: &[Value],
@@ -282,7 +282,7 @@ impl Gateway {
     }
 
     /// The request to send, if any, before `nextval` can be called `demand` times.
-    pub(crate) fn reserve_values(
+    pub(super) fn reserve_values(
         &self,
         sequence: &Rc<Sequence>,
         demand: i64,

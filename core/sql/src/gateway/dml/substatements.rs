@@ -85,14 +85,14 @@ impl Transaction {
     }
 
     /// Whether an earlier part of the running statement has written the row.
-    pub(crate) fn statement_wrote(&self, table: &Table, row_id: i64) -> bool {
+    pub(super) fn statement_wrote(&self, table: &Table, row_id: i64) -> bool {
         self.compound
             .as_ref()
             .and_then(|it| it.written.get(&table.name))
             .is_some_and(|it| it.contains(&row_id))
     }
 
-    pub(crate) fn record_statement_writes(&mut self, table: &Table, changes: &RowChanges) {
+    pub(super) fn record_statement_writes(&mut self, table: &Table, changes: &RowChanges) {
         let Some(compound) = &mut self.compound else { return };
         let written = compound.written.entry(table.name.clone()).or_default();
         written.extend(changes.deleted_locations.iter().map(|(_, row_id)| *row_id));

@@ -41,22 +41,22 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RowChanges {
     /// Shard and row ID of each deleted row.
-    pub(crate) deleted_locations: Vec<(usize, i64)>,
-    pub(crate) inserted: Vec<Row>,
+    pub(super) deleted_locations: Vec<(usize, i64)>,
+    pub(super) inserted: Vec<Row>,
     /// For each inserted row, the `UPDATE ... FROM` values that RETURNING may reference.
-    pub(crate) joined_values: Vec<Row>,
+    pub(super) joined_values: Vec<Row>,
     /// The rows that a DELETE removes; empty unless `WriteOptions::reads_full_rows` is set.
-    pub(crate) deleted_rows: Vec<Row>,
+    pub(super) deleted_rows: Vec<Row>,
     /// Before images for UPDATE; filled only when needed.
-    pub(crate) before_update: Vec<Row>,
+    pub(super) before_update: Vec<Row>,
     /// The after image of each row in `before_update`.
-    pub(crate) after_update: Vec<Row>,
+    pub(super) after_update: Vec<Row>,
     /// Rows displaced by REPLACE.
-    pub(crate) replaced: Vec<Row>,
+    pub(super) replaced: Vec<Row>,
     /// The number of new rows that a later row of the same REPLACE has displaced.
-    pub(crate) superseded_count: usize,
+    pub(super) superseded_count: usize,
     /// Whether any row may have a new key in a unique index.
-    pub(crate) writes_unique_keys: bool,
+    pub(super) writes_unique_keys: bool,
 }
 
 /// The clauses and dialect rules that govern how a statement writes its rows.
@@ -78,7 +78,7 @@ pub(crate) struct WriteOptions {
 }
 
 impl WriteOptions {
-    pub(crate) fn returned_columns(&self) -> Vec<String> {
+    pub(super) fn returned_columns(&self) -> Vec<String> {
         self.returning.as_ref().map_or_else(Vec::new, |it| it.output_names.clone())
     }
 }
@@ -313,7 +313,7 @@ impl WriteExecution {
     }
 
     /// Accepts the result of the DO UPDATE or RETURNING query.
-    pub(crate) fn accept_rows(&mut self, cx: &SessionContext<'_>, rows: Vec<Row>) -> SqlResult<()> {
+    pub(super) fn accept_rows(&mut self, cx: &SessionContext<'_>, rows: Vec<Row>) -> SqlResult<()> {
         match core::mem::replace(&mut self.phase, WritePhase::EvalReturning) {
             WritePhase::EvalOnConflict(conflicts) => self.apply_on_conflict(cx, &conflicts, &rows),
             _ => {
@@ -328,7 +328,7 @@ impl WriteExecution {
     }
 
     /// Whether rows with equal keys in the index are on the same shard.
-    pub(crate) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
+    pub(super) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
             || !self.table.sharding.rule.has_key()
             || index.backing_table.is_none()
@@ -336,7 +336,7 @@ impl WriteExecution {
     }
 
     /// The positions of the unique indexes.
-    pub(crate) fn unique_indexes(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn unique_indexes(&self) -> impl Iterator<Item = usize> {
         (0..self.table.indexes.len()).filter(|position| self.table.indexes[*position].unique)
     }
 
@@ -344,7 +344,7 @@ impl WriteExecution {
         self.table.indexes.iter().all(|it| !it.unique || self.is_shard_local_index(gateway, it))
     }
 
-    pub(crate) fn modifies_conflicting_rows(&self) -> bool {
+    pub(super) fn modifies_conflicting_rows(&self) -> bool {
         self.options.default_resolution == ConflictResolution::Replace
             || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update())
     }

@@ -17,7 +17,7 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 
 /// The state of one recursive CTE between iterations.
 #[derive(Clone, Debug)]
-pub(crate) struct RecursionState {
+pub(super) struct RecursionState {
     /// The result so far, including the rows of the non-recursive term.
     pub(crate) rows: Vec<Row>,
     /// Deduplication set; unused for UNION ALL.
@@ -46,7 +46,7 @@ impl RecursionState {
 
     /// Records an iteration's output and cost. Unless `union_all` is set, removes the rows that
     /// were already seen from the argument, which is the next iteration's input.
-    pub(crate) fn add_iteration(
+    pub(super) fn add_iteration(
         &mut self,
         iteration_rows: &mut Vec<Row>,
         union_all: bool,

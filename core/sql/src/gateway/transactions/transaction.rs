@@ -28,7 +28,7 @@ use shardlab_sql_query::catalog::TableColumn;
 use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
-pub(crate) const TXN_ABORTED_MESSAGE: &str =
+pub(super) const TXN_ABORTED_MESSAGE: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
 /// The position of a statement in the global order, for checkers.
@@ -160,12 +160,12 @@ impl Transaction {
         self.modes.level.unwrap_or_default() == IsolationLevel::ReadCommitted
     }
 
-    pub(crate) fn add_savepoint(&mut self, name: String) {
+    pub(super) fn add_savepoint(&mut self, name: String) {
         let Self { last_seq, defers_constraints, .. } = *self;
         self.savepoints.push(Savepoint { name, last_seq, defers_constraints });
     }
 
-    pub(crate) fn next_seq(&mut self) -> u32 {
+    pub(super) fn next_seq(&mut self) -> u32 {
         self.last_seq += 1;
         self.last_seq
     }
@@ -181,7 +181,7 @@ impl Transaction {
     /// Whether the transaction can skip the prepare phase, because it wrote only to its primary
     /// shard. A serializable transaction in COMMIT PREPARED cannot: the certifier may have lost it
     /// since its PREPARE TRANSACTION, so it cannot be certified again.
-    pub(crate) fn can_commit_in_one_phase(&self) -> bool {
+    pub(super) fn can_commit_in_one_phase(&self) -> bool {
         self.primary.is_some_and(|primary| self.has_written_only(primary))
             && !(self.is_certified && self.status == TxnStatus::Decided)
     }
@@ -218,7 +218,7 @@ impl Transaction {
 
     /// Queues a request that removes the transaction's edges from the wait-for graph, if it has
     /// any.
-    pub(crate) fn stop_waiting(&mut self) {
+    pub(super) fn stop_waiting(&mut self) {
         if let (Some(txn), true) = (self.id, core::mem::take(&mut self.is_waiting)) {
             self.notifications.push(MetadataRequest::WaitFor { txn, blockers: Vec::new() });
         }

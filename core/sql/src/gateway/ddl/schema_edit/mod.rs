@@ -103,7 +103,7 @@ struct SchemaEdit<'e, 'g> {
 impl SessionContext<'_> {
     /// The views that the edit has invalidated, or whose columns it has changed. This can happen
     /// because views are bound on every use.
-    pub(crate) fn affected_views(&self) -> Vec<String> {
+    pub(super) fn affected_views(&self) -> Vec<String> {
         let Gateway { catalog, committed_catalog, .. } = &*self.gateway;
         let settings = &self.settings();
         let affected = catalog.views.iter().filter(|(_, view)| {
@@ -115,7 +115,7 @@ impl SessionContext<'_> {
     }
 
     /// Plans a scan of all columns and the row ID.
-    pub(crate) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
+    pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
         let mut binder = self.binder();
         let plan = binder.bind_scan(table)?;
         self.plan_read(plan, &binder.columns, /* is_explain */ false)
