@@ -85,6 +85,13 @@ impl Number {
         Self { millionths, unit: DisplayUnit::Rate }
     }
 
+    /// The rate of `count` events in `period`.
+    #[must_use]
+    pub fn per_second(count: u64, period: crate::Duration) -> Self {
+        // Converts a count per microsecond to millionths per second.
+        Self::rate(u128::from(count) * 1_000_000_000_000 / u128::from(period.0.max(1)))
+    }
+
     /// The value of a metric for two clusters together. Amounts add up, whereas a duration or a
     /// ratio is that of the cluster in which it is larger.
     #[must_use]

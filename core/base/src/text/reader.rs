@@ -290,6 +290,16 @@ impl<'l, 't> Reader<'l, 't> {
         self.quantity_millionths(&format!("{expected} such as `150ms`"), Unit::Time).map(Duration)
     }
 
+    /// Reads a duration of at least 1ms. A timer that repeats more often would stall the simulation.
+    pub fn interval(&mut self, description: &str) -> ParseResult<Duration> {
+        match self.duration(description)? {
+            interval if interval < Duration::millis(1) => {
+                self.expected(&format!("{description} of at least 1ms"))
+            }
+            interval => Ok(interval),
+        }
+    }
+
     /// Reads a fraction of at most 100%, in millionths.
     pub fn fraction(&mut self, expected: &str) -> ParseResult<u32> {
         match self.quantity_millionths(&format!("{expected} such as `5%`"), Unit::Fraction)? {

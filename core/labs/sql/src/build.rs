@@ -3,8 +3,9 @@
 use crate::command::{self, Command};
 use crate::config::ClusterConfig;
 use crate::event::NO_CONTROLLER;
-use crate::geography::{Geography, Placement};
-use crate::parts::{Deployment, admission};
+use crate::geography::{self, Geography, Placement};
+use crate::hosting::admission;
+use crate::parts::Deployment;
 use crate::{Process, Request, Spec, keywords};
 use alloc::format;
 use alloc::rc::Rc;
@@ -114,7 +115,8 @@ impl Spec {
         &self,
         machines: &[NodeId],
         domains: FailureDomains,
-        geography: &mut Geography,
+        geography: &Geography,
+        placement_error: &mut Option<String>,
     ) -> Configuration {
         let mut groups = place_groups(self.groups(), self.replicas, machines, &domains);
         let (count, replicas) = (groups.len(), self.replicas as usize);
@@ -128,9 +130,9 @@ impl Spec {
             group.founding_node = group.machines.first().copied();
         }
         if self.placement != Placement::Spread {
-            match geography.place_groups(&groups, machines) {
+            match geography::place_groups(geography, &groups, machines) {
                 Ok(regional) => groups = regional,
-                Err(reason) => geography.placement_error = Some(reason),
+                Err(reason) => *placement_error = Some(reason),
             }
         }
         let owners =
@@ -175,7 +177,8 @@ impl Setup for Spec {
         let workers: Rc<[NodeId]> = self.worker_names().map(register).collect();
         let nodes =
             [&gateways[..], &storage_nodes, &controllers, &[clients], &caches, &workers].concat();
-        let mut geography = Geography::new(builder, &nodes);
+        let geography = Geography::new(builder, &nodes);
+        let mut placement_error = None;
         let readers = gateways.iter().filter(|_| self.max_staleness.is_some());
         let pairs = readers.flat_map(|gateway| storage_nodes.iter().map(|node| (*gateway, *node)));
         let config = Rc::new(ClusterConfig {
@@ -188,13 +191,15 @@ impl Setup for Spec {
                 initial_config: Rc::new(self.initial_configuration(
                     &storage_nodes,
                     failure_domains(builder),
-                    &mut geography,
+                    &geography,
+&mut placement_error,
                 )),
                 round_trip: builder.max_round_trip(&[&storage_nodes[..], &controllers].concat()),
                 controllers,
                 storage_nodes,
             },
             geography,
+            placement_error,
             gateways,
             clients,
             caches,
@@ -300,7 +305,7 @@ impl CommandHooks for Spec {
     }
 
     fn unsupported_command(&self, command: &Command) -> Option<String> {
-        if let Command::Deploy(part) = command { part.spec.misconfiguration(self) } else { None }
+        if let Command::Deploy(part) = command { part.spec.misconfiguration(&self.options_for_parts()) } else { None }
     }
 
     fn declared_objects(command: &Command) -> Vec<&str> {

@@ -4,13 +4,12 @@
 //! literals are joined with newlines.
 
 use super::inspect::TableView;
-use crate::parts::Deployment;
+use crate::parts::{Deployment, parse_quoted_sql};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::text::token::TokenKind;
 use shardlab_sharding::admin::ShardAdminCommand;
 pub use shardlab_sql::parse::scanner;
 use shardlab_sql::parse::scanner::{Class, scan};
@@ -147,48 +146,7 @@ pub fn to_scenario_line(client: &str, text: &str) -> String {
     format!("{client}: run {}", lines.join(" "))
 }
 
-/// Parses the SQL after `run`, mapping error spans to scenario positions. The caller fills in
-/// `client`.
+/// Parses the SQL after `run`. The caller fills in `client`.
 pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
-    let mut text = String::new();
-    // Start offset of each literal in the SQL and in the scenario.
-    let mut literals: Vec<(usize, u32)> = Vec::new();
-    while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Quoted) {
-        reader.next_token();
-        if !text.is_empty() {
-            text.push('\n');
-        }
-        literals.push((text.len(), token.start + 1));
-        text += token.unquoted();
-    }
-    if literals.is_empty() {
-        return reader.expected_next("SQL in double quotes");
-    }
-    let error = match parse(&text, Dialect::Postgres) {
-        Ok(statements) if statements.is_empty() => {
-            return reader.fail(String::from("expected a SQL statement, found an empty string"));
-        }
-        Ok(_) => return Ok(SqlCommand { client: Rc::default(), text: text.into() }),
-        Err(error) => error,
-    };
-    let scenario_offset = |offset: u32| {
-        let starts_before = |(sql_start, _): &&(usize, u32)| *sql_start <= offset as usize;
-        let (sql_start, start) =
-            literals.iter().rev().find(starts_before).copied().unwrap_or_default();
-        start + (offset - sql_start as u32)
-    };
-    let span = match error.span {
-        Some(span) if span.end > span.start => {
-            (scenario_offset(span.start), scenario_offset(span.end - 1) + 1)
-        }
-        // Unexpected end of input: mark the last character.
-        _ => {
-            let last_char_len = text.chars().next_back().map_or(0, char::len_utf8);
-            let end = scenario_offset(text.len() as u32);
-            (end - last_char_len as u32, end)
-        }
-    };
-    let hint = error.hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default();
-    reader.error_at(span, format!("{error}{hint}"), /* suggestion */ None);
-    Err(shardlab_base::text::reader::ErrorReported)
+    Ok(SqlCommand { client: Rc::default(), text: parse_quoted_sql(reader)? })
 }

@@ -3,9 +3,10 @@
 use crate::Spec;
 use crate::bugs::Bug;
 use crate::geography::Geography;
-use crate::parts::Deployment;
+use crate::parts::{Deployment, PartConfig};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Duration, NodeId};
 use shardlab_sharding::build::ClusterLayout;
@@ -18,6 +19,8 @@ pub struct ClusterConfig {
     pub spec: Spec,
     pub layout: ClusterLayout,
     pub geography: Geography,
+    /// The reason why the groups could not be placed within regions.
+    pub(crate) placement_error: Option<String>,
     pub gateways: Rc<[NodeId]>,
     /// The node that hosts all clients.
     pub clients: NodeId,
@@ -67,6 +70,26 @@ impl ClusterConfig {
 
     pub(crate) fn retransmit_timeout(&self) -> Duration {
         Duration::millis(100).min(self.statement_timeout().scaled(25)).max(self.round_trips(3))
+    }
+
+    pub(crate) fn for_parts(&self) -> PartConfig {
+        let part_bugs = self.bugs.iter().filter_map(|bug| match bug {
+            Bug::Part(bug) => Some(*bug),
+            _ => None,
+        });
+        PartConfig {
+            options: self.spec.options_for_parts(),
+            geography: self.geography.clone(),
+            gateways: Rc::clone(&self.gateways),
+            clients: self.clients,
+            caches: Rc::clone(&self.caches),
+            workers: Rc::clone(&self.workers),
+            tick: self.tick(),
+            statement_timeout: self.statement_timeout(),
+            retransmit_timeout: self.retransmit_timeout(),
+            bugs: part_bugs.collect(),
+            budget: self.budget,
+        }
     }
 
     pub(crate) fn service_config(&self) -> ServiceConfig {

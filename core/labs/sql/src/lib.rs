@@ -7,6 +7,9 @@
 //!
 //! `shardlab_sql` defines the transaction protocol and `shardlab_sharding` replicates and moves the
 //! shards. This crate connects the two, and adds routing, timeouts, costs and checkers.
+//!
+//! The [`parts`] around the database, such as caches and consumers, are a crate of their own, which
+//! `hosting` connects to this one.
 #![no_std]
 
 extern crate alloc;
@@ -24,13 +27,13 @@ pub mod fill;
 pub mod gateway;
 pub mod geography;
 pub mod heat;
+mod hosting;
 pub mod inspect;
 pub mod invariants;
 pub mod keywords;
 pub mod machine;
 pub mod message;
 pub mod metrics;
-pub mod parts;
 mod read_cost;
 pub mod server;
 pub mod service;
@@ -44,6 +47,7 @@ mod work;
 pub use event::SqlEvent;
 pub use machine::Process;
 pub use message::{Message, Request, Timer};
+pub use shardlab_lab_sql_parts as parts;
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};

@@ -15,6 +15,7 @@ mod transfer;
 
 use crate::event::{SqlEvent, StatementOutcome};
 use crate::keywords::STATEMENT_METRICS;
+use crate::hosting::observation::{self, ServerDisks};
 use crate::parts::Observers;
 use crate::service::{LogOutput, SqlService};
 use crate::{Message, Spec};
@@ -70,11 +71,6 @@ pub struct SqlMetrics {
     last_event_at: Time,
 }
 
-pub(crate) fn rate(count: u64, period: Duration) -> Number {
-    // Converts a count per microsecond to millionths per second.
-    Number::rate(u128::from(count) * 1_000_000_000_000 / u128::from(period.0.max(1)))
-}
-
 fn latency_metric(keyword: &str, latencies: &Histogram) -> Number {
     let latency = match keyword {
         "p50" => latencies.quantile(500),
@@ -113,7 +109,7 @@ impl SqlMetrics {
     fn request_metric(&self, keyword: &str, now: Time) -> Option<Number> {
         let scripted = match keyword {
             "throughput" if self.workload.has_started() => {
-                Some(rate(self.statements_during_workload, self.workload.active_time(now)))
+                Some(Number::per_second(self.statements_during_workload, self.workload.active_time(now)))
             }
             // Beside a workload's metrics, these would seem to describe the workload.
             "shards-touched" | "rows-moved" | "bytes-moved" | "rows-read" | "query-time"
@@ -205,7 +201,7 @@ impl SqlMetrics {
                 self.migration.on_applied(result, at, &mut common.series);
                 if let ApplyResult::Service(output) = result {
                     self.on_output(output, at);
-                    self.parts.on_output(meta, output);
+                    observation::report_output(&mut self.parts, meta, output);
                 }
             }
             _ => {}
@@ -244,7 +240,7 @@ impl MetricsCollector for SqlMetrics {
     ) {
         self.last_event_at = at;
         let meta = EventMeta { at, seq, node };
-        self.parts.on_event(meta, event);
+        observation::report_event(&mut self.parts, meta, event);
         self.transfer.on_event(event);
         self.errors.observe(event, at);
         if let Some(outcome) = Self::attempt_outcome(event) {
@@ -407,8 +403,10 @@ impl MetricHooks for Spec {
         cluster: &ClusterView<'_, crate::Process>,
     ) {
         metrics.transfer.locate_nodes(cluster);
-        metrics.parts.reload_rows(checkers.tables(cluster.now()));
-        metrics.parts.iter_mut().for_each(|it| it.inspect(cluster, &metrics.transfer.geography));
+        metrics.parts.reload_rows(&checkers.tables(cluster.now()));
+        for observer in metrics.parts.iter_mut() {
+observer.inspect(cluster.node_table(), &ServerDisks(cluster), &metrics.transfer.geography);
+}
     }
 
     fn record_processing(metrics: &mut SqlMetrics, _: &Message, _: Duration, now: Time) {
@@ -428,7 +426,9 @@ impl MetricHooks for Spec {
                 .iter_mut()
                 .for_each(|it| it.on_charge(charge, &metrics.transfer.geography));
         }
-        metrics.parts.iter_mut().for_each(|it| it.on_sent(message, transmission));
+        for observer in metrics.parts.iter_mut() {
+observer.on_sent(&observation::sent_message(message), transmission);
+}
         if let Message::Result { connection, seq, outcome } = message {
             metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
             if !metrics.statements.is_scripted(&outcome.client) {

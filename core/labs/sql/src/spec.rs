@@ -1,6 +1,7 @@
 //! Cluster options: `16 shards, 4 groups, 3 replicas, 2 gateways, follower-reads 1s`.
 
 use crate::geography::Placement;
+use crate::parts::{ClusterOptions, MAX_PART_NODES};
 use alloc::format;
 use alloc::string::String;
 use shardlab_base::Duration;
@@ -11,7 +12,6 @@ use shardlab_sql::limits;
 pub const MAX_GROUPS: u32 = 64;
 pub const MAX_REPLICAS: u32 = 7;
 pub const MAX_GATEWAYS: u32 = 64;
-pub const MAX_PART_NODES: u32 = 16;
 pub const MAX_MACHINES: u32 = 192;
 
 /// When to send a read to a second replica (Dean and Barroso, "The Tail at Scale", 2013).
@@ -98,6 +98,18 @@ impl Spec {
         self.machines.unwrap_or(self.groups() * self.replicas)
     }
 
+    pub(crate) fn options_for_parts(&self) -> ClusterOptions {
+        ClusterOptions {
+            shards: self.shards,
+            groups: self.groups(),
+            gateways: self.gateways,
+            caches: self.caches,
+            workers: self.workers,
+            max_staleness: self.max_staleness,
+            follow_the_sun: self.follow_the_sun,
+        }
+    }
+
     pub(crate) fn gateway_names(&self) -> impl Iterator<Item = String> {
         let others = (2..=self.gateways).map(|number| format!("gateway{number}"));
         [String::from("gateway")].into_iter().chain(others)
@@ -163,14 +175,14 @@ impl Spec {
         } else if reader.accept("hedge") {
             self.hedge = Some(parse_hedge(reader)?);
         } else if reader.accept("cold-read") {
-            self.cold_read = parse_interval(reader, "a cold tier latency")?;
+            self.cold_read = reader.interval("a cold tier latency")?;
             if self.cold_read > Duration::seconds(1) {
                 return reader.expected("a cold tier latency of at most 1s");
             }
         } else if reader.accept("partial") {
             self.allow_partial = true;
         } else if reader.accept("timeout") {
-            self.timeout = Some(parse_interval(reader, "a statement timeout")?);
+            self.timeout = Some(reader.interval("a statement timeout")?);
         } else if reader.accept("placement") {
             self.placement = match reader.one_of(&["spread", "regional", "pinned"])? {
                 "regional" => Placement::Regional,
@@ -180,11 +192,11 @@ impl Spec {
         } else if reader.accept("timestamps") {
             self.local_timestamps = reader.one_of(&["oracle", "local"])? == "local";
         } else if reader.accept("follow-the-sun") {
-            self.follow_the_sun = Some(parse_interval(reader, "a measurement window")?);
+            self.follow_the_sun = Some(reader.interval("a measurement window")?);
         } else if reader.accept("follower-reads") {
-            self.max_staleness = Some(parse_interval(reader, "a staleness bound")?);
+            self.max_staleness = Some(reader.interval("a staleness bound")?);
         } else if reader.accept("index-refresh") {
-            self.index_refresh = parse_interval(reader, "a refresh interval")?;
+            self.index_refresh = reader.interval("a refresh interval")?;
         } else if reader.accept("snapshot") {
             reader.accept("every");
             self.max_log_bytes = reader.bytes("a log size", 1 << 30)?;
@@ -220,18 +232,6 @@ impl Spec {
         } else {
             Ok(())
         }
-    }
-}
-
-pub(crate) fn parse_interval(
-    reader: &mut Reader<'_, '_>,
-    description: &str,
-) -> ParseResult<Duration> {
-    match reader.duration(description)? {
-        interval if interval < Duration::millis(1) => {
-            reader.expected(&format!("{description} of at least 1ms"))
-        }
-        interval => Ok(interval),
     }
 }
 

@@ -8,82 +8,35 @@
 //!
 //! In either case the later command is refused with an alert or an error, before it has any effect.
 
-use super::Deployment;
-use crate::config::ClusterConfig;
-use crate::{Process, Request};
-use alloc::format;
+use crate::Deployment;
 use alloc::rc::Rc;
-use shardlab_base::NodeId;
-use shardlab_runtime::lab::ClusterView;
-use shardlab_sharding::controller::ControllerCommand;
+use alloc::string::String;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{ReshardAction, Statement};
 use shardlab_sql::{Dialect, SqlError, SqlState};
 
 const MAX_PARTS: usize = 64;
 
-const FIXED_PLACEMENT: &str = "shards cannot be added or moved while a standby is deployed, \
+/// The reason for refusing a command while `is_placement_fixed`.
+pub const FIXED_PLACEMENT: &str = "shards cannot be added or moved while a standby is deployed, \
                                because its copy could end up on a machine of its source";
 
-/// The request that `node` receives for the command that deploys `part`. An accepted part is added
-/// to `config`.
-///
-/// Only one node gets a request. That is normally `clients`; if it is down, the first gateway
-/// reports the refusal.
-pub(crate) fn deployment_request(
-    part: &Rc<Deployment>,
-    config: &mut Rc<ClusterConfig>,
-    cluster: ClusterView<'_, Process>,
-    node: NodeId,
-) -> Option<Request> {
-    let refuse =
-        |reason: &str| Request::Refuse(format!("refused `{}`: {reason}", part.label()).into());
-    if cluster.machine(config.clients).is_none() {
-        return (node == config.gateways[0])
-            .then(|| refuse("`clients`, which deploys it, is down"));
-    }
-    if node != config.clients {
-        return None;
-    }
-    let deployed = &config.deployments;
+/// The reason why `part` cannot join the parts that are already `deployed`, if there is one.
+#[must_use]
+pub fn refusal(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<String> {
     if deployed.iter().any(|other| (other.layer, &other.name) == (part.layer, &part.name)) {
-        return Some(refuse("it is already deployed"));
+        return Some("it is already deployed".into());
     }
     if deployed.len() == MAX_PARTS {
-        return Some(refuse("the cluster has too many parts"));
+        return Some("the cluster has too many parts".into());
     }
-    if let Some(conflict) = deployed.iter().find_map(|other| part.describe_conflict(other)) {
-        return Some(refuse(&conflict));
-    }
-    let request = after_recovery(Request::Deploy(Rc::clone(part)), config, cluster);
-    Rc::make_mut(config).deployments.push(Rc::clone(part));
-    Some(request)
+    deployed.iter().find_map(|other| part.describe_conflict(other))
 }
 
-/// Makes `clients` restart any parts that it has forgotten before it runs `request`.
-pub(crate) fn after_recovery(
-    request: Request,
-    config: &ClusterConfig,
-    cluster: ClusterView<'_, Process>,
-) -> Request {
-    match cluster.machine(config.clients) {
-        Some(Process::Clients(clients)) if clients.part_count() < config.deployments.len() => {
-            Request::Recover(config.deployments[..].into(), Rc::new(request))
-        }
-        _ => request,
-    }
-}
-
-/// Chooses the constructor of the request for an operator's command that moves shards or replicas.
-/// The request is a refusal while any part depends on the placement of its tables.
-pub(crate) fn placement_request(
-    config: &ClusterConfig,
-) -> fn(u64, Rc<ControllerCommand>) -> Request {
-    if config.deployments.iter().any(|part| !part.spec.placed_tables().is_empty()) {
-        |_, _| Request::Refuse(FIXED_PLACEMENT.into())
-    } else {
-        Request::Controller
-    }
+/// Whether any part depends on the placement of its tables.
+#[must_use]
+pub fn is_placement_fixed(deployed: &[Rc<Deployment>]) -> bool {
+    deployed.iter().any(|part| !part.spec.placed_tables().is_empty())
 }
 
 /// The error for a statement that would move the rows of a table whose placement matters to a part.

@@ -9,13 +9,9 @@
 //! A *token* is a number that the part chooses for a statement or a timer. It comes back with the
 //! result or the timeout, so that the part can tell which one has ended.
 
-use super::takeover::Peers;
-use super::{Payload, Sql};
-use crate::clients::ClientId;
-use crate::config::ClusterConfig;
+use crate::takeover::Peers;
+use crate::{ClientId, Node, PartConfig, PartEffect, Payload, Sql};
 use crate::geography::RegionId;
-use crate::machine::ProcessContext;
-use crate::{Message, SqlEvent, Timer};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng, Time};
@@ -32,19 +28,19 @@ pub struct PartId(pub u16);
 
 impl PartId {
     /// The name under which gateways and shards know one of the part's own sessions.
-    pub(crate) fn session_name(self, number: usize) -> alloc::string::String {
+    pub fn session_name(self, number: usize) -> alloc::string::String {
         alloc::format!("part {} session {number}", self.0)
     }
 
     /// The inverse of `session_name`.
-    pub(crate) fn of_session(name: &str) -> Option<Self> {
+    pub fn of_session(name: &str) -> Option<Self> {
         name.strip_prefix("part ")?.split_once(' ')?.0.parse().ok().map(Self)
     }
 }
 
 /// The recipient of a statement's result.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Caller {
+pub enum Caller {
     /// The workload client with this number.
     Workload(u32),
     /// A part, with the token that it chose for the statement.
@@ -61,8 +57,8 @@ pub struct Call {
     pub region: Option<RegionId>,
     /// The database session that runs the statement. A session has at most one outstanding
     /// statement.
-    pub(crate) session: ClientId,
-    pub(crate) caller: Caller,
+    pub session: ClientId,
+    pub caller: Caller,
 }
 
 impl Call {
@@ -90,21 +86,21 @@ pub(super) enum Action {
 }
 
 /// One part's access to its node for the duration of a callback.
-pub struct PartContext<'a, 'b> {
-    pub config: &'a ClusterConfig,
+pub struct PartContext<'a> {
+    pub config: &'a PartConfig,
     /// The newest catalog that a gateway has sent to this node. It is empty until a statement has
     /// succeeded there.
     pub catalog: &'a Catalog,
     pub(super) peers: &'a Peers,
     pub(super) part: PartId,
     pub(super) actions: &'a mut VecDeque<Action>,
-    pub(super) process: &'a mut ProcessContext<'b>,
+    pub(super) process: &'a mut dyn Node,
 }
 
-impl PartContext<'_, '_> {
+impl PartContext<'_> {
     #[must_use]
     pub fn node(&self) -> NodeId {
-        self.process.id
+        self.process.id()
     }
 
     /// Whether this node runs the workload.
@@ -141,11 +137,11 @@ impl PartContext<'_, '_> {
 
     #[must_use]
     pub fn now(&self) -> Time {
-        self.process.now
+        self.process.now()
     }
 
     pub fn rng(&mut self) -> &mut Rng {
-        self.process.rng
+        self.process.rng()
     }
 
     /// Runs an autocommit statement on any idle connection. Outstanding statements need distinct
@@ -183,17 +179,17 @@ impl PartContext<'_, '_> {
 
     /// Sends a message to the same part on another node.
     pub fn send(&mut self, to: NodeId, message: impl Payload) {
-        self.process.send(to, Message::Part(self.part, Rc::new(message)));
+        self.process.perform(PartEffect::Send { to, part: self.part, message: Rc::new(message) });
     }
 
     /// Records an event in the trace, where the part's observer sees it.
     pub fn trace(&mut self, event: impl Payload) {
-        self.process.trace(SqlEvent::Part(self.part, Rc::new(event)));
+        self.process.perform(PartEffect::Trace { part: self.part, event: Rc::new(event) });
     }
 
     /// Reports a problem that the user must fix, such as a missing column, as an alert.
     pub fn report_error(&mut self, message: impl Into<Rc<str>>) {
-        self.process.trace(SqlEvent::PartError(message.into()));
+        self.process.perform(PartEffect::Alert(message.into()));
     }
 
     /// Looks up a region by its name, and raises an alert if there is none.
@@ -214,10 +210,10 @@ impl PartContext<'_, '_> {
 
     /// Schedules a call of `Part::on_timer`. Replaces any timer with the same token.
     pub fn set_timer(&mut self, token: u64, after: Duration) {
-        self.process.set_timer(Timer::Part(self.part, token), after);
+        self.process.perform(PartEffect::SetTimer { part: self.part, token, after });
     }
 
     pub fn cancel_timer(&mut self, token: u64) {
-        self.process.cancel_timer(Timer::Part(self.part, token));
+        self.process.perform(PartEffect::CancelTimer { part: self.part, token });
     }
 }

@@ -5,8 +5,8 @@
 //! `posts` misses them. The cluster's invariant checker passes the parts' events and the committed
 //! changes to this module to learn when that has begun.
 
-use super::migration::Released;
-use super::{Payload, Redirected};
+use crate::migration::Released;
+use crate::{Payload, Redirected};
 use alloc::string::String;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
@@ -14,7 +14,7 @@ use shardlab_workload::Diversion;
 
 /// The diversion that a part's event announces: the promotion of a standby, or the end of a
 /// migration's dual writes.
-pub(crate) fn announced_by(event: &dyn Payload) -> Option<Diversion> {
+pub fn announced_by(event: &dyn Payload) -> Option<Diversion> {
     if let Some(redirected) = event.get::<Redirected>() {
         return Some(Diversion {
             table: String::from(&*redirected.from),
@@ -28,7 +28,7 @@ pub(crate) fn announced_by(event: &dyn Payload) -> Option<Diversion> {
 
 /// The diversion that a committed change reveals, if it changes an existing sub-key of a salted
 /// counter. The side table is recognised by its name and its columns.
-pub(crate) fn shown_by(change: &Change, catalog: &Catalog) -> Option<Diversion> {
+pub fn shown_by(change: &Change, catalog: &Catalog) -> Option<Diversion> {
     let base = change.table.strip_suffix("_salts").filter(|_| change.before.is_some())?;
     let side = catalog.tables.get(&*change.table)?;
     let [_key, salt, counter] = &side.columns[..] else { return None };

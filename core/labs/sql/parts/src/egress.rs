@@ -5,11 +5,9 @@
 //! the trace, for the metric `transfer-cost`, and its observer checks that messages are charged at
 //! them.
 
-use super::{Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Verdict};
-use crate::Spec;
-use crate::bugs::Bug;
+use crate::{ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Tables, Verdict};
+use crate::bugs::PartBug;
 use crate::geography::{Geography, RegionId};
-use crate::invariants::Tables;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -49,14 +47,14 @@ struct Egress {
 
 /// The trace event that sets prices, keyed by source and destination region.
 #[derive(Debug)]
-pub(crate) struct Prices(pub(crate) BTreeMap<(RegionId, RegionId), u64>);
+pub struct Prices(pub BTreeMap<(RegionId, RegionId), u64>);
 
 /// The price at which one message enters `transfer-cost`.
 #[derive(Clone, Copy, Debug)]
 pub struct Charge {
     /// The message's source and destination.
-    pub(crate) route: (RegionId, RegionId),
-    pub(crate) price: u64,
+    pub route: (RegionId, RegionId),
+    pub price: u64,
 }
 
 /// Formats a price in dollars, with at least two decimals.
@@ -90,14 +88,14 @@ impl Payload for Prices {
 }
 
 impl PartSpec for Egress {
-    fn misconfiguration(&self, _: &Spec) -> Option<String> {
+    fn misconfiguration(&self, _: &ClusterOptions) -> Option<String> {
         self.prices.is_empty().then(|| format!("add a price, as in `{}`", KIND.example))
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if cx.is_client() {
             let from = cx.find_region(&self.from)?;
-            let is_reversed = cx.config.has_bug(Bug::ReversedEgressPrices);
+            let is_reversed = cx.config.has_bug(PartBug::ReversedEgressPrices);
             let route = |to| if is_reversed { (to, from) } else { (from, to) };
             let prices = self.prices.iter().map(|(to, it)| Some((route(cx.find_region(to)?), *it)));
             let prices = prices.collect::<Option<_>>()?;

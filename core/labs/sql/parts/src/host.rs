@@ -11,15 +11,11 @@
 //! Application nodes have no disk, so they forget their parts in a crash. The list of deployments
 //! is therefore announced periodically, and a node starts whichever parts it lacks.
 
-use super::context::Action;
-use super::prepared::PreparedStatements;
-use super::takeover::Peers;
-use super::{Call, Caller, Deployment, Part, PartContext, PartId, PartResult, admission};
-use crate::clients::ClientId;
-use crate::config::ClusterConfig;
+use crate::context::Action;
+use crate::prepared::PreparedStatements;
+use crate::takeover::Peers;
+use crate::{Call, Caller, ClientId, Deployment, Node, Part, PartConfig, PartContext, PartEffect, PartId, PartResult, admission};
 use crate::geography::RegionId;
-use crate::machine::ProcessContext;
-use crate::{Message, SqlEvent};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -35,8 +31,8 @@ const UNRECOVERABLE: [&str; 3] = ["salt", "copy", "migrate-column"];
 
 /// The parts on one application node, and the queue of actions that they have requested.
 #[derive(Clone, Debug)]
-pub(crate) struct Host {
-    config: Rc<ClusterConfig>,
+pub struct Host {
+    config: Rc<PartConfig>,
     /// Indexed by `PartId`.
     deployments: Vec<Rc<Deployment>>,
     /// Keyed by layer first, which is the order in which the parts see statements.
@@ -46,19 +42,19 @@ pub(crate) struct Host {
     /// A part whose state on this node was lost in a crash.
     lost_part: Option<Rc<Deployment>>,
     /// The settings that gateways enforce on this node's statements.
-    pub(crate) limits: Rc<super::limits::Limits>,
+    pub limits: Rc<super::limits::Limits>,
     /// The pool of sessions behind `PartContext::query`. A busy one holds the part and token of its
     /// statement.
     shared_sessions: Vec<Option<(PartId, u64)>>,
     /// The waiting workload client on whose behalf a part runs a statement, for cost accounting.
     clients_served: BTreeMap<(PartId, u64), u32>,
-    pub(crate) prepared: PreparedStatements,
+    pub prepared: PreparedStatements,
     /// The newest catalog that a gateway has sent.
     catalog: Rc<Catalog>,
 }
 
 /// The work that the host leaves to its node.
-pub(crate) enum Output {
+pub enum Output {
     /// The statement has passed all parts.
     Database(Call),
     /// The result for the workload client with this number.
@@ -68,10 +64,10 @@ pub(crate) enum Output {
 }
 
 impl Host {
-    pub(crate) fn new(config: &Rc<ClusterConfig>) -> Self {
+    pub fn new(config: PartConfig) -> Self {
         let (deployments, parts, actions, shared_sessions, clients_served) = Default::default();
         Self {
-            config: Rc::clone(config),
+            config: Rc::new(config),
             limits: Rc::default(),
             prepared: PreparedStatements::default(),
             catalog: Rc::default(),
@@ -85,13 +81,13 @@ impl Host {
         }
     }
 
-    pub(crate) fn part_count(&self) -> usize {
+    pub fn part_count(&self) -> usize {
         self.deployments.len()
     }
 
     /// Handles a scenario command on the clients' node, which distributes it.
-    pub(crate) fn deploy(&mut self, new: &Rc<Deployment>, ctx: &mut ProcessContext<'_>) {
-        ctx.trace(SqlEvent::Deployed(Rc::clone(new)));
+    pub fn deploy(&mut self, new: &Rc<Deployment>, ctx: &mut dyn Node) {
+        ctx.perform(PartEffect::Deployed(Rc::clone(new)));
         self.start(new, ctx);
         self.announce(ctx);
     }
@@ -101,35 +97,35 @@ impl Host {
     ///
     /// Normally `clients` announces. The others stand in while it is silent, and workers that could
     /// take over from each other announce to show that they are up.
-    pub(crate) fn announce(&self, ctx: &mut ProcessContext<'_>) {
-        let (config, own) = (&self.config, ctx.id);
+    pub fn announce(&self, ctx: &mut dyn Node) {
+        let (config, own) = (&self.config, ctx.id());
         let is_announcer = own == config.clients
-            || self.peers.is_silent(config.clients, ctx.now, config)
+            || self.peers.is_silent(config.clients, ctx.now(), config)
             || config.workers.len() > 1 && config.workers.contains(&own);
         if is_announcer && !self.deployments.is_empty() {
-            let message = Message::Deploy(self.deployments[..].into());
-            for node in config.application_nodes().filter(|node| *node != own) {
-                ctx.send(node, message.clone());
+            let all: Rc<[Rc<Deployment>]> = self.deployments[..].into();
+            for to in config.application_nodes().filter(|node| *node != own) {
+                ctx.perform(PartEffect::Announce { to, deployments: Rc::clone(&all) });
             }
         }
     }
 
-    pub(crate) fn on_announcement(
+    pub fn on_announcement(
         &mut self,
         from: NodeId,
         all: &[Rc<Deployment>],
-        ctx: &mut ProcessContext<'_>,
+        ctx: &mut dyn Node,
     ) {
         self.catch_up(all, ctx);
-        self.peers.on_heard(from, ctx.now);
+        self.peers.on_heard(from, ctx.now());
     }
 
     /// Starts the parts that this node lacks. `clients` lacks some only after a crash.
-    pub(crate) fn catch_up(&mut self, all: &[Rc<Deployment>], ctx: &mut ProcessContext<'_>) {
+    pub fn catch_up(&mut self, all: &[Rc<Deployment>], ctx: &mut dyn Node) {
         for deployment in all.iter().skip(self.deployments.len()) {
             let part = PartId(self.deployments.len() as u16);
             self.start(deployment, ctx);
-            if ctx.id == self.config.clients {
+            if ctx.id() == self.config.clients {
                 self.with_part(part, ctx, |state, _| state.on_recovery());
                 if UNRECOVERABLE.contains(&deployment.kind().command.0) {
                     self.lost_part = Some(Rc::clone(deployment));
@@ -139,18 +135,18 @@ impl Host {
     }
 
     /// The reason why a workload would get wrong answers through this node's parts.
-    pub(crate) fn workload_refusal(&self) -> Option<Rc<str>> {
+    pub fn workload_refusal(&self) -> Option<Rc<str>> {
         let part = self.lost_part.as_ref()?.label();
         Some(format!("refused the workload: `{part}` lost its state when `clients` crashed").into())
     }
 
-    pub(crate) fn resharding_error(&self, sql: &str) -> Option<SqlError> {
+    pub fn resharding_error(&self, sql: &str) -> Option<SqlError> {
         admission::resharding_error(sql, &self.deployments)
     }
 
-    fn start(&mut self, deployment: &Rc<Deployment>, process: &mut ProcessContext<'_>) {
+    fn start(&mut self, deployment: &Rc<Deployment>, process: &mut dyn Node) {
         if self.deployments.is_empty() {
-            self.peers = Peers::new(process.now);
+            self.peers = Peers::new(process.now());
         }
         let part = PartId(self.deployments.len() as u16);
         self.deployments.push(Rc::clone(deployment));
@@ -170,7 +166,7 @@ impl Host {
 
     /// Takes the catalog that accompanies a successful result. A gateway can lag behind another, so
     /// an older version is ignored.
-    pub(crate) fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+    pub fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
         if catalog.version >= self.catalog.version {
             self.catalog = Rc::clone(catalog);
         }
@@ -184,11 +180,11 @@ impl Host {
 
     /// Calls `step` with a part's state and context. Does nothing if the part has no role on this
     /// node.
-    pub(crate) fn with_part(
+    pub fn with_part(
         &mut self,
         part: PartId,
-        process: &mut ProcessContext<'_>,
-        step: impl FnOnce(&mut dyn Part, &mut PartContext<'_, '_>),
+        process: &mut dyn Node,
+        step: impl FnOnce(&mut dyn Part, &mut PartContext<'_>),
     ) {
         if let Some(state) = self.position(part).and_then(|it| self.parts.get_mut(&it)) {
             step(
@@ -205,12 +201,12 @@ impl Host {
         }
     }
 
-    pub(crate) fn respond(&mut self, caller: Caller, result: PartResult) {
+    pub fn respond(&mut self, caller: Caller, result: PartResult) {
         self.actions.push_back(Action::Respond(caller, result));
     }
 
     /// The workload client on whose behalf `caller` runs its statement, if there is one.
-    pub(crate) fn client_served(&self, caller: Caller) -> Option<u32> {
+    pub fn client_served(&self, caller: Caller) -> Option<u32> {
         match caller {
             Caller::Workload(client) => Some(client),
             Caller::Part(part, token) => self.clients_served.get(&(part, token)).copied(),
@@ -227,7 +223,7 @@ impl Host {
     }
 
     /// Offers a call to the parts that follow its caller. Returns it if none of them keeps it.
-    pub(crate) fn route(&mut self, call: Call, process: &mut ProcessContext<'_>) -> Option<Call> {
+    pub fn route(&mut self, call: Call, process: &mut dyn Node) -> Option<Call> {
         if let (ClientId::Workload(client), Caller::Part(part, token)) =
             (&call.session, call.caller)
         {
@@ -239,7 +235,7 @@ impl Host {
         unhandled
     }
 
-    fn offer(&mut self, call: Call, process: &mut ProcessContext<'_>) -> Option<Call> {
+    fn offer(&mut self, call: Call, process: &mut dyn Node) -> Option<Call> {
         let intercepted = self.parts.values().filter_map(|part| part.intercepted_table());
         if let Some(error) = self.prepared.refusal(&call, intercepted, &self.catalog) {
             self.respond(call.caller, Err(error));
@@ -265,10 +261,10 @@ impl Host {
 
     /// Performs the parts' actions until one concerns the database or the workload. `in_block`
     /// tells whether a session has an open transaction block.
-    pub(crate) fn poll(
+    pub fn poll(
         &mut self,
         in_block: impl Fn(&ClientId) -> bool,
-        ctx: &mut ProcessContext<'_>,
+        ctx: &mut dyn Node,
     ) -> Option<Output> {
         loop {
             match self.actions.pop_front()? {

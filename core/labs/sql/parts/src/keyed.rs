@@ -8,7 +8,7 @@
 //! For example, changing a post's author from Ann to Bob is a deletion under the key `author = ann`
 //! and an insertion under `author = bob`.
 
-use super::shape::Equalities;
+use crate::shape::Equalities;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;

@@ -3,7 +3,7 @@
 //! A `PartKind` is the static description of one command, from which the parser, the reference and
 //! the Build panel take their keywords. A `Deployment` is one use of that command in a scenario.
 
-use super::{KINDS, PartSpec};
+use crate::{KINDS, PartSpec};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,9 +48,10 @@ impl PartKind {
 }
 
 /// Appends one table of every [`PartKind`] to `$own` at compile time.
+#[macro_export]
 macro_rules! collect_keywords {
     ($own:expr, |$kind:ident| $table:expr) => {{
-        use $crate::parts::KINDS;
+        use $crate::KINDS;
         const LEN: usize = {
             let (mut len, mut kinds) = ($own.len(), KINDS);
             while let [$kind, rest @ ..] = kinds {
@@ -71,7 +72,6 @@ macro_rules! collect_keywords {
         }
     }};
 }
-pub(crate) use collect_keywords;
 
 /// A parsed part command. Two are equal if their texts are.
 #[derive(Debug)]
@@ -87,7 +87,7 @@ pub struct Deployment {
 
 impl Deployment {
     /// Parses the text after `keyword`, if that names a kind of part.
-    pub(crate) fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<Option<Self>> {
+    pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<Option<Self>> {
         let Some(layer) = KINDS.iter().position(|it| it.command.0 == keyword) else {
             return Ok(None);
         };
@@ -105,7 +105,7 @@ impl Deployment {
 
     /// For a part that finishes the workload's writes later, the metric that counts its remaining
     /// work.
-    pub(crate) fn backlog_metric(&self) -> Option<&'static str> {
+    pub fn backlog_metric(&self) -> Option<&'static str> {
         match self.kind().command.0 {
             "buffer" => Some("unflushed-writes"),
             "consumer" | "standby" => Some("consumer-backlog"),
@@ -115,12 +115,12 @@ impl Deployment {
     }
 
     /// Whether the part may still complete the workload's tables after the traffic has stopped.
-    pub(crate) fn has_background_work(&self) -> bool {
+    pub fn has_background_work(&self) -> bool {
         self.backlog_metric().is_some() || self.kind().command.0 == "migrate-column"
     }
 
     /// The keyword and the name, as in `cache posts`.
-    pub(super) fn label(&self) -> String {
+    pub fn label(&self) -> String {
         alloc::format!("{} {}", self.kind().command.0, self.name)
     }
 

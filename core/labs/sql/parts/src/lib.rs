@@ -1,58 +1,91 @@
 //! Parts: the components that an application puts around its database, such as caches and
 //! consumers.
 //!
-//! A scenario deploys a part with a command such as `cache posts, ttl 1s`. The part then runs on
-//! the application nodes (`clients`, `cache1`, `worker1`, ...), and reaches the database only
-//! through SQL. Its [`Observer`] derives metrics and a verdict from the trace.
+//! A scenario deploys a part with a command such as `cache posts, ttl 1s`. The part then sees the
+//! workload's statements before the database does, and may answer, rewrite or delay them, or run
+//! statements of its own. The cache, for example, answers a repeated SELECT from a cache node, and
+//! invalidates that entry when an UPDATE passes. A part reaches the database only through SQL.
 //!
-//! Each kind of part provides four things. A `PartKind` describes its command, a `PartSpec` holds
-//! the parsed settings, a `Part` is its state machine on one node, and an `Observer` checks it from
-//! outside. A `Call` is a statement on its way through the parts. A token is a number that a part
-//! attaches to a statement or timer, and gets back with the result or when the timer fires.
+//! # Terms
 //!
-//! `host` runs the parts of one node, and `context` offers them their effects. `sql`, `shape` and
-//! `usage` tell a part what a statement does. `admission`, `prepared` and `takeover` deal with
-//! unsafe commands, prepared statements and lost workers. Most other modules implement one part or
-//! a family of them.
+//! - An *application node* is a node that runs parts: `clients`, which also runs the workload, a
+//!   cache node such as `cache1`, or a *worker* such as `worker1`, which does background work.
+//! - A *kind* ([`PartKind`]) describes a command, such as `cache`. [`KINDS`] lists them all.
+//! - A *deployment* ([`Deployment`]) is one use of that command, and a [`PartSpec`] holds its parsed
+//!   settings.
+//! - A [`Part`] is the state machine of a deployment on one node. It has no I/O, and acts through
+//!   its [`PartContext`].
+//! - The *host* ([`Host`]) runs the parts of one node, and passes statements between them.
+//! - A *call* ([`Call`]) is a statement on its way through the parts.
+//! - A *token* is a number that a part attaches to a statement or timer, and gets back with the
+//!   result or when the timer fires.
+//! - An *observer* ([`Observer`]) measures and checks a deployment from outside the simulated system.
+//!
+//! # The boundary with the lab
+//!
+//! The SQL lab depends on this crate, so a part cannot name the lab's nodes, messages or checkers.
+//! The lab supplies a [`PartConfig`] and performs each [`PartEffect`]. It shows observers its events
+//! as an [`Observation`], its messages as a [`SentMessage`], and its data as [`Tables`] and
+//! [`Disks`]. Its gateways enforce the pools and throttles of [`limits`].
+//!
+//! # Modules
+//!
+//! `sql`, `shape` and `usage` tell a part what a statement does. `admission`, `prepared` and
+//! `takeover` deal with unsafe commands, prepared statements and lost workers, and `bugs` lists the
+//! planted bugs. Most modules that define none of the types above implement one part or a family of
+//! them.
+#![no_std]
 
-pub(crate) mod admission;
+extern crate alloc;
+
+pub mod admission;
 mod backup;
 mod buffer;
+pub mod bugs;
 mod cache;
+mod cluster;
+mod config;
 mod context;
-pub(crate) mod diversion;
+pub mod diversion;
 pub mod egress;
 mod feeds;
 mod follow_user;
+pub mod geography;
 mod host;
-pub(crate) mod hot;
+pub mod hot;
 mod keyed;
 mod kind;
 mod lifecycle;
 pub mod limits;
 mod migration;
+mod node;
 mod observer;
 mod padding;
 mod prepared;
+mod quoted_sql;
 mod renames;
 mod residency;
 mod saga;
+mod session;
 pub mod shape;
 mod sql;
+mod tables;
 mod takeover;
 mod usage;
 mod users;
 
-pub(crate) use context::Caller;
-pub use context::{Call, PartContext, PartId, PartResult};
-pub(crate) use feeds::Redirected;
-pub(crate) use host::{Host, Output};
-pub(crate) use kind::collect_keywords;
+pub use cluster::{AppliedRequest, DiskVisitor, Disks, LogPositions, SentMessage};
+pub use config::{ClusterOptions, MAX_PART_NODES, PartConfig};
+pub use context::{Call, Caller, PartContext, PartId, PartResult};
+pub use host::{Host, Output};
 pub use kind::{Deployment, PartKind};
+pub use node::{Node, PartEffect, RunsParts};
 pub use observer::{Observation, Observer, Observers, Verdict};
+pub use quoted_sql::parse_quoted_sql;
+pub use session::ClientId;
 pub use sql::Sql;
+pub use tables::{ColumnRename, CommittedTables, Tables};
 
-use crate::Spec;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -61,6 +94,7 @@ use core::any::Any;
 use core::fmt::Debug;
 use core::hash::{Hash, Hasher};
 use dyn_clone::DynClone;
+use feeds::Redirected;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{MessageClass, NodeId};
 use shardlab_sql::catalog::Catalog;
@@ -105,7 +139,7 @@ fn is_transient(error: &shardlab_sql::SqlError) -> bool {
 /// The settings of a part.
 pub trait PartSpec: Debug {
     /// The reason why the part cannot run on this cluster, such as a lack of workers.
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String>;
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String>;
 
     /// The harm of combining the part with `other`. The later of the two is refused.
     fn conflict(&self, _other: &Deployment) -> Option<&'static str> {
@@ -129,20 +163,20 @@ pub trait PartSpec: Debug {
 
     /// Called on every application node, and again after it restarts. `None` if the part has no
     /// role there.
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>>;
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>>;
 
     /// Creates the observer that measures and checks this deployment on all nodes.
     fn observer(self: Rc<Self>) -> Box<dyn Observer>;
 
     /// Adds the settings that gateways enforce on this node's statements.
-    fn add_limits(&self, _limits: &mut limits::Limits, _cx: &mut PartContext<'_, '_>) {}
+    fn add_limits(&self, _limits: &mut limits::Limits, _cx: &mut PartContext<'_>) {}
 }
 
 /// The volatile state of a part on one node.
 pub trait Part: DynClone + Debug {
     /// Offers a statement of the workload, or of an earlier part on this node. The part either
     /// returns it, possibly rewritten, or keeps it and must eventually `respond` exactly once.
-    fn on_call(&mut self, call: Call, _cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, _cx: &mut PartContext<'_>) -> Option<Call> {
         Some(call)
     }
 
@@ -161,14 +195,14 @@ pub trait Part: DynClone + Debug {
 
     /// Delivers the result of the statement that the part ran with this token. Every statement gets
     /// exactly one result.
-    fn on_result(&mut self, _token: u64, _result: PartResult, _cx: &mut PartContext<'_, '_>) {}
+    fn on_result(&mut self, _token: u64, _result: PartResult, _cx: &mut PartContext<'_>) {}
 
     /// A message from the same part on another node. Messages can be lost, duplicated and
     /// reordered.
-    fn on_message(&mut self, _from: NodeId, _message: &dyn Payload, _cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, _from: NodeId, _message: &dyn Payload, _cx: &mut PartContext<'_>) {
     }
 
-    fn on_timer(&mut self, _token: u64, _cx: &mut PartContext<'_, '_>) {}
+    fn on_timer(&mut self, _token: u64, _cx: &mut PartContext<'_>) {}
 }
 dyn_clone::clone_trait_object!(Part);
 

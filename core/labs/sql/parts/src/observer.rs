@@ -4,13 +4,9 @@
 //! crashes. Each deployed part has one `Observer`. `Observers` passes the events of a run to all of
 //! them, and combines their metrics and verdicts.
 
-use super::egress::Charge;
-use super::{Deployment, PartId, Payload, Redirected};
-use crate::clients::ClientId;
+use crate::egress::Charge;
+use crate::{AppliedRequest, ClientId, Deployment, Disks, PartId, Payload, Redirected, SentMessage, Tables};
 use crate::geography::Geography;
-use crate::invariants::Tables;
-use crate::service::LogOutput;
-use crate::{Message, Process, SqlEvent};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
@@ -19,13 +15,15 @@ use alloc::vec::Vec;
 use core::fmt::Debug;
 use dyn_clone::DynClone;
 use shardlab_base::number::{DisplayUnit, Number};
-use shardlab_base::{Duration, Time};
+use shardlab_base::{Duration, NodeTable, Time};
 use shardlab_runtime::lab::hooks::Transmission;
-use shardlab_runtime::lab::{ClusterView, EventMeta};
+use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::gateway::TxnTrace;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::TxnId;
+use shardlab_workload::TrafficEvent;
 
 const MAX_ERRORS: usize = 3;
 
@@ -45,8 +43,17 @@ pub enum Observation<'a> {
     /// The catalog at deployment, and each later version.
     Catalog(&'a Rc<Catalog>),
     Fault(Fault),
-    /// Any other event, including those of the workload and of other parts.
-    Other(&'a SqlEvent),
+    /// An event of another part.
+    OtherPart(&'a dyn Payload),
+    /// A shard's leader has applied a request from its log. A later leader may report it again.
+    Applied(AppliedRequest<'a>),
+    Workload(&'a TrafficEvent),
+    /// The workload or a part was told that its transaction committed.
+    Acknowledged(&'a TxnTrace),
+    /// A scripted statement has succeeded, and may have committed its transaction.
+    ScriptSucceeded(&'a TxnTrace),
+    /// Any other event, which shows only that time has passed.
+    Other,
 }
 
 /// The outcome of checking an invariant. The variants are ordered by severity, so the maximum of
@@ -83,13 +90,13 @@ pub trait Observer: DynClone + Debug {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>);
 
     /// Sees every message. Those of Raft are only summaries.
-    fn on_sent(&mut self, _message: &Message, _transmission: Transmission) {}
+    fn on_sent(&mut self, _message: &SentMessage<'_>, _transmission: Transmission) {}
 
     /// Sees each charge for traffic between regions.
     fn on_charge(&mut self, _charge: Charge, _geography: &Geography) {}
 
     /// Sees the nodes and their disks after each event and fault.
-    fn inspect(&mut self, _cluster: &ClusterView<'_, Process>, _geography: &Rc<Geography>) {}
+    fn inspect(&mut self, _nodes: &NodeTable, _disks: &dyn Disks, _geography: &Rc<Geography>) {}
 
     /// A shard's share of a commit on one of the part's own sessions. Changes to a reference table
     /// are reported for the first shard only.
@@ -136,7 +143,7 @@ pub struct Observers {
     needs_rows: bool,
     errors: Vec<Rc<str>>,
     /// The promotions of standbys so far, which also redirect the parts that are deployed later.
-    redirections: Vec<SqlEvent>,
+    redirections: Vec<Rc<dyn Payload>>,
 }
 
 impl Observers {
@@ -149,83 +156,87 @@ impl Observers {
         self.errors.iter().map(Rc::as_ref)
     }
 
-    /// Passes a trace event to every observer. A deployment first creates the new part's observer.
-    pub(crate) fn on_event(&mut self, meta: EventMeta, event: &SqlEvent) {
+    /// Passes a trace event that does not come from a part to every observer.
+    pub fn on_event(&mut self, meta: EventMeta, observation: Observation<'_>) {
         self.last_seq = meta.seq;
-        if let SqlEvent::PartError(error) = event
-            && self.errors.len() < MAX_ERRORS
-            && !self.errors.contains(error)
-        {
+        self.notify(meta, observation);
+    }
+
+    /// Creates the observer of a new part.
+    pub fn on_deployed(&mut self, meta: EventMeta, deployment: &Rc<Deployment>) {
+        let mut observer = Rc::clone(&deployment.spec).observer();
+        observer.observe(meta, Observation::Catalog(&self.catalog));
+        for redirection in &self.redirections {
+            observer.observe(meta, Observation::OtherPart(&**redirection));
+        }
+        self.parts.push((Rc::clone(deployment), observer));
+        self.needs_rows = true;
+        self.on_event(meta, Observation::Other);
+    }
+
+    pub fn on_alert(&mut self, meta: EventMeta, error: &Rc<str>) {
+        if self.errors.len() < MAX_ERRORS && !self.errors.contains(error) {
             self.errors.push(Rc::clone(error));
         }
-        if matches!(event, SqlEvent::Part(_, payload) if payload.get::<Redirected>().is_some()) {
-            self.redirections.push(event.clone());
+        self.on_event(meta, Observation::Other);
+    }
+
+    /// Passes an event of `part` to its own observer and to all others.
+    pub fn on_part_event(&mut self, meta: EventMeta, part: PartId, event: &Rc<dyn Payload>) {
+        self.last_seq = meta.seq;
+        if event.get::<Redirected>().is_some() {
+            self.redirections.push(Rc::clone(event));
         }
-        if let SqlEvent::Deployed(deployment) = event {
-            let mut observer = Rc::clone(&deployment.spec).observer();
-            observer.observe(meta, Observation::Catalog(&self.catalog));
-            for redirection in &self.redirections {
-                observer.observe(meta, Observation::Other(redirection));
-            }
-            self.parts.push((Rc::clone(deployment), observer));
-            self.needs_rows = true;
-        }
-        for (index, (_, observer)) in self.parts.iter_mut().enumerate() {
-            let observation = match event {
-                SqlEvent::Part(part, payload) if usize::from(part.0) == index => {
-                    Observation::Own(&**payload)
-                }
-                _ => Observation::Other(event),
+        for (index, observer) in self.iter_mut().enumerate() {
+            let observation = if usize::from(part.0) == index {
+                Observation::Own(&**event)
+            } else {
+                Observation::OtherPart(&**event)
             };
             observer.observe(meta, observation);
         }
     }
 
-    /// Reports the commit or the new catalog that results from an applied log entry.
-    pub(crate) fn on_output(&mut self, meta: EventMeta, output: &LogOutput) {
-        match output {
-            LogOutput::Shard(it) if !it.effects.changes.is_empty() => {
-                let txn = &it.call.context.txn;
-                if let Some(part) = PartId::of_session(&txn.client)
-                    && let Some((_, owner)) = self.parts.get_mut(usize::from(part.0))
-                {
-                    let is_original = |change: &&Rc<Change>| {
-                        let table = self.catalog.tables.get(&*change.table);
-                        it.call.shard.index() == 0
-                            || table.is_none_or(|table| !table.is_reference())
-                    };
-                    let changes = it.effects.changes.iter().filter(is_original);
-                    owner.on_own_commit(meta, txn.id, &Vec::from_iter(changes.cloned()));
-                }
-                self.notify(
-                    meta,
-                    Observation::Committed {
-                        shard: it.call.shard.index(),
-                        txn: txn.id,
-                        changes: &it.effects.changes,
-                        part_query: ClientId::is_shared(&txn.client).then_some(txn.id),
-                    },
-                );
-            }
-            LogOutput::Metadata(it) if it.catalog.version > self.catalog.version => {
-                (self.catalog, self.needs_rows) = (Rc::clone(&it.catalog), true);
-                self.notify(meta, Observation::Catalog(&it.catalog));
-            }
-            _ => {}
+    /// Reports the changes that a request has committed, if any. The caller passes each log entry
+    /// only once.
+    pub fn report_commit(&mut self, meta: EventMeta, applied: AppliedRequest<'_>) {
+        let (shard, txn, changes) = (applied.shard, &applied.context.txn, &applied.effects.changes);
+        if changes.is_empty() {
+            return;
+        }
+        if let Some(part) = PartId::of_session(&txn.client)
+            && let Some((_, owner)) = self.parts.get_mut(usize::from(part.0))
+        {
+            let is_original = |change: &&Rc<Change>| {
+                let table = self.catalog.tables.get(&*change.table);
+                shard == 0 || table.is_none_or(|table| !table.is_reference())
+            };
+            let originals = Vec::from_iter(changes.iter().filter(is_original).cloned());
+            owner.on_own_commit(meta, txn.id, &originals);
+        }
+        let part_query = ClientId::is_shared(&txn.client).then_some(txn.id);
+        self.notify(meta, Observation::Committed { shard, txn: txn.id, changes, part_query });
+    }
+
+    /// Reports the catalog that the controllers have stored, if it is a new version.
+    pub fn report_catalog(&mut self, meta: EventMeta, catalog: &Rc<Catalog>) {
+        if catalog.version > self.catalog.version {
+            (self.catalog, self.needs_rows) = (Rc::clone(catalog), true);
+            self.notify(meta, Observation::Catalog(catalog));
         }
     }
 
-    pub(crate) fn on_fault(&mut self, node: shardlab_base::NodeId, at: Time, fault: Fault) {
+    pub fn on_fault(&mut self, node: shardlab_base::NodeId, at: Time, fault: Fault) {
         self.notify(EventMeta { at, seq: self.last_seq, node }, Observation::Fault(fault));
     }
 
-    pub(crate) fn reload_rows(&mut self, tables: Tables<'_>) {
+    pub fn reload_rows(&mut self, tables: Tables<'_>) {
         if core::mem::take(&mut self.needs_rows) {
             self.iter_mut().for_each(|observer| observer.reload_rows(tables));
         }
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Box<dyn Observer>> {
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Box<dyn Observer>> {
         self.parts.iter_mut().map(|(_, observer)| observer)
     }
 
@@ -235,7 +246,7 @@ impl Observers {
 
     /// The metric of the parts with this name, or of all: the sum of counts and sizes, else the
     /// maximum.
-    pub(crate) fn metric(&self, keyword: &str, name: Option<&str>, now: Time) -> Option<Number> {
+    pub fn metric(&self, keyword: &str, name: Option<&str>, now: Time) -> Option<Number> {
         let named = self.iter().filter(|(it, _)| name.is_none_or(|name| *it.name == *name));
         named.filter_map(|(_, it)| it.metric(keyword, now)).reduce(|a, b| match a.unit {
             DisplayUnit::Count | DisplayUnit::Bytes => {
@@ -247,7 +258,7 @@ impl Observers {
 
     /// Whether a part has yet to finish some writes. A commit that a shard has not applied may add
     /// more.
-    pub(crate) fn has_backlog(&self, tables: Tables<'_>) -> bool {
+    pub fn has_backlog(&self, tables: Tables<'_>) -> bool {
         let mut backlogs = self.iter().filter_map(|(deployment, observer)| {
             // A promoted standby has given up its backlog.
             let promotions = observer.metric("standby-promotions", tables.now());
@@ -262,7 +273,7 @@ impl Observers {
     /// were committed, of which the shards have lost some in the `damaged` tables. The `repeating`
     /// parts have committed a write that a shard executed twice, which is harmless only if it is
     /// idempotent.
-    pub(crate) fn verdict(
+    pub fn verdict(
         &self,
         keyword: &str,
         tables: Tables<'_>,

@@ -5,9 +5,8 @@
 //! without its sub-keys. The application node remembers what each of its sessions has prepared, and
 //! refuses to EXECUTE a statement on a table that one of its parts intercepts.
 
-use super::usage::Usage;
-use super::{Call, Sql};
-use crate::clients::ClientId;
+use crate::usage::Usage;
+use crate::{Call, ClientId, Sql};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -20,11 +19,11 @@ use shardlab_sql::{SqlError, SqlState};
 /// The text of the last successful PREPARE of each session and name. An entry outlives DEALLOCATE,
 /// after which EXECUTE fails in any case.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PreparedStatements(BTreeMap<(ClientId, String), String>);
+pub struct PreparedStatements(BTreeMap<(ClientId, String), String>);
 
 impl PreparedStatements {
     /// Takes note of a statement that has succeeded.
-    pub(crate) fn record(&mut self, session: &ClientId, sql: &str) {
+    pub fn record(&mut self, session: &ClientId, sql: &str) {
         if starts_with_keyword(sql, &["prepare"])
             && let Some(Statement::Prepare(prepare)) = Sql::from(sql).statement()
         {

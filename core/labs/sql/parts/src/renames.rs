@@ -5,7 +5,7 @@
 //! such identity, and two catalogs cannot tell `rename a to b` from `drop a, add b`. Only an
 //! observer can follow them, because it sees the statements that changed the schema.
 
-use crate::invariants::Tables;
+use crate::Tables;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;

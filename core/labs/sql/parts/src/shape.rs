@@ -15,7 +15,7 @@ use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{Assignment, Insert, Statement, Update};
 use shardlab_sql::{Dialect, Value, quote_literal};
 
-pub(crate) use shardlab_sql::quote_identifier as identifier;
+pub use shardlab_sql::quote_identifier as identifier;
 
 /// Constant values by column name.
 pub type Equalities = BTreeMap<String, Value>;

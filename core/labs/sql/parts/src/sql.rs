@@ -3,7 +3,7 @@
 //! A statement may pass through several parts on its way to the database. They hand it on as an
 //! `Sql`, so that it is parsed at most once.
 
-use super::shape::Shape;
+use crate::shape::Shape;
 use alloc::rc::Rc;
 use alloc::string::String;
 use core::cell::OnceCell;

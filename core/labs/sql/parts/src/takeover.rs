@@ -9,7 +9,7 @@
 //! for which that is safe take over: they commit each effect together with a compare-and-set of
 //! their progress, or their statements are idempotent.
 
-use crate::config::ClusterConfig;
+use crate::PartConfig;
 use alloc::collections::BTreeMap;
 use shardlab_base::{NodeId, Time};
 
@@ -33,7 +33,7 @@ impl Peers {
         self.last_heard.insert(node, now);
     }
 
-    pub(super) fn is_silent(&self, node: NodeId, now: Time, config: &ClusterConfig) -> bool {
+    pub(super) fn is_silent(&self, node: NodeId, now: Time, config: &PartConfig) -> bool {
         let last_heard = self.last_heard.get(&node).copied().unwrap_or(self.listening_since);
         now.since(last_heard) >= config.ticks(SILENCE_TICKS)
     }

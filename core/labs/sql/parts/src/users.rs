@@ -4,11 +4,9 @@
 //! population has done so. Users can travel: given several regions, they spend `stay` in each and
 //! then start over. A transaction block remains in the region where it began.
 
-use super::{Call, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Verdict};
-use crate::Spec;
-use crate::bugs::Bug;
+use crate::{Call, ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Tables, Verdict};
+use crate::bugs::PartBug;
 use crate::geography::RegionId;
-use crate::invariants::Tables;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -91,11 +89,11 @@ impl UsersSpec {
 }
 
 impl PartSpec for UsersSpec {
-    fn misconfiguration(&self, _: &Spec) -> Option<String> {
+    fn misconfiguration(&self, _: &ClusterOptions) -> Option<String> {
         None
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if !cx.is_client() {
             return None;
         }
@@ -110,7 +108,7 @@ impl PartSpec for UsersSpec {
 }
 
 /// Resolves a region's name, and raises an alert if users cannot enter the database there.
-fn entry_region(name: &str, cx: &mut PartContext<'_, '_>) -> Option<RegionId> {
+fn entry_region(name: &str, cx: &mut PartContext<'_>) -> Option<RegionId> {
     let (region, config) = (cx.find_region(name)?, cx.config);
     if config.gateways.iter().all(|it| config.geography.region_of(*it) != Some(region)) {
         cx.report_error(format!("users in {name} need a gateway there"));
@@ -127,10 +125,10 @@ struct Users {
 }
 
 impl Part for Users {
-    fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if call.region.is_none() && !call.in_block && self.spec.matches(&call.sql) {
             let stop = self.spec.stop_at(cx.now());
-            call.region = (!cx.config.has_bug(Bug::IgnoreUserRegion)).then(|| self.regions[stop]);
+            call.region = (!cx.config.has_bug(PartBug::IgnoreUserRegion)).then(|| self.regions[stop]);
             cx.trace(UserRequest(self.spec.itinerary[stop].clone()));
         }
         Some(call)

@@ -5,14 +5,13 @@
 mod pool;
 mod status;
 
-pub(crate) use pool::ClientId;
 pub use status::TRANSACTION_LOST;
 
 use crate::command::SqlCommand;
 use crate::config::ClusterConfig;
 use crate::event::{StatementOutcome, StatementResult};
 use crate::machine::ProcessContext;
-use crate::parts::{Call, Caller, Host, Output};
+use crate::parts::{Call, Caller, ClientId, Host, Output};
 use crate::{Message, Process, Request, SqlEvent, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
@@ -57,7 +56,7 @@ impl Clients {
     pub(crate) fn boot(config: &Rc<ClusterConfig>, ctx: &mut ProcessContext<'_>) -> Self {
         let mut pool = Pool::new(config, ctx.id, ctx.now);
         pool.on_tick(ctx);
-        if let Some(reason) = &config.geography.placement_error {
+        if let Some(reason) = &config.placement_error {
             ctx.trace(SqlEvent::PartError(alloc::format!("ignored `placement`: {reason}").into()));
         }
         Self {
@@ -65,7 +64,7 @@ impl Clients {
             pool,
             scripts: BTreeMap::new(),
             workload: None,
-            parts: Host::new(config),
+            parts: Host::new(config.for_parts()),
             callers: BTreeMap::new(),
         }
     }

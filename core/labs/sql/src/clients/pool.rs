@@ -10,7 +10,7 @@ use crate::geography::RegionId;
 use crate::machine::ProcessContext;
 use crate::message::CONNECTIONS_PER_NODE;
 use crate::message::{Ping, StatementRequest};
-use crate::parts::PartId;
+use crate::parts::ClientId;
 use crate::parts::limits::Limits;
 use crate::{Message, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -23,32 +23,6 @@ use shardlab_workload::ADMIN_CLIENT;
 
 /// A gateway is considered down after this many ticks of silence.
 const SILENCE_TICKS: u64 = 5;
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ClientId {
-    Scripted(Rc<str>),
-    Workload(u32),
-    Part(PartId, u32),
-    /// Runs the autocommit statements of any part.
-    Shared(u32),
-}
-
-impl ClientId {
-    pub(crate) fn workload_name(number: u32) -> alloc::string::String {
-        format!("client {number}")
-    }
-
-    /// Whether the session called `name` belongs to the workload, or is shared by the parts that
-    /// act on its behalf. A scripted client's name has no spaces.
-    pub(crate) fn serves_workload(name: &str) -> bool {
-        name.starts_with("client ") || Self::is_shared(name)
-    }
-
-    /// Whether the session called `name` is one of those that the parts share.
-    pub(crate) fn is_shared(name: &str) -> bool {
-        name.starts_with("part session ")
-    }
-}
 
 #[derive(Clone, Debug)]
 pub(super) struct Pool {

@@ -8,6 +8,7 @@ use super::task::Origin;
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::parts::PartId;
+use crate::parts::bugs::PartBug;
 use crate::parts::limits::pool::Pools;
 use crate::parts::limits::throttle::Buckets;
 use crate::parts::limits::{Access, LimitEvent};
@@ -107,7 +108,7 @@ impl Gateway {
     pub(super) fn serve_pool_queue(&mut self, ctx: &mut ProcessContext<'_>) {
         while let Some(pools) = &mut self.admission.pools {
             pools.release_unless(|session| {
-                !self.config.has_bug(Bug::EarlyPoolRelease)
+                !self.config.has_bug(Bug::Part(PartBug::EarlyPoolRelease))
                     && (self.connections.is_running(session)
                         || self.engine.in_transaction_block(session))
             });

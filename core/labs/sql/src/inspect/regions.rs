@@ -77,7 +77,7 @@ pub fn region_map_view(view: LabView<'_, Process>) -> Option<RegionMapView> {
             .collect(),
         routes: pairs.filter(|(from, to)| from != to).map(route).collect(),
         is_pinned: state.config.spec.placement == Placement::Pinned
-            && geography.placement_error.is_none(),
+            && state.config.placement_error.is_none(),
         transfer_cost: transfer.get("transfer-cost").map(|it| it.format()),
     })
 }

@@ -8,8 +8,9 @@
 
 use super::Check;
 use super::compare::format_row;
-use super::schema_change::{ColumnRename, Rows, SchemaChange};
+use super::schema_change::{Rows, SchemaChange};
 use super::versions::TableVersions;
+use crate::parts::ColumnRename;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;

@@ -42,12 +42,10 @@ mod verdicts;
 mod versions;
 mod workload_audit;
 
-pub use tables::Tables;
 pub use verdicts::SqlInvariant;
 
-use crate::clients::ClientId;
+use crate::parts::{ClientId, diversion};
 use crate::message::{ShardCall, StatementRequest};
-use crate::parts::diversion;
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -83,6 +81,7 @@ use shardlab_sql::txn::TxnId;
 use shardlab_workload::{
     Diversion, EvidenceGap, TrafficChecker, TrafficEvent, TrafficInvariant, Writer,
 };
+use tables::CheckedTables;
 use workload_audit::FinalTables;
 
 /// The error describes a violation.
@@ -159,8 +158,8 @@ fn latest_request<'c>(
 }
 
 impl Checkers {
-    pub(crate) fn tables(&self, now: Time) -> Tables<'_> {
-        Tables { commits: &self.commits, now }
+    pub(crate) fn tables(&self, now: Time) -> CheckedTables<'_> {
+        CheckedTables { commits: &self.commits, now }
     }
 
     fn violation_flags(&self) -> [bool; 3] {

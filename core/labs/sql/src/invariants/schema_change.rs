@@ -13,6 +13,7 @@ use super::Check;
 use super::compare::{check_same_rows, format_row};
 use super::history::Epoch;
 use super::versions::TableVersions;
+use crate::parts::ColumnRename;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -54,17 +55,6 @@ pub(super) struct Derived {
     pub(super) unchecked_values: usize,
     /// Whether the staged rows agree.
     pub(super) check: Check,
-}
-
-/// A RENAME COLUMN that has committed.
-#[derive(Clone, Debug)]
-pub(crate) struct ColumnRename {
-    /// The table's `created_at`.
-    pub(super) table: Timestamp,
-    /// The first version of the catalog with the new name.
-    pub(super) version: Timestamp,
-    pub(crate) old: String,
-    pub(crate) new: String,
 }
 
 /// The origin of a column's values.

@@ -31,14 +31,14 @@ fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict
     let none = BTreeSet::new();
     let damaged = cluster.monitor.audit.as_ref().map_or(&none, |audit| &audit.damaged_tables);
     let repeating = cluster.monitor.logs.parts_with_repeated_writes(&cluster.monitor.commits);
-    cluster.metrics.parts.verdict(keyword, cluster.monitor.tables(cluster.now), damaged, &repeating)
+    cluster.metrics.parts.verdict(keyword, &cluster.monitor.tables(cluster.now), damaged, &repeating)
 }
 
 /// Whether the only violation is a `final-audit` on the final state, while some part still had work
 /// to do. That work might have repaired the violation, so the invariant is untested.
 fn is_audit_premature(cluster: Observed<'_, Process>) -> bool {
     cluster.monitor.workload.fails_only_final_audit()
-        && cluster.metrics.parts.has_backlog(cluster.monitor.tables(cluster.now))
+        && cluster.metrics.parts.has_backlog(&cluster.monitor.tables(cluster.now))
 }
 
 /// Sums the metric `keyword` over the write buffers whose tables an audit may read. An audit that

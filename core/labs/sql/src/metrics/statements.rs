@@ -5,7 +5,7 @@
 //! Metrics such as `result` describe the last statement that ended. They are unknown while a later
 //! one is running, so that a query that hangs cannot pass with the result of its predecessor.
 
-use super::{latency_metric, rate};
+use super::latency_metric;
 use crate::event::{StatementOutcome, StatementResult};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -188,7 +188,7 @@ impl Stats {
             "shard-reads" => self.shard_reads,
             "hedges" => self.hedges,
             "hedges-won" => self.hedges_won,
-            "throughput" => return Some(rate(self.requests.succeeded(), now.since(Time::ZERO))),
+            "throughput" => return Some(Number::per_second(self.requests.succeeded(), now.since(Time::ZERO))),
             "latency" | "p50" | "p99" => {
                 let latencies = self.requests.histogram(now);
                 return (latencies.sample_count() > 0).then(|| latency_metric(keyword, &latencies));

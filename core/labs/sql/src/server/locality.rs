@@ -4,7 +4,7 @@ use super::SqlServer;
 use crate::SqlEvent;
 use crate::bugs::Bug;
 use crate::config::ClusterConfig;
-use crate::geography::{Placement, RegionId};
+use crate::geography::{Placement, RegionId, region_of_group};
 use crate::machine::ProcessContext;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -109,7 +109,7 @@ pub(super) fn admit(
 ) -> bool {
     let (config, configuration) =
         (&server.handler.config, super::controller::configuration(server));
-    let region = |group| config.geography.region_of_group(configuration.group(group)?);
+    let region = |group| region_of_group(&config.geography, configuration.group(group)?);
     let reason = match (config.spec.placement, command) {
         _ if config.has_bug(Bug::IgnorePins) => return true,
         (Placement::Pinned, ControllerCommand::Move(shard, to))

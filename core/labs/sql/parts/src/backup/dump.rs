@@ -6,9 +6,9 @@
 //! backup therefore starts over. Any other error ends it with an alert.
 
 use super::{Backup, Dump, Event, select_all};
-use crate::bugs::Bug;
-use crate::parts::padding::stored_rows;
-use crate::parts::{Part, PartContext, PartResult, is_transient};
+use crate::bugs::PartBug;
+use crate::padding::stored_rows;
+use crate::{Part, PartContext, PartResult, is_transient};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -42,21 +42,21 @@ pub(super) struct Dumper {
 }
 
 impl Dumper {
-    pub(super) fn start(spec: Rc<Backup>, cx: &mut PartContext<'_, '_>) -> Self {
+    pub(super) fn start(spec: Rc<Backup>, cx: &mut PartContext<'_>) -> Self {
         let mut dumper = Self { spec, phase: Phase::Begin, shard: 0, dump: Dump::new() };
         dumper.enter(Phase::Begin, cx);
         dumper
     }
 
     /// Switches to `phase` and sends its statement.
-    fn enter(&mut self, phase: Phase, cx: &mut PartContext<'_, '_>) {
+    fn enter(&mut self, phase: Phase, cx: &mut PartContext<'_>) {
         self.phase = phase;
         if matches!(phase, Phase::Begin) && self.shard == 0 {
             self.dump = vec![Vec::new(); self.spec.tables.len()];
             cx.trace(Event::Started);
         }
         let sql = match phase {
-            Phase::Begin if cx.config.has_bug(Bug::BackupReadCommitted) => "begin".into(),
+            Phase::Begin if cx.config.has_bug(PartBug::BackupReadCommitted) => "begin".into(),
             Phase::Begin => "begin isolation level repeatable read, read only".into(),
             Phase::Read(table) => {
                 let query = select_all(&self.spec.tables[table], cx.catalog);
@@ -68,7 +68,7 @@ impl Dumper {
     }
 
     /// Continues with the next table of this shard, or else with the next shard after a pause.
-    fn finish_table(&mut self, table: usize, cx: &mut PartContext<'_, '_>) {
+    fn finish_table(&mut self, table: usize, cx: &mut PartContext<'_>) {
         if table + 1 < self.spec.tables.len() {
             return self.enter(Phase::Read(table + 1), cx);
         }
@@ -81,7 +81,7 @@ impl Dumper {
         cx.set_timer(TOKEN, self.spec.stagger);
     }
 
-    fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_, '_>) {
+    fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
         // Resharding changes the number of shards, so the backup reads until it runs out of them.
         if error.state == SqlState::UndefinedObject {
             cx.trace(Event::Completed(core::mem::take(&mut self.dump), cx.config.budget));
@@ -98,12 +98,12 @@ impl Dumper {
 }
 
 impl Part for Dumper {
-    fn on_result(&mut self, _: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, _: u64, result: PartResult, cx: &mut PartContext<'_>) {
         match (self.phase, result) {
             (Phase::Finish, _) => {}
             (Phase::Rollback { has_failed }, _) => {
                 self.phase = Phase::Begin;
-                cx.set_timer(TOKEN, if has_failed { cx.config.tick() } else { self.spec.stagger });
+                cx.set_timer(TOKEN, if has_failed { cx.config.tick } else { self.spec.stagger });
             }
             (_, Err(error)) => self.on_error(&error, cx),
             (Phase::Begin, Ok(_)) => self.enter(Phase::Read(0), cx),
@@ -114,7 +114,7 @@ impl Part for Dumper {
         }
     }
 
-    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
         self.enter(self.phase, cx);
     }
 }

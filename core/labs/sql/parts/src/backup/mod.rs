@@ -14,7 +14,7 @@ mod dump;
 mod observer;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
-use crate::Spec;
+use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -99,7 +99,7 @@ fn parse_query(reader: &mut Reader<'_, '_>) -> ParseResult<Statement> {
 }
 
 impl PartSpec for Backup {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0).then(|| "a backup runs on a worker; add `1 worker`".into())
     }
 
@@ -110,7 +110,7 @@ impl PartSpec for Backup {
             .then_some("the backup lacks salted increments unless it includes the `_salts` table")
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         (cx.worker() == Some(cx.node())).then(|| Box::new(dump::Dumper::start(self, cx)) as _)
     }
 

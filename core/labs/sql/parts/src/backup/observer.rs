@@ -21,10 +21,8 @@
 //! abandoned source, and is untested unless it includes the standby's table too.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
-use crate::SqlEvent;
-use crate::invariants::Tables;
-use crate::parts::padding::stored_rows;
-use crate::parts::{Observation, Observer, Redirected, Verdict};
+use crate::{Observation, Observer, Redirected, Tables, Verdict};
+use crate::padding::stored_rows;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -375,7 +373,7 @@ impl Observer for BackupObserver {
                 self.catalog = Rc::clone(catalog);
                 self.dump_catalogs.push(Rc::clone(catalog));
             }
-            Observation::Other(SqlEvent::Part(_, event)) => {
+            Observation::OtherPart(event) => {
                 if let Some(redirected) = event.get::<Redirected>() {
                     self.on_redirected(meta.seq, redirected);
                 }

@@ -12,9 +12,8 @@
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
-use crate::clients::ClientId;
-use crate::parts::shape::Operation;
-use crate::parts::{Call, Part, PartContext, PartResult, Payload};
+use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
+use crate::shape::Operation;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -70,7 +69,7 @@ impl Client {
     }
 
     /// Sends or retransmits an increment, or gives up on it once its deadline has passed.
-    fn transmit(&mut self, id: u64, cx: &mut PartContext<'_, '_>) {
+    fn transmit(&mut self, id: u64, cx: &mut PartContext<'_>) {
         let Some((pending, &floor)) = self.pending.get(&id).zip(self.pending.keys().next()) else {
             return;
         };
@@ -79,10 +78,10 @@ impl Client {
         }
         let increment = Rc::clone(&pending.increment);
         cx.send(self.worker, Message::Add { increment, epoch: self.epoch, floor });
-        cx.set_timer(id, cx.config.retransmit_timeout());
+        cx.set_timer(id, cx.config.retransmit_timeout);
     }
 
-    fn finish(&mut self, id: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn finish(&mut self, id: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(pending) = self.pending.remove(&id) else { return };
         if result.is_ok() {
             cx.trace(Event::Acknowledged(id));
@@ -94,7 +93,7 @@ impl Client {
     /// Handles the pending increments when the worker reports a newer epoch. Those that were sent
     /// without an epoch cannot have been accepted, so they are sent again. Those that were sent to
     /// an earlier epoch may have been flushed, so their outcome is unknown.
-    fn on_new_epoch(&mut self, epoch: Time, cx: &mut PartContext<'_, '_>) {
+    fn on_new_epoch(&mut self, epoch: Time, cx: &mut PartContext<'_>) {
         let previous = self.epoch.replace(epoch);
         for id in Vec::from_iter(self.pending.keys().copied()) {
             match previous {
@@ -106,17 +105,17 @@ impl Client {
 }
 
 impl Part for Client {
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let Some(increment) = self.recognize(&call) else { return Some(call) };
         let wait = if self.spec.acks_after_flush { self.spec.interval } else { Duration::ZERO };
-        let deadline = cx.now() + wait + cx.config.statement_timeout();
+        let deadline = cx.now() + wait + cx.config.statement_timeout;
         self.pending.insert(self.next_id, Pending { call, increment, deadline });
         self.transmit(self.next_id, cx);
         self.next_id += 1;
         None
     }
 
-    fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         match message.get::<Message>() {
             Some(Message::Done { id, result }) => self.finish(*id, result.clone(), cx),
             Some(&Message::Epoch(epoch)) if Some(epoch) > self.epoch => {
@@ -126,7 +125,7 @@ impl Part for Client {
         }
     }
 
-    fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_>) {
         self.transmit(id, cx);
     }
 }

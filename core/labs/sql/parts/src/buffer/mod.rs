@@ -20,8 +20,7 @@ mod row_change;
 mod worker;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::Spec;
-use crate::spec::parse_interval;
+use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -84,7 +83,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
     };
     while reader.accept(",") {
         match reader.one_of(&["flush", "capacity", "ack-after-flush"])? {
-            "flush" => spec.interval = parse_interval(reader, "a flush interval")?,
+            "flush" => spec.interval = reader.interval("a flush interval")?,
             "capacity" => {
                 spec.capacity = reader.count("a number of increments", 1, MAX_CAPACITY)? as usize;
             }
@@ -95,12 +94,12 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 }
 
 impl PartSpec for BufferSpec {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0)
             .then(|| "`buffer` needs a worker; add `1 worker` to the cluster".into())
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         match cx.worker()? {
             node if node == cx.node() => Some(Box::new(worker::Worker::new(self, cx.now()))),
             node if cx.is_client() => Some(Box::new(client::Client::new(self, node, cx.now()))),

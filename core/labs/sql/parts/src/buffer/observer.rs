@@ -14,11 +14,9 @@ use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
 use super::row_change::{Moves, RowChange};
 use super::{BufferSpec, INVARIANT};
-use crate::SqlEvent;
-use crate::invariants::Tables;
-use crate::parts::observer::STALL_TIME;
-use crate::parts::shape::predicate;
-use crate::parts::{Observation, Observer, Redirected, Verdict};
+use crate::{Observation, Observer, Redirected, Tables, Verdict};
+use crate::observer::STALL_TIME;
+use crate::shape::predicate;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -325,12 +323,12 @@ impl BufferObserver {
 impl Observer for BufferObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
-            Observation::Other(SqlEvent::Workload(TrafficEvent::Began {
+            Observation::Workload(TrafficEvent::Began {
                 client, kind, ..
-            })) => {
+            }) => {
                 Rc::make_mut(&mut self.client_templates).insert(*client, Rc::clone(kind));
             }
-            Observation::Other(SqlEvent::Acknowledged(trace)) if self.worker == Some(meta.node) => {
+            Observation::Acknowledged(trace) if self.worker == Some(meta.node) => {
                 if let Some(txn) = trace.txn {
                     self.acknowledged.push(txn);
                 }
@@ -344,7 +342,7 @@ impl Observer for BufferObserver {
                 changes.iter().for_each(|change| self.on_change(shard, change, part_query));
             }
             Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),
-            Observation::Other(SqlEvent::Part(_, event)) => {
+            Observation::OtherPart(event) => {
                 if let Some(event) = event.get::<Redirected>()
                     && event.from == self.table
                 {

@@ -3,8 +3,8 @@
 //! The client and the worker exchange each `Message` over the simulated network. Both also record
 //! an `Event` at each step of an increment, from which the observer follows it to the database.
 
-use crate::parts::shape::{Equalities, predicate};
-use crate::parts::{PartResult, Payload, is_transient};
+use crate::shape::{Equalities, predicate};
+use crate::{PartResult, Payload, is_transient};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;

@@ -12,9 +12,9 @@
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, FlushOutcome, Increment, Message, sum};
-use crate::bugs::Bug;
-use crate::parts::shape::{identifier, predicate};
-use crate::parts::{Part, PartContext, PartResult, Payload};
+use crate::bugs::PartBug;
+use crate::shape::{identifier, predicate};
+use crate::{Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
@@ -56,7 +56,7 @@ impl Worker {
         Self { spec, epoch, results, floor: 0, waiting, timers, due, flushing, unflushed: 0 }
     }
 
-    fn accept(&mut self, increment: &Rc<Increment>, cx: &mut PartContext<'_, '_>) {
+    fn accept(&mut self, increment: &Rc<Increment>, cx: &mut PartContext<'_>) {
         self.results.insert(increment.id, None);
         if self.unflushed >= self.spec.capacity {
             let error = SqlError::new(SqlState::OutOfMemory, "the write buffer is full");
@@ -70,7 +70,7 @@ impl Worker {
         }
     }
 
-    fn enqueue(&mut self, increment: &Rc<Increment>, cx: &mut PartContext<'_, '_>) {
+    fn enqueue(&mut self, increment: &Rc<Increment>, cx: &mut PartContext<'_>) {
         let batch = self.waiting.entry(Rc::clone(&increment.counter)).or_default();
         if batch.is_empty() {
             self.timers.insert(increment.id, Rc::clone(&increment.counter));
@@ -81,7 +81,7 @@ impl Worker {
     }
 
     /// Answers the client, unless it has been answered or has given up.
-    fn resolve(&mut self, id: u64, result: &PartResult, cx: &mut PartContext<'_, '_>) {
+    fn resolve(&mut self, id: u64, result: &PartResult, cx: &mut PartContext<'_>) {
         if let Some(slot) = self.results.get_mut(&id).filter(|it| it.is_none()) {
             *slot = Some(result.clone());
             cx.send(cx.config.clients, Message::Done { id, result: result.clone() });
@@ -93,7 +93,7 @@ impl Worker {
     }
 
     /// Starts as many due flushes as the limit allows, skipping counters with a flush in flight.
-    fn flush_due(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn flush_due(&mut self, cx: &mut PartContext<'_>) {
         while self.flushing.len() < MAX_CONCURRENT_FLUSHES
             && let Some(position) = self.due.iter().position(|it| !self.is_flushing(it))
             && let Some(counter) = self.due.remove(position)
@@ -119,7 +119,7 @@ fn update_statement(table: &str, counter: &Counter, batch: &[Rc<Increment>]) -> 
 }
 
 impl Part for Worker {
-    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         let Some(Message::Add { increment, epoch, floor }) = message.get::<Message>() else {
             return;
         };
@@ -135,16 +135,16 @@ impl Part for Worker {
         }
     }
 
-    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         self.due.extend(self.timers.remove(&token));
         self.flush_due(cx);
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(batch) = self.flushing.remove(&token) else { return };
         self.unflushed -= batch.len();
         cx.trace(Event::Flushed(Rc::clone(&batch[0].counter), result.clone()));
-        if cx.config.has_bug(Bug::ClearBufferAfterFlush) {
+        if cx.config.has_bug(PartBug::ClearBufferAfterFlush) {
             self.waiting.remove(&batch[0].counter);
         }
         if FlushOutcome::of(&result) == FlushOutcome::Retryable {

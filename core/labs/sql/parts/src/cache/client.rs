@@ -13,9 +13,9 @@
 use super::CacheSpec;
 use super::invalidator::{Invalidator, RETRANSMIT, written_rows};
 use super::protocol::{Event, Fill, Message, Query};
-use crate::parts::keyed::Key;
-use crate::parts::shape::{Equalities, Operation, Shape};
-use crate::parts::{Call, Part, PartContext, PartResult, Payload};
+use crate::keyed::Key;
+use crate::shape::{Equalities, Operation, Shape};
+use crate::{Call, Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::ToString;
@@ -75,25 +75,25 @@ impl Client {
         Self { spec, last_id, reads, fetches, unresponsive, invalidator }
     }
 
-    fn start_read(&mut self, call: Call, equalities: Equalities, cx: &mut PartContext<'_, '_>) {
+    fn start_read(&mut self, call: Call, equalities: Equalities, cx: &mut PartContext<'_>) {
         let key = Key::new(&equalities);
         let nodes = &cx.config.caches;
         let node = nodes[jump(StableHasher::of(&key.to_string()), nodes.len() as u32) as usize];
         let query = Query { sql: call.sql.text(), key };
-        let deadline = cx.now() + cx.config.statement_timeout().scaled(50);
+        let deadline = cx.now() + cx.config.statement_timeout.scaled(50);
         let read = Read { call, query, equalities, node, deadline, is_backing_off: false };
         self.get(self.last_id, read, cx);
     }
 
     /// Asks the read's cache node. If that node is unresponsive, probes it and reads from the
     /// database.
-    fn get(&mut self, id: u64, read: Read, cx: &mut PartContext<'_, '_>) {
+    fn get(&mut self, id: u64, read: Read, cx: &mut PartContext<'_>) {
         if self.unresponsive.contains(&read.node) {
             cx.send(read.node, Message::Ping);
             return self.fetch(id, read, None, cx);
         }
         cx.send(read.node, Message::Get { read: id, query: read.query.clone() });
-        cx.set_timer(id, cx.config.retransmit_timeout());
+        cx.set_timer(id, cx.config.retransmit_timeout);
         self.reads.insert(id, Read { is_backing_off: false, ..read });
     }
 
@@ -104,7 +104,7 @@ impl Client {
     }
 
     /// Runs the read on the database, or joins a running fetch of the same entry.
-    fn fetch(&mut self, id: u64, read: Read, lease: Option<u64>, cx: &mut PartContext<'_, '_>) {
+    fn fetch(&mut self, id: u64, read: Read, lease: Option<u64>, cx: &mut PartContext<'_>) {
         let key = read.query.key.clone();
         // A lease is only valid for a value that was read after it was granted.
         if lease.is_none()
@@ -113,13 +113,13 @@ impl Client {
             fetch.coalesced.push(read.call);
             return cx.trace(Event::Coalesced(key));
         }
-        let replica_lag = cx.config.spec.max_staleness.unwrap_or_default();
+        let replica_lag = cx.config.options.max_staleness.unwrap_or_default();
         cx.trace(Event::Fetching { read: id, equalities: read.equalities.clone(), replica_lag });
         cx.forward(&read.call, read.call.sql.clone(), id);
         self.fetches.insert(id, Fetch { read, lease, coalesced: Vec::new() });
     }
 
-    fn wait_for_lease(&mut self, id: u64, read: Read, cx: &mut PartContext<'_, '_>) {
+    fn wait_for_lease(&mut self, id: u64, read: Read, cx: &mut PartContext<'_>) {
         if cx.now() >= read.deadline || self.joinable_fetch(&read.query).is_some() {
             return self.fetch(id, read, None, cx);
         }
@@ -133,7 +133,7 @@ impl Part for Client {
         Some(&self.spec.table)
     }
 
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let sql = call.sql.clone();
         let Some(statement) = sql.statement() else { return Some(call) };
         // Transactions and other parts rely on current data.
@@ -154,7 +154,7 @@ impl Part for Client {
         }
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(Fetch { read, lease, coalesced }) = self.fetches.remove(&token) else {
             return self.invalidator.on_result(token, result, cx);
         };
@@ -173,7 +173,7 @@ impl Part for Client {
         }
     }
 
-    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         use Message::{Hit, Miss, Wait};
         self.unresponsive.remove(&from);
         let Some(message) = message.get::<Message>() else { return };
@@ -195,7 +195,7 @@ impl Part for Client {
         }
     }
 
-    fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_>) {
         if id == RETRANSMIT {
             return self.invalidator.retransmit(cx);
         }

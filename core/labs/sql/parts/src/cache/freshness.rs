@@ -13,8 +13,8 @@
 //! The hit has therefore been stale since the write of 6.
 
 use super::protocol::Fill;
-use crate::invariants::Tables;
-use crate::parts::keyed::{Key, KeyWatcher, KeyedChange};
+use crate::Tables;
+use crate::keyed::{Key, KeyWatcher, KeyedChange};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;

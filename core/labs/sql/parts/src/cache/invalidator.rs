@@ -14,11 +14,10 @@
 
 use super::CacheSpec;
 use super::protocol::{Message, Written};
-use crate::clients::ClientId;
-use crate::parts::keyed::Key;
-use crate::parts::shape::{Equalities, Operation, Shape};
-use crate::parts::usage::Usage;
-use crate::parts::{Call, PartContext, PartResult};
+use crate::{Call, ClientId, PartContext, PartResult};
+use crate::keyed::Key;
+use crate::shape::{Equalities, Operation, Shape};
+use crate::usage::Usage;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
@@ -63,7 +62,7 @@ impl Invalidator {
         statement: &Statement,
         written: Option<Written>,
         token: u64,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) -> Option<Call> {
         let mut writes =
             self.uncommitted.remove(&call.session).filter(|_| call.in_block).unwrap_or_default();
@@ -87,11 +86,11 @@ impl Invalidator {
         &mut self,
         token: u64,
         result: PartResult,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         let Some((call, writes)) = self.committing.remove(&token) else { return };
         if self.unacknowledged.is_empty() {
-            cx.set_timer(RETRANSMIT, cx.config.retransmit_timeout());
+            cx.set_timer(RETRANSMIT, cx.config.retransmit_timeout);
         }
         for written in writes {
             self.last_id += 1;
@@ -113,11 +112,11 @@ impl Invalidator {
     }
 
     /// Sends each cache node its overdue invalidations in one message.
-    pub(super) fn retransmit(&mut self, cx: &mut PartContext<'_, '_>) {
-        let (now, timeout) = (cx.now(), cx.config.retransmit_timeout());
+    pub(super) fn retransmit(&mut self, cx: &mut PartContext<'_>) {
+        let (now, timeout) = (cx.now(), cx.config.retransmit_timeout);
         // A fetch that began before the write can still store the old value a statement timeout
         // later.
-        let lifetime = self.ttl + cx.config.statement_timeout();
+        let lifetime = self.ttl + cx.config.statement_timeout;
         self.unacknowledged.retain(|_, pending| now.since(pending.sent_at) <= lifetime);
         let mut overdue: BTreeMap<NodeId, Vec<(u64, Written)>> = BTreeMap::new();
         for (&(node, id), pending) in &self.unacknowledged {

@@ -21,8 +21,7 @@ mod protocol;
 mod server;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::Spec;
-use crate::spec::parse_interval;
+use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -103,7 +102,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
     };
     while reader.accept(",") {
         match reader.one_of(&["ttl", "capacity", "evict", "invalidate", "coalesce", "leases"])? {
-            "ttl" => spec.ttl = parse_interval(reader, "an entry lifetime")?,
+            "ttl" => spec.ttl = reader.interval("an entry lifetime")?,
             "capacity" => {
                 spec.capacity = reader.count("a number of entries", 1, MAX_CAPACITY)? as usize;
             }
@@ -125,12 +124,12 @@ fn parse_eviction(reader: &mut Reader<'_, '_>) -> ParseResult<Eviction> {
 }
 
 impl PartSpec for CacheSpec {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.caches == 0)
             .then(|| "`cache` needs a cache node; add `1 cache` to the cluster".into())
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         match &cx.config.caches[..] {
             [] => None,
             nodes if nodes.contains(&cx.node()) => Some(Box::new(server::Server::new(self))),

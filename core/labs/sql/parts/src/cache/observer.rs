@@ -13,12 +13,9 @@
 use super::freshness::WriteHistory;
 use super::protocol::{Event, Fill, Written};
 use super::{CacheSpec, INVARIANT};
-use crate::SqlEvent;
-use crate::invariants::Tables;
-use crate::parts::keyed::Key;
-use crate::parts::shape::Equalities;
-use crate::parts::{Observation, Observer, Verdict};
-use crate::service::{AppliedCall, LogOutput};
+use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
+use crate::keyed::Key;
+use crate::shape::Equalities;
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;
@@ -31,8 +28,6 @@ use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sharding::app::ApplyResult;
-use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::shard::ShardRequest;
 
 /// The sliding window over which `peak-fetch-rate` is measured.
@@ -139,9 +134,9 @@ impl CacheObserver {
     }
 
     /// Every replica applies a commit, and the first one to do so dates it.
-    fn on_applied(&mut self, at: Time, applied: &AppliedCall) {
-        if let ShardRequest::Commit { one_phase: false, .. } = applied.call.request {
-            let txn = StableHasher::of(&applied.call.context.txn.id);
+    fn on_applied(&mut self, at: Time, applied: AppliedRequest<'_>) {
+        if let ShardRequest::Commit { one_phase: false, .. } = *applied.request {
+            let txn = StableHasher::of(&applied.context.txn.id);
             if self.commit_points.get(&txn).is_none() {
                 self.commit_points.insert(txn, at);
             }
@@ -217,10 +212,7 @@ impl Observer for CacheObserver {
             Observation::Committed { shard, txn, changes, .. } => {
                 changes.iter().for_each(|change| self.history.record(meta.at, shard, txn, change));
             }
-            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
-                result: ApplyResult::Service(LogOutput::Shard(applied)),
-                ..
-            })) => self.on_applied(meta.at, applied),
+            Observation::Applied(applied) => self.on_applied(meta.at, applied),
             Observation::Catalog(catalog) => self.history.watcher.catalog = Rc::clone(catalog),
             _ => {}
         }
@@ -236,7 +228,7 @@ impl Observer for CacheObserver {
         Some(match keyword {
             "cache-hit-rate" => Number::fraction(fraction_millionths(totals.served, reads)),
             "cache-fetches" => Number::count(fetches),
-            "peak-fetch-rate" => crate::metrics::rate(totals.peak_fetches, PEAK_WINDOW),
+            "peak-fetch-rate" => Number::per_second(totals.peak_fetches, PEAK_WINDOW),
             "cache-evictions" => Number::count(totals.evictions),
             "stale-hits" => Number::count(totals.stale_hits),
             "cache-staleness" => Number::time(totals.staleness.0),

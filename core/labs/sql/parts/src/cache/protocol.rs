@@ -3,9 +3,9 @@
 //! Clients and cache nodes exchange each `Message` over the simulated network. Both also record an
 //! `Event` at each step, from which the observer learns where every cached value came from.
 
-use crate::parts::Payload;
-use crate::parts::keyed::Key;
-use crate::parts::shape::Equalities;
+use crate::Payload;
+use crate::keyed::Key;
+use crate::shape::Equalities;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;

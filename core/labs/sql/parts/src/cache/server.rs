@@ -9,8 +9,8 @@
 
 use super::protocol::{Event, Fill, Message, Query, Written};
 use super::{CacheSpec, Eviction};
-use crate::bugs::Bug;
-use crate::parts::{Part, PartContext, Payload};
+use crate::bugs::PartBug;
+use crate::{Part, PartContext, Payload};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
@@ -55,7 +55,7 @@ impl Server {
         Self { spec, entries: BTreeMap::new(), leases: BTreeMap::new() }
     }
 
-    fn get(&mut self, read: u64, query: &Query, cx: &mut PartContext<'_, '_>) -> Message {
+    fn get(&mut self, read: u64, query: &Query, cx: &mut PartContext<'_>) -> Message {
         let now = cx.now();
         if let Some(entry) = self.entries.get_mut(query).filter(|it| it.expires_at > now) {
             (entry.used_at, entry.hits) = (now, entry.hits + 1);
@@ -68,7 +68,7 @@ impl Server {
         }
         // Random tokens stay unique across restarts.
         let lease = self.spec.has_leases.then(|| cx.rng().next_u64());
-        let expires_at = now + cx.config.statement_timeout();
+        let expires_at = now + cx.config.statement_timeout;
         self.leases.extend(lease.map(|token| (query.clone(), Lease { token, expires_at })));
         Message::Miss { read, lease }
     }
@@ -80,7 +80,7 @@ impl Server {
         query: &Query,
         lease: Option<u64>,
         fill: Option<&Rc<Fill>>,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         if self.spec.has_leases && self.leases.get(query).is_none_or(|it| Some(it.token) != lease) {
             return cx.trace(Event::Refused(query.key.clone()));
@@ -102,7 +102,7 @@ impl Server {
     }
 
     /// Drops one entry: an expired one if there is any, and otherwise the one with the lowest rank.
-    fn evict(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn evict(&mut self, cx: &mut PartContext<'_>) {
         let now = cx.now();
         let victim = self
             .entries
@@ -114,9 +114,9 @@ impl Server {
         }
     }
 
-    fn invalidate(&mut self, written: &Written, cx: &mut PartContext<'_, '_>) {
+    fn invalidate(&mut self, written: &Written, cx: &mut PartContext<'_>) {
         self.entries.retain(|query, _| !written.affects(&query.key));
-        if !cx.config.has_bug(Bug::UnrevokedCacheLease) {
+        if !cx.config.has_bug(PartBug::UnrevokedCacheLease) {
             self.leases.retain(|query, _| !written.affects(&query.key));
         }
         cx.trace(Event::Invalidated(written.clone()));
@@ -124,7 +124,7 @@ impl Server {
 }
 
 impl Part for Server {
-    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         match message.get::<Message>() {
             Some(Message::Get { read, query }) => {
                 let reply = self.get(*read, query, cx);

@@ -16,13 +16,8 @@ use super::pipeline::{Pipeline, Sink};
 use super::progress::Progress;
 use super::subscription::{self, Subscription};
 use super::{FeedEvent, Redirected};
-use crate::bugs::Bug;
-use crate::command::parse_command;
-use crate::invariants::Tables;
-use crate::parts::{
-    Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Verdict,
-};
-use crate::{Spec, SqlEvent};
+use crate::bugs::PartBug;
+use crate::{ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Tables, Verdict, parse_quoted_sql};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -106,7 +101,7 @@ fn parse_consumer(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<
 }
 
 fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
-    let (text, mut writes) = (parse_command(reader)?.text, Vec::new());
+    let (text, mut writes) = (parse_quoted_sql(reader)?, Vec::new());
     for (statement, span) in parse(&text, Dialect::Postgres).unwrap_or_default() {
         if !matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_))
         {
@@ -153,7 +148,7 @@ impl Sink for Consumer {
 }
 
 impl PartSpec for Consumer {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         self.subscription.misconfiguration(cluster)
     }
 
@@ -165,11 +160,11 @@ impl PartSpec for Consumer {
         self.statements.iter().collect()
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if !cx.is_worker() {
             return None;
         }
-        let is_atomic = !self.at_least_once && !cx.config.has_bug(Bug::CursorAfterEffects);
+        let is_atomic = !self.at_least_once && !cx.config.has_bug(PartBug::CursorAfterEffects);
         Some(Box::new(Pipeline::start(&self.subscription, Rc::<Self>::clone(&self), is_atomic, cx)))
     }
 
@@ -306,7 +301,7 @@ impl Observer for ConsumerObserver {
                     self.check_moves(move_count, meta.seq);
                 }
             }
-            Observation::Other(SqlEvent::Part(_, event)) => {
+            Observation::OtherPart(event) => {
                 if let Some(event) = event.get::<Redirected>()
                     && *event.from == *self.progress.source
                 {

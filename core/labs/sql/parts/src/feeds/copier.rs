@@ -16,7 +16,7 @@
 use super::delta::{Column, Delta, column_list, values_clause};
 use super::invalid;
 use super::pipeline::Sink;
-use crate::parts::shape::identifier;
+use crate::shape::identifier;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;

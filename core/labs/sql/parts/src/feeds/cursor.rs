@@ -5,7 +5,7 @@
 //! both try to move it on from the same position, the second matches no row and rolls its batch
 //! back.
 
-use crate::parts::shape::identifier;
+use crate::shape::identifier;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

@@ -8,7 +8,7 @@
 //! batch deletes the version with 5 and inserts the one with 7.
 
 use super::invalid;
-use crate::parts::shape::{identifier, literal};
+use crate::shape::{identifier, literal};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;

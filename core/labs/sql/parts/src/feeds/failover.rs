@@ -17,10 +17,9 @@ use super::cursor::Cursor;
 use super::pipeline::Pipeline;
 use super::standby::Standby;
 use super::{FeedEvent, is_transient};
-use crate::clients::ClientId;
-use crate::parts::shape::identifier;
-use crate::parts::usage::Usage;
-use crate::parts::{Call, Part, PartContext, PartResult, Payload};
+use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
+use crate::shape::identifier;
+use crate::usage::Usage;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
@@ -86,7 +85,7 @@ struct Router {
 }
 
 impl Router {
-    fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if !call.in_block {
             self.pinned.remove(&call.session);
         }
@@ -115,7 +114,7 @@ impl Router {
 
     /// Whether a redirected statement still uses the source under another name. It would read
     /// outdated rows there, or write rows that the copy never receives.
-    fn reaches_replaced_source(&self, call: &Call, cx: &PartContext<'_, '_>) -> bool {
+    fn reaches_replaced_source(&self, call: &Call, cx: &PartContext<'_>) -> bool {
         if self.route != Some(Route::Standby) || self.pinned.contains(&call.session) {
             return false;
         }
@@ -144,21 +143,21 @@ impl Part for Follower {
         Some(&self.router.spec.subscription.source)
     }
 
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         self.router.on_call(call, cx)
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         if let Some(pipeline) = &mut self.pipeline {
             pipeline.on_result(token, result, cx);
         }
     }
 
-    fn on_message(&mut self, _: NodeId, message: &dyn Payload, _: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, _: NodeId, message: &dyn Payload, _: &mut PartContext<'_>) {
         self.router.route = self.router.route.max(message.get::<Route>().copied());
     }
 
-    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if let Some(pipeline) = &mut self.pipeline {
             pipeline.on_timer(token, cx);
         }
@@ -185,7 +184,7 @@ pub(super) struct Monitor {
 }
 
 impl Monitor {
-    pub(super) fn start(spec: Rc<Standby>, cx: &mut PartContext<'_, '_>) -> Self {
+    pub(super) fn start(spec: Rc<Standby>, cx: &mut PartContext<'_>) -> Self {
         cx.set_timer(0, Duration::millis(1));
         Self {
             router: Router { spec, route: Some(Route::Source), pinned: BTreeSet::new() },
@@ -198,9 +197,9 @@ impl Monitor {
         }
     }
 
-    fn request(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn request(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if self.outstanding.insert(token) {
-            let cursor = self.router.spec.subscription.cursor_table(&cx.config.spec);
+            let cursor = self.router.spec.subscription.cursor_table(&cx.config.options);
             let sql = match token {
                 PROBE => self.router.spec.probe.clone(),
                 // The lock waits for a promotion from before a crash whose outcome is in doubt.
@@ -214,7 +213,7 @@ impl Monitor {
 
     /// Clears the suspicion unless the probe failed with a transient error. A permanent error, such
     /// as an unknown column, says nothing against the source's shards.
-    fn on_probe(&mut self, result: &PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_probe(&mut self, result: &PartResult, cx: &mut PartContext<'_>) {
         match result {
             Err(error) if is_transient(error) => return,
             Err(error) if self.is_copy_ready => {
@@ -227,7 +226,7 @@ impl Monitor {
 
     /// Handles a read of the cursor, and promotes the standby once the source has been suspected
     /// for long enough. A copy whose backfill is incomplete is never promoted.
-    fn on_cursor(&mut self, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_cursor(&mut self, result: PartResult, cx: &mut PartContext<'_>) {
         let is_answered = !result.as_ref().is_err_and(is_transient);
         let cursor = result.ok().and_then(|reply| Cursor::from_row(reply.rows.first()?));
         if cursor.is_some_and(|cursor| cursor.is_promoted) {
@@ -253,7 +252,7 @@ impl Monitor {
     }
 
     /// Raises one alert if the standby is likely to fail together with its source, or has done so.
-    fn warn_if_unprotected(&mut self, is_cursor_up: bool, cx: &mut PartContext<'_, '_>) {
+    fn warn_if_unprotected(&mut self, is_cursor_up: bool, cx: &mut PartContext<'_>) {
         let Standby { subscription, copy, promote_after, .. } = &*self.router.spec;
         let outage = cx.now().since(self.source_seen_at);
         let is_copy_scattered = cx.catalog.tables.get(copy).is_some_and(|table| {
@@ -264,7 +263,7 @@ impl Monitor {
                 "may fail with its source, because `{copy}` is spread over the shards; \
                  place it by range or list, on a cluster that has not been resharded"
             )
-        } else if !is_cursor_up && outage > *promote_after + cx.config.statement_timeout() {
+        } else if !is_cursor_up && outage > *promote_after + cx.config.statement_timeout {
             "cannot take over, because its cursor is as unreachable as its source".into()
         } else {
             return;
@@ -274,14 +273,14 @@ impl Monitor {
         }
     }
 
-    fn redirect(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn redirect(&mut self, cx: &mut PartContext<'_>) {
         (self.router.route, self.is_promoting) = (Some(Route::Standby), true);
         let Standby { subscription, copy, .. } = &*self.router.spec;
         cx.trace(Redirected { from: subscription.source[..].into(), to: copy[..].into() });
         self.announce(cx);
     }
 
-    fn announce(&self, cx: &mut PartContext<'_, '_>) {
+    fn announce(&self, cx: &mut PartContext<'_>) {
         let (config, Some(route)) = (cx.config, self.router.route) else { return };
         config.application_nodes().skip(1).for_each(|node| cx.send(node, route));
     }
@@ -297,11 +296,11 @@ impl Part for Monitor {
         self.router.route = None;
     }
 
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         self.router.on_call(call, cx)
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         self.outstanding.remove(&token);
         match token {
             PROMOTE if result.is_ok() => {
@@ -314,9 +313,9 @@ impl Part for Monitor {
         }
     }
 
-    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
         let interval = Duration(self.router.spec.promote_after.0 / PROBES_PER_TIMEOUT);
-        cx.set_timer(0, interval.max(Duration::millis(10)).min(cx.config.tick()));
+        cx.set_timer(0, interval.max(Duration::millis(10)).min(cx.config.tick));
         self.announce(cx);
         if !self.is_promoting {
             self.request(PROBE, cx);

@@ -7,7 +7,7 @@
 //! intents that transactions leave on the source therefore count too.
 
 use super::progress::Progress;
-use crate::service::AppliedCall;
+use crate::AppliedRequest;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -26,9 +26,9 @@ pub(super) struct LostWrites {
 }
 
 /// Whether a call has written at least one row of `table`.
-fn writes_rows(applied: &AppliedCall, table: &str) -> bool {
-    let ShardResponse::Receipt(receipt) = &applied.response else { return false };
-    match &applied.call.request {
+fn writes_rows(applied: AppliedRequest<'_>, table: &str) -> bool {
+    let ShardResponse::Receipt(receipt) = applied.response else { return false };
+    match applied.request {
         ShardRequest::Write { writes, .. } => {
             writes.iter().any(|write| *write.table == *table && !write.rows.is_empty())
         }
@@ -40,9 +40,9 @@ fn writes_rows(applied: &AppliedCall, table: &str) -> bool {
 }
 
 impl LostWrites {
-    pub(super) fn on_applied(&mut self, applied: &AppliedCall, source: &str) {
-        let context = &applied.call.context;
-        let key = (context.txn.id, applied.call.shard.index());
+    pub(super) fn on_applied(&mut self, applied: AppliedRequest<'_>, source: &str) {
+        let context = applied.context;
+        let key = (context.txn.id, applied.shard);
         let mut seqs = self.intents.remove(&key).unwrap_or_default();
         seqs.extend(writes_rows(applied, source).then_some(context.seq));
         seqs.retain(|seq| !context.rolled_back.contains(*seq));

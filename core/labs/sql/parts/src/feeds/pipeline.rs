@@ -16,9 +16,9 @@ use super::cursor::{Cursor, CursorTable};
 use super::delta::{Checksum, Column, Delta, FetchedChange, image};
 use super::subscription::Subscription;
 use super::{FeedEvent, invalid, is_transient};
-use crate::parts::padding::stored_rows;
-use crate::parts::shape::identifier;
-use crate::parts::{Part, PartContext, PartResult};
+use crate::padding::stored_rows;
+use crate::shape::identifier;
+use crate::{Part, PartContext, PartResult};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;
@@ -112,13 +112,13 @@ impl Pipeline {
         subscription: &Subscription,
         sink: Rc<dyn Sink>,
         is_atomic: bool,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) -> Self {
         let mut pipeline = Self {
             subscription: subscription.clone(),
             sink,
             is_atomic,
-            cursor_table: subscription.cursor_table(&cx.config.spec),
+            cursor_table: subscription.cursor_table(&cx.config.options),
             columns: Vec::new(),
             steps: [Step::Describe, Step::ReadCursor].into(),
             fetched: Rc::default(),
@@ -133,7 +133,7 @@ impl Pipeline {
         pipeline
     }
 
-    fn start_step(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn start_step(&mut self, cx: &mut PartContext<'_>) {
         let is_between_batches = matches!(self.steps.front(), Some(Step::Describe | Step::Fetch));
         if is_between_batches && !self.subscription.is_on_duty(cx) {
             self.start_over();
@@ -166,7 +166,7 @@ impl Pipeline {
     }
 
     /// Handles the result of the step in progress, and plans the next batch if no step remains.
-    fn finish_step(&mut self, result: PartResult, cx: &mut PartContext<'_, '_>) -> SqlResult<()> {
+    fn finish_step(&mut self, result: PartResult, cx: &mut PartContext<'_>) -> SqlResult<()> {
         let Some(step) = self.steps.pop_front() else { return Ok(()) };
         match (step, result) {
             (Step::Rollback, _) => {}
@@ -191,7 +191,7 @@ impl Pipeline {
         &mut self,
         step: &Step,
         reply: &Reply,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) -> SqlResult<()> {
         let mut rows = reply.rows.iter();
         match step {
@@ -256,7 +256,7 @@ impl Pipeline {
     }
 
     /// Queues a transaction for the next fetched changes, or a pause and a fetch if none are left.
-    fn plan_next_batch(&mut self, cx: &PartContext<'_, '_>) -> SqlResult<()> {
+    fn plan_next_batch(&mut self, cx: &PartContext<'_>) -> SqlResult<()> {
         let fetched = Rc::clone(&self.fetched);
         let end_of = |timestamp| fetched.partition_point(|it| it.timestamp <= timestamp);
         let start = end_of(self.position);
@@ -276,7 +276,7 @@ impl Pipeline {
     fn plan_commit<'a>(
         &mut self,
         chunks: impl IntoIterator<Item = &'a [FetchedChange]>,
-        cx: &PartContext<'_, '_>,
+        cx: &PartContext<'_>,
     ) -> SqlResult<()> {
         self.sink.check(cx.catalog)?;
         self.attempt = cx.now();
@@ -300,7 +300,7 @@ impl Pipeline {
     }
 
     /// Rolls back and starts over after an error. A permanent error also raises an alert.
-    fn recover(&mut self, error: &SqlError, cx: &mut PartContext<'_, '_>) {
+    fn recover(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
         if error.state == SqlState::QueryCanceled {
             self.batch_limit = self.batch_limit.div_ceil(2);
         }
@@ -331,14 +331,14 @@ fn cursor_moved() -> SqlError {
 }
 
 impl Part for Pipeline {
-    fn on_result(&mut self, _: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, _: u64, result: PartResult, cx: &mut PartContext<'_>) {
         if let Err(error) = self.finish_step(result, cx) {
             self.recover(&error, cx);
         }
         self.start_step(cx);
     }
 
-    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
         self.steps.pop_front();
         self.start_step(cx);
     }

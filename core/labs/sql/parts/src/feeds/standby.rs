@@ -18,16 +18,9 @@ use super::lost_writes::LostWrites;
 use super::pipeline::Pipeline;
 use super::progress::{Progress, table_checksum};
 use super::subscription::{self, Subscription};
-use crate::bugs::Bug;
-use crate::command::parse_command;
-use crate::invariants::Tables;
-use crate::parts::shape::identifier;
-use crate::parts::{
-    Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Verdict,
-};
-use crate::service::LogOutput;
-use crate::spec::parse_interval;
-use crate::{Spec, SqlEvent};
+use crate::bugs::PartBug;
+use crate::{ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Tables, Verdict, parse_quoted_sql};
+use crate::shape::identifier;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -40,8 +33,6 @@ use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sharding::app::ApplyResult;
-use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::{Timestamp, TxnId};
 
@@ -99,8 +90,8 @@ fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<d
     let subscription = Subscription::parse(name, reader, OPTIONS, |option, reader| {
         match option {
             "into" => copy = Some(reader.word("a table")?.to_lowercase()),
-            "probe" => probe = Some(String::from(&*parse_command(reader)?.text)),
-            _ => promote_after = parse_interval(reader, "a failure detection timeout")?,
+            "probe" => probe = Some(String::from(&*parse_quoted_sql(reader)?)),
+            _ => promote_after = reader.interval("a failure detection timeout")?,
         }
         Ok(())
     })?;
@@ -113,8 +104,8 @@ fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<d
 }
 
 impl PartSpec for Standby {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
-        if cluster.groups() == 1 {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
+        if cluster.groups == 1 {
             return Some("a standby would fail together with its source; use `2 groups`".into());
         }
         if cluster.follow_the_sun.is_some() {
@@ -139,11 +130,11 @@ impl PartSpec for Standby {
         vec![source, self.copy.clone(), self.subscription.cursor_table_name()]
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if cx.is_client() {
             return Some(Box::new(Monitor::start(self, cx)));
         }
-        let skips_deletes = cx.config.has_bug(Bug::StandbySkipsDeletes);
+        let skips_deletes = cx.config.has_bug(PartBug::StandbySkipsDeletes);
         let copier = Rc::new(Copier { table: self.copy.clone(), skips_deletes });
         let pipeline = cx
             .is_worker()
@@ -292,19 +283,11 @@ impl Observer for StandbyObserver {
             Observation::Committed { shard, changes, .. } => {
                 self.on_changes(meta, shard, changes);
             }
-            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
-                result: ApplyResult::Service(LogOutput::Shard(applied)),
-                ..
-            })) => self.lost.on_applied(applied, &self.progress.source),
-            Observation::Other(SqlEvent::Acknowledged(trace)) => {
+            Observation::Applied(applied) => self.lost.on_applied(applied, &self.progress.source),
+            Observation::Acknowledged(trace) | Observation::ScriptSucceeded(trace) => {
                 self.lost.on_acknowledged(trace, &self.progress);
             }
-            Observation::Other(SqlEvent::Completed(outcome))
-                if outcome.result.reply().is_some() =>
-            {
-                self.lost.on_acknowledged(&outcome.trace, &self.progress);
-            }
-            _ => {}
+                        _ => {}
         }
     }
 

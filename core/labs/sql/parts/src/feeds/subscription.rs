@@ -4,9 +4,7 @@
 //! change feed `by_author_feed`, and keeps its position in the table `by_author_cursor`.
 
 use super::cursor::CursorTable;
-use crate::Spec;
-use crate::parts::{Deployment, PartContext};
-use crate::spec::{MAX_PART_NODES, parse_interval};
+use crate::{ClusterOptions, Deployment, MAX_PART_NODES, PartContext};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -54,7 +52,7 @@ impl Subscription {
         while reader.accept(",") {
             match reader.one_of(&keywords)? {
                 "from" => it.source = reader.word("a table")?.to_lowercase(),
-                "poll" => it.poll = parse_interval(reader, "a polling interval")?,
+                "poll" => it.poll = reader.interval("a polling interval")?,
                 "batch" => it.batch = reader.count("a number of changes", 1, 10_000)? as usize,
                 "worker" => {
                     it.worker =
@@ -73,7 +71,7 @@ impl Subscription {
         Ok(it)
     }
 
-    pub(super) fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    pub(super) fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         let (name, worker) = (&self.name, self.worker.unwrap_or(1));
         if worker > cluster.workers {
             let workers = shardlab_base::number::pluralize(worker, "worker");
@@ -94,7 +92,7 @@ impl Subscription {
     }
 
     /// Whether this worker should run the part now, as its home or in place of a silent worker.
-    pub(super) fn is_on_duty(&self, cx: &PartContext<'_, '_>) -> bool {
+    pub(super) fn is_on_duty(&self, cx: &PartContext<'_>) -> bool {
         let home = self.worker.and_then(|number| cx.config.workers.get(number as usize - 1));
         cx.is_on_duty(home.copied())
     }
@@ -107,7 +105,7 @@ impl Subscription {
         format!("{}_cursor", self.name)
     }
 
-    pub(super) fn cursor_table(&self, cluster: &Spec) -> CursorTable {
+    pub(super) fn cursor_table(&self, cluster: &ClusterOptions) -> CursorTable {
         CursorTable::new(&self.cursor_table_name(), self.cursor_shard.unwrap_or(cluster.shards - 1))
     }
 }

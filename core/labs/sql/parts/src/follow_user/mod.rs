@@ -16,8 +16,8 @@ mod observer;
 
 use super::shape::{Operation, identifier, literal};
 use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
-use crate::Spec;
-use crate::bugs::Bug;
+use crate::ClusterOptions;
+use crate::bugs::PartBug;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -112,13 +112,13 @@ impl FollowSpec {
 }
 
 impl PartSpec for FollowSpec {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         cluster
             .max_staleness
             .map(|_| "`follow-user` needs current reads; remove `follower-reads`".into())
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         let (users, pending, last_token) = Default::default();
         let directory = Directory { spec: self, users, pending, last_token };
         cx.is_client().then(|| Box::new(directory) as _)
@@ -193,7 +193,7 @@ impl Directory {
         call: &Call,
         id: &Value,
         new: Option<&Value>,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         if !self.pending.values().any(|(user, it)| user == id && matches!(it, Pending::Home)) {
             // Tokens of background sessions count down from the maximum, and idle ones are reused.
@@ -208,7 +208,7 @@ impl Directory {
 }
 
 impl Part for Directory {
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let Some(region) = call.region else { return Some(call) };
         let Some((id, offset)) = self.spec.recognize(&call.sql) else { return Some(call) };
         let FollowSpec { table, home_column, .. } = &*self.spec;
@@ -236,13 +236,13 @@ impl Part for Directory {
         None
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some((id, pending)) = self.pending.remove(&token) else { return };
         let is_miss = result.as_ref().is_ok_and(matched_no_row);
         let is_own_view = matches!(&pending, Pending::Everywhere(call, _) if call.in_block);
         let request = if let Pending::Everywhere(_, first) = &pending { *first } else { token };
         match pending {
-            Pending::AtHome(call) if is_miss && !cx.config.has_bug(Bug::TrustCachedHome) => {
+            Pending::AtHome(call) if is_miss && !cx.config.has_bug(PartBug::TrustCachedHome) => {
                 self.refresh_home(&call, &id, None, cx);
                 let token = self.track(id, Pending::Everywhere(call.clone(), request));
                 cx.forward(&call, call.sql.clone(), token);

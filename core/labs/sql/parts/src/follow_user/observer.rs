@@ -9,11 +9,9 @@
 //! has several rows. A statement that finds one of those at home may still miss the others.
 
 use super::{FollowSpec, matched_no_row};
-use crate::Message;
-use crate::invariants::Tables;
-use crate::parts::keyed::compared_value;
-use crate::parts::shape::literal;
-use crate::parts::{Observation, Observer, Payload, Verdict};
+use crate::{Observation, Observer, Payload, SentMessage, Tables, Verdict};
+use crate::keyed::compared_value;
+use crate::shape::literal;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -190,14 +188,14 @@ impl Observer for HomeObserver {
         }
     }
 
-    fn on_sent(&mut self, message: &Message, _: Transmission) {
+    fn on_sent(&mut self, message: &SentMessage<'_>, _: Transmission) {
         // The session's next statement may be about something else, if this one fails.
-        if let Message::Result { outcome, .. } = message
-            && self.searching.contains(&*outcome.client)
-            && outcome.result.reply().is_some_and(|reply| !matched_no_row(reply))
-            && self.spec.names_user(&Rc::clone(&outcome.text).into())
+        if let SentMessage::Result { client, text, reply, .. } = *message
+            && self.searching.contains(client)
+            && reply.is_some_and(|reply| !matched_no_row(reply))
+            && self.spec.names_user(&Rc::clone(text).into())
         {
-            self.searching.remove(&*outcome.client);
+            self.searching.remove(client);
             self.found += 1;
         }
     }

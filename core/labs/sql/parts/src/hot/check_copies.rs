@@ -9,10 +9,9 @@
 
 use super::copy::{has_same_type, is_complete};
 use super::observer::CheckedTables;
-use crate::invariants::Tables;
-use crate::parts::Verdict;
-use crate::parts::renames::FollowedTable;
-use crate::parts::shape::literal;
+use crate::{Tables, Verdict};
+use crate::renames::FollowedTable;
+use crate::shape::literal;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;

@@ -8,7 +8,7 @@
 //! between two sketches. Such a window is no violation, but it has not matched either.
 
 use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS};
-use crate::parts::Verdict;
+use crate::Verdict;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;

@@ -8,10 +8,8 @@
 //! For example, if `likes = likes + 1` times out and the driver repeats it, two transactions belong
 //! to one request. If both commit, the request has added 2, although it asked for 1.
 
-use crate::Message;
-use crate::clients::ClientId;
-use crate::parts::shape::literal;
-use crate::parts::{PartId, Verdict};
+use crate::{ClientId, PartId, SentMessage, Verdict};
+use crate::shape::literal;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -53,14 +51,14 @@ impl RepeatChecker {
     /// Watches the network for statements on their way to a gateway, and for the writes that a
     /// gateway sends to a shard. Such a write links its transaction to the session's running
     /// increment.
-    pub(super) fn on_sent(&mut self, message: &Message, transmission: Transmission) {
+    pub(super) fn on_sent(&mut self, message: &SentMessage<'_>, transmission: Transmission) {
         match message {
-            Message::Statement(request) => {
-                self.gateways.insert(Rc::clone(&request.client), transmission.to);
+            SentMessage::Statement { client, .. } => {
+                self.gateways.insert(Rc::clone(client), transmission.to);
             }
-            Message::Shard(_, call) => {
-                let txn = &call.context.txn;
-                if !matches!(call.request, ShardRequest::Write { .. } | ShardRequest::Modify(_)) {
+            SentMessage::ShardRequest { context, request } => {
+                let txn = &context.txn;
+                if !matches!(request, ShardRequest::Write { .. } | ShardRequest::Modify(_)) {
                     return;
                 }
                 // The increments on the sessions of parts are not in `running`.

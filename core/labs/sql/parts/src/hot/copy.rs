@@ -10,7 +10,7 @@
 //! **Invariant:** a copy is created or updated only under the lock on its original row.
 
 use super::statement::{Access, Route, TablePair, key_column};
-use crate::parts::shape::{Operation, identifier};
+use crate::shape::{Operation, identifier};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};

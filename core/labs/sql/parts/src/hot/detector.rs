@@ -8,7 +8,7 @@
 //! For example, if one key is guaranteed 100 of 300 requests and 50 other keys share the rest,
 //! their mean is 4, and the key is at 25 times the mean.
 
-use crate::parts::keyed::normalize;
+use crate::keyed::normalize;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;

@@ -6,9 +6,9 @@
 
 use super::detector::HotKey;
 use super::statement::{Access, row_count};
-use crate::parts::keyed::normalize;
-use crate::parts::shape::literal;
-use crate::parts::{Call, Payload};
+use crate::keyed::normalize;
+use crate::shape::literal;
+use crate::{Call, Payload};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

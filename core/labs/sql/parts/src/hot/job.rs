@@ -7,7 +7,7 @@
 
 use super::router::Owner;
 use super::statement::row_count;
-use crate::parts::{PartResult, Sql};
+use crate::{PartResult, Sql};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 

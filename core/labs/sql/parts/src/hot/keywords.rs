@@ -4,7 +4,7 @@
 //! descriptions. All three commands are parsed into a `HotSpec`, each with its own `Mode`.
 
 use super::{HotSpec, Mode};
-use crate::parts::PartKind;
+use crate::PartKind;
 use shardlab_base::text::KeywordDoc;
 
 const THRESHOLD: KeywordDoc = (

@@ -33,10 +33,10 @@ mod switch;
 mod unrecognized;
 
 pub(super) use keywords::{COPY, DETECT, SALT};
-pub(crate) use statement::shard_key;
+pub use statement::shard_key;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::Spec;
+use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -52,7 +52,7 @@ const MAX_HOT_KEYS: usize = 32;
 
 /// The three hot key parts, which share one implementation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub enum Mode {
     /// Only reports the hot keys.
     Detect,
     /// Spreads the increments of a hot key over sub-keys.
@@ -71,7 +71,7 @@ impl Mode {
     }
 
     /// The name of the table that holds the sub-keys or copies of `table`. Detection needs none.
-    pub(crate) fn side_table(self, table: &str) -> Option<String> {
+    pub fn side_table(self, table: &str) -> Option<String> {
         match self {
             Self::Detect => None,
             Self::Salt => Some(format!("{table}_salts")),
@@ -80,7 +80,7 @@ impl Mode {
     }
 
     /// The reason why the part cannot work on this table.
-    pub(crate) fn obstacle(self, table: &Table, counter: Option<&str>) -> Option<String> {
+    pub fn obstacle(self, table: &Table, counter: Option<&str>) -> Option<String> {
         let (&[key], false) = (&table.sharding.columns[..], table.is_reference()) else {
             return Some("the table must be sharded by one column".into());
         };
@@ -160,11 +160,11 @@ fn parse_key(reader: &mut Reader<'_, '_>) -> ParseResult<String> {
 }
 
 impl PartSpec for HotSpec {
-    fn misconfiguration(&self, _: &Spec) -> Option<String> {
+    fn misconfiguration(&self, _: &ClusterOptions) -> Option<String> {
         None
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         let has_role = cx.is_client() || self.mode != Mode::Detect;
         has_role.then(|| Box::new(router::Router::start(self, cx)) as _)
     }

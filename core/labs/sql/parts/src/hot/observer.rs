@@ -12,11 +12,9 @@ use super::detector::{HotKey, key_text};
 use super::event::HotEvent;
 use super::statement::key_column;
 use super::{HotSpec, Mode};
-use crate::Message;
-use crate::invariants::Tables;
-use crate::parts::renames::FollowedTable;
-use crate::parts::shape::literal;
-use crate::parts::{Observation, Observer, Verdict};
+use crate::{Observation, Observer, SentMessage, Tables, Verdict};
+use crate::renames::FollowedTable;
+use crate::shape::literal;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -198,7 +196,7 @@ impl Observer for HotObserver {
         }
     }
 
-    fn on_sent(&mut self, message: &Message, transmission: Transmission) {
+    fn on_sent(&mut self, message: &SentMessage<'_>, transmission: Transmission) {
         if self.spec.mode == Mode::Salt {
             self.counters.repeats.on_sent(message, transmission);
         }

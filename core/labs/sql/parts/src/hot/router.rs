@@ -18,9 +18,9 @@ use super::job::Job;
 use super::statement::{Access, Route, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
-use crate::bugs::Bug;
-use crate::parts::renames::FollowedTable;
-use crate::parts::{Call, Part, PartContext, PartResult, Payload, Sql};
+use crate::bugs::PartBug;
+use crate::renames::FollowedTable;
+use crate::{Call, Part, PartContext, PartResult, Payload, Sql};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -118,7 +118,7 @@ impl Request {
 }
 
 impl Router {
-    pub(super) fn start(spec: Rc<HotSpec>, cx: &mut PartContext<'_, '_>) -> Self {
+    pub(super) fn start(spec: Rc<HotSpec>, cx: &mut PartContext<'_>) -> Self {
         if cx.is_client() && spec.keys.is_empty() {
             cx.set_timer(WINDOW_TIMER, spec.window);
         }
@@ -153,7 +153,7 @@ impl Router {
         &mut self,
         access: &Access<'_>,
         table: &Table,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         let is_relevant = match self.spec.mode {
             Mode::Detect => true,
@@ -177,7 +177,7 @@ impl Router {
     }
 
     /// Decides how to run a statement, given the phase of its key.
-    fn route(&self, access: &Access<'_>, cx: &mut PartContext<'_, '_>) -> Route {
+    fn route(&self, access: &Access<'_>, cx: &mut PartContext<'_>) -> Route {
         // Without the side table, a read would miss sub-keys, and a write would leave copies stale.
         let needs_side_table = self.spec.mode == Mode::Salt || access.is_write();
         if let Some(problem) = self.key_mismatch()
@@ -195,14 +195,14 @@ impl Router {
         };
         let (is_active, ways) = (phase == Some(&Phase::Active), self.spec.ways);
         match self.spec.mode {
-            Mode::Salt if !access.is_write() && cx.config.has_bug(Bug::MergeSkipsSubKey) => {
+            Mode::Salt if !access.is_write() && cx.config.has_bug(PartBug::MergeSkipsSubKey) => {
                 salt::route(tables, access, ways - 1, None)
             }
             Mode::Salt => {
-                let is_salted = is_active || cx.config.has_bug(Bug::SaltBeforeSubKeys);
+                let is_salted = is_active || cx.config.has_bug(PartBug::SaltBeforeSubKeys);
                 salt::route(tables, access, ways, is_salted.then(|| cx.rng().below(ways)))
             }
-            _ if !is_active && cx.config.has_bug(Bug::CopyWithoutDualWrite) => Route::Direct,
+            _ if !is_active && cx.config.has_bug(PartBug::CopyWithoutDualWrite) => Route::Direct,
             _ => copy::route(tables, access, is_active),
         }
     }
@@ -219,7 +219,7 @@ impl Router {
         &mut self,
         call: Call,
         access: &Access<'_>,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         let original = access.sql.clone();
         let affects_side_rows = match self.spec.mode {
@@ -239,7 +239,7 @@ impl Router {
         };
         let counter = self.counter_used_by(access);
         // The checker cannot judge statements that may roll back or read an old snapshot.
-        let reads_are_current = cx.config.spec.max_staleness.is_none();
+        let reads_are_current = cx.config.options.max_staleness.is_none();
         let traced = counter
             .and_then(|counter| CounterRequest::of(access, counter, &call))
             .filter(|request| !call.in_block && (request.increment.is_some() || reads_are_current));
@@ -260,14 +260,14 @@ impl Router {
         owner: Owner,
         steps: Vec<Sql>,
         is_transaction: bool,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         self.last_job += 1;
         self.run(self.last_job, Job::new(owner, steps, is_transaction), cx);
     }
 
     /// Sends the job's next statement, or finishes the job if none is left.
-    pub(super) fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn run(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
         match (job.steps.front(), &job.owner) {
             (Some(sql), Owner::Request(request)) => cx.forward(&request.call, sql.clone(), id),
             (Some(sql), Owner::Probe(call) | Owner::Unrecognized(call)) => {
@@ -292,7 +292,7 @@ impl Router {
         }
     }
 
-    fn finish(&mut self, id: u64, job: Job, cx: &mut PartContext<'_, '_>) {
+    fn finish(&mut self, id: u64, job: Job, cx: &mut PartContext<'_>) {
         let Some(result) = job.result else { return };
         match (job.owner, &result) {
             (Owner::Request(request), _) => return self.finish_request(id, request, result, cx),
@@ -315,7 +315,7 @@ impl Router {
     }
 
     /// Routes the calls that waited for the first catalog, or fails them if fetching it failed.
-    fn release_held(&mut self, probe: &PartResult, cx: &mut PartContext<'_, '_>) {
+    fn release_held(&mut self, probe: &PartResult, cx: &mut PartContext<'_>) {
         for call in core::mem::take(&mut self.held) {
             if probe.is_err() {
                 cx.respond(
@@ -335,11 +335,11 @@ impl Router {
         id: u64,
         request: Request,
         mut result: PartResult,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         match (request.path, &mut result) {
             (Path::Redirected, Ok(reply)) if row_count(reply) > 0 => cx.trace(HotEvent::Redirected),
-            (Path::Redirected, Ok(reply)) if cx.config.has_bug(Bug::SaltBeforeSubKeys) => {
+            (Path::Redirected, Ok(reply)) if cx.config.has_bug(PartBug::SaltBeforeSubKeys) => {
                 reply.command_tag = "UPDATE 1".into();
             }
             (Path::Redirected, Ok(_)) => return self.fall_back(id, request, cx),
@@ -349,7 +349,7 @@ impl Router {
             {
                 self.postpone_switches(
                     &request,
-                    cx.now() + cx.config.statement_timeout().scaled(200),
+                    cx.now() + cx.config.statement_timeout.scaled(200),
                 );
             }
             _ => {}
@@ -367,7 +367,7 @@ impl Router {
     }
 
     /// Uses the original row, because the key's side rows have been deleted.
-    fn fall_back(&mut self, id: u64, request: Request, cx: &mut PartContext<'_, '_>) {
+    fn fall_back(&mut self, id: u64, request: Request, cx: &mut PartContext<'_>) {
         if let Some(key) =
             request.key.clone().filter(|it| self.keys.get(it) == Some(&Phase::Active))
         {
@@ -409,7 +409,7 @@ impl Part for Router {
         (self.spec.mode != Mode::Detect).then_some(self.base.name())
     }
 
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if self.catalog.is_none() && self.spec.mode != Mode::Detect && !call.in_block {
             self.held.push(call);
             return None;
@@ -433,7 +433,7 @@ impl Part for Router {
         None
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         if let Some(mut job) = self.jobs.remove(&token) {
             job.record(result);
             self.revise_dual_write(&mut job);
@@ -441,7 +441,7 @@ impl Part for Router {
         }
     }
 
-    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         match message.get() {
             Some(Handshake::Ask) if self.tables.is_none() => self.refresh_catalog(cx),
             Some(Handshake::Ask)
@@ -454,7 +454,7 @@ impl Part for Router {
         }
     }
 
-    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if token == WINDOW_TIMER { self.close_window(cx) } else { self.on_tick(cx) }
     }
 }

@@ -11,7 +11,7 @@
 //! increment is therefore correct in either place, and a switch moves no data.
 
 use super::statement::{Access, Route, TablePair, key_column};
-use crate::parts::shape::{Operation, identifier, literal};
+use crate::shape::{Operation, identifier, literal};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use alloc::{format, vec};

@@ -4,10 +4,10 @@
 //! if there is one. `salt` and `copy` turn an `Access` into a `Route`, which the router carries
 //! out.
 
-use crate::parts::Sql;
-use crate::parts::keyed::{compared_value, normalize};
-use crate::parts::shape::{Operation, Shape, identifier, literal};
-use crate::parts::usage::Usage;
+use crate::Sql;
+use crate::keyed::{compared_value, normalize};
+use crate::shape::{Operation, Shape, identifier, literal};
+use crate::usage::Usage;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -129,7 +129,7 @@ pub(super) fn to_key(value: &Value, table: &Table) -> Option<Value> {
 }
 
 /// The value to which the statement fixes the first column of the shard key.
-pub(crate) fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
+pub fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
     match shape.equalities.get(&key_column(table).name)? {
         // A literal that the column would truncate or round names another key than the stored one.
         quoted @ Value::Text(text) => {

@@ -13,8 +13,8 @@ use super::event::{Handshake, HotEvent};
 use super::router::{Owner, Router, TICK_TIMER, WINDOW_TIMER};
 use super::statement::{TablePair, key_column, to_key};
 use super::{MAX_HOT_KEYS, Mode, copy, salt};
-use crate::bugs::Bug;
-use crate::parts::PartContext;
+use crate::bugs::PartBug;
+use crate::PartContext;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -62,8 +62,8 @@ impl Router {
         Some(TablePair { base, side: Rc::clone(side) })
     }
 
-    pub(super) fn on_tick(&mut self, cx: &mut PartContext<'_, '_>) {
-        cx.set_timer(TICK_TIMER, cx.config.tick());
+    pub(super) fn on_tick(&mut self, cx: &mut PartContext<'_>) {
+        cx.set_timer(TICK_TIMER, cx.config.tick);
         if self.catalog.is_none() {
             self.refresh_catalog(cx);
         }
@@ -71,7 +71,7 @@ impl Router {
     }
 
     /// Fetches the catalog with a trivial query, since every successful result carries it.
-    pub(super) fn refresh_catalog(&mut self, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn refresh_catalog(&mut self, cx: &mut PartContext<'_>) {
         if !self.is_busy() {
             self.start_job(Owner::Setup, vec!["select 1".into()], false, cx);
         }
@@ -83,10 +83,10 @@ impl Router {
     }
 
     /// Ends a detection window: takes its hot keys, and starts the next with an empty detector.
-    pub(super) fn close_window(&mut self, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn close_window(&mut self, cx: &mut PartContext<'_>) {
         cx.set_timer(WINDOW_TIMER, self.spec.window);
         let hot = core::mem::take(&mut self.detector)
-            .hot_keys(self.spec.threshold, cx.config.has_bug(Bug::IgnoreSketchError));
+            .hot_keys(self.spec.threshold, cx.config.has_bug(PartBug::IgnoreSketchError));
         for new in hot.iter().filter(|it| self.hot.iter().all(|old| old.key != it.key)) {
             cx.trace(HotEvent::Detected(new.clone()));
         }
@@ -96,7 +96,7 @@ impl Router {
     }
 
     /// Takes the next step towards switching the hot keys.
-    pub(super) fn advance(&mut self, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn advance(&mut self, cx: &mut PartContext<'_>) {
         let Some(base) = self.base.table.clone().filter(|_| cx.is_client()) else { return };
         let obstacle = self.spec.mode.obstacle(&base, self.counter.as_deref());
         if let Some(obstacle) = obstacle.or_else(|| self.key_mismatch()) {
@@ -113,7 +113,7 @@ impl Router {
     }
 
     /// Raises an alert for the first problem that keeps the part from working.
-    pub(super) fn report(&mut self, problem: &str, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn report(&mut self, problem: &str, cx: &mut PartContext<'_>) {
         if !core::mem::replace(&mut self.has_reported, true) {
             let keyword = self.spec.mode.kind().command.0;
             cx.report_error(format!("`{keyword} {}` cannot work: {problem}", self.spec.table));
@@ -121,7 +121,7 @@ impl Router {
     }
 
     /// Begins the transition of each new key that the scenario named or the detector found.
-    fn choose_keys(&mut self, base: &Table, cx: &mut PartContext<'_, '_>) {
+    fn choose_keys(&mut self, base: &Table, cx: &mut PartContext<'_>) {
         let chosen = self.spec.keys.iter().chain(self.hot.iter().map(|it| &it.key));
         for text in chosen.cloned().collect::<Vec<String>>() {
             match to_key(&Value::text(&text), base) {
@@ -133,12 +133,12 @@ impl Router {
         }
     }
 
-    pub(super) fn begin_transition(&mut self, key: Value, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn begin_transition(&mut self, key: Value, cx: &mut PartContext<'_>) {
         cx.trace(HotEvent::Switching(key.clone()));
         self.keys.insert(key, Phase::Transition { not_before: self.in_doubt_until });
     }
 
-    fn create_side_table(&mut self, base: &Table, side: &str, cx: &mut PartContext<'_, '_>) {
+    fn create_side_table(&mut self, base: &Table, side: &str, cx: &mut PartContext<'_>) {
         if self.catalog.as_ref().is_some_and(|it| it.relation_names().any(|name| name == side)) {
             return self.report(&format!("the name `{side}` is taken"), cx);
         }
@@ -158,7 +158,7 @@ impl Router {
     }
 
     /// Creates the side rows of one key in transition that no earlier write can still touch.
-    fn prepare_next_key(&mut self, tables: &TablePair, cx: &mut PartContext<'_, '_>) {
+    fn prepare_next_key(&mut self, tables: &TablePair, cx: &mut PartContext<'_>) {
         let is_salt = self.spec.mode == Mode::Salt;
         if !is_salt && !copy::is_complete(&tables.base, &tables.side) {
             return;
@@ -176,7 +176,7 @@ impl Router {
         };
         // If the job fails, the key is tried again a tick later, after the others that are due.
         self.keys
-            .insert(key.clone(), Phase::Transition { not_before: cx.now() + cx.config.tick() });
+            .insert(key.clone(), Phase::Transition { not_before: cx.now() + cx.config.tick });
         self.start_job(
             Owner::Prepare(key),
             steps.into_iter().map(Into::into).collect(),

@@ -16,9 +16,9 @@ use super::event::HotEvent;
 use super::job::Job;
 use super::router::{Owner, Router};
 use super::statement::Access;
-use crate::parts::shape::identifier;
-use crate::parts::usage::Relations;
-use crate::parts::{Call, PartContext, PartResult, Sql};
+use crate::shape::identifier;
+use crate::usage::Relations;
+use crate::{Call, PartContext, PartResult, Sql};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::catalog::Catalog;
@@ -42,7 +42,7 @@ impl Router {
         &mut self,
         call: Call,
         catalog: &Catalog,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) -> Option<Call> {
         let sql = call.sql.clone();
         let relations = sql.statement().map(Relations::of).unwrap_or_default();
@@ -66,7 +66,7 @@ impl Router {
         &mut self,
         call: Call,
         result: PartResult,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         let sql = call.sql.clone();
         if result.is_err() {
@@ -86,7 +86,7 @@ impl Router {
         &mut self,
         call: Call,
         result: PartResult,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         let sql = call.sql.clone();
         if let Some((tables, catalog)) = self.tables.clone().zip(self.catalog.clone())

@@ -9,11 +9,9 @@
 
 use super::expiry_observer::ExpiryObserver;
 use super::{Cutoff, parse_age};
-use crate::Spec;
-use crate::bugs::Bug;
-use crate::parts::shape::{identifier, literal};
-use crate::parts::{Observer, Part, PartContext, PartKind, PartResult, PartSpec};
-use crate::spec::parse_interval;
+use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::bugs::PartBug;
+use crate::shape::{identifier, literal};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -67,7 +65,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             "ttl" => ttl = Some(parse_age(reader)?),
             "column" => column = reader.word("a column")?,
             "batch" => batch = reader.count("a batch size", 1, 1_000)? as usize,
-            _ => poll = parse_interval(reader, "a poll interval")?,
+            _ => poll = reader.interval("a poll interval")?,
         }
     }
     let Some(ttl) = ttl else { return reader.expected_next("a lifetime, as in `, ttl 1s`") };
@@ -75,11 +73,11 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 }
 
 impl PartSpec for ExpirySpec {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0).then(|| "row expiry runs on a worker; add `1 worker`".into())
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if !cx.is_worker() {
             return None;
         }
@@ -100,7 +98,7 @@ struct Expiry {
 }
 
 impl Expiry {
-    fn select(&self, cx: &mut PartContext<'_, '_>) {
+    fn select(&self, cx: &mut PartContext<'_>) {
         if !cx.is_on_duty(None) {
             return cx.set_timer(SELECT, self.spec.poll);
         }
@@ -113,13 +111,13 @@ impl Expiry {
 
     /// Deletes the selected rows, each of which is a row ID and a time. Matching the time as well
     /// spares a row that was refreshed since the SELECT.
-    fn delete(&self, rows: &[Row], cx: &mut PartContext<'_, '_>) {
+    fn delete(&self, rows: &[Row], cx: &mut PartContext<'_>) {
         let list = |index: usize| {
             Vec::from_iter(rows.iter().filter_map(|row| row.get(index)).map(literal)).join(", ")
         };
         let mut sql =
             format!("delete from {} where rowid in ({})", identifier(&self.spec.table), list(0));
-        if !cx.config.has_bug(Bug::ExpireWithoutRecheck) {
+        if !cx.config.has_bug(PartBug::ExpireWithoutRecheck) {
             sql = format!("{sql} and {} in ({})", identifier(&self.spec.column), list(1));
         }
         let is_full = rows.len() == self.spec.batch;
@@ -128,11 +126,11 @@ impl Expiry {
 }
 
 impl Part for Expiry {
-    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
         self.select(cx);
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         self.cutoff.has_found_table |= result.is_ok();
         match (token, result) {
             (SELECT, Ok(reply)) if !reply.rows.is_empty() => return self.delete(&reply.rows, cx),

@@ -5,8 +5,7 @@
 
 use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
-use crate::invariants::Tables;
-use crate::parts::{Observation, Observer, Verdict};
+use crate::{Observation, Observer, Tables, Verdict};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -92,7 +92,7 @@ impl Cutoff {
     }
 
     /// Switches to integer bounds if the column rejected a timestamp, and reports permanent errors.
-    fn on_error(&mut self, part: &str, error: &SqlError, cx: &mut PartContext<'_, '_>) {
+    fn on_error(&mut self, part: &str, error: &SqlError, cx: &mut PartContext<'_>) {
         match error.state {
             SqlState::InvalidTextRepresentation if !self.is_integer => self.is_integer = true,
             SqlState::UndefinedTable if !self.has_found_table => {}

@@ -7,10 +7,8 @@
 
 use super::retention_observer::RetentionObserver;
 use super::{Cutoff, parse_age};
-use crate::Spec;
-use crate::parts::shape::identifier;
-use crate::parts::{Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
-use crate::spec::parse_interval;
+use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::shape::identifier;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -71,7 +69,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             "drop-after" => spec.drop_after = Some(parse_age(reader)?),
             "cold-after" => spec.cold_after = Some(parse_age(reader)?),
             "cold-price" => spec.cold_price = reader.fraction("a relative price")?,
-            _ => spec.poll = parse_interval(reader, "a poll interval")?,
+            _ => spec.poll = reader.interval("a poll interval")?,
         }
     }
     match (spec.cold_after, spec.drop_after) {
@@ -84,7 +82,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 }
 
 impl PartSpec for RetentionSpec {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0).then(|| "a retention policy runs on a worker; add `1 worker`".into())
     }
 
@@ -100,7 +98,7 @@ impl PartSpec for RetentionSpec {
             .then_some("dropping a partition would leave the copies or sub-keys of its rows behind")
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if !cx.is_worker() {
             return None;
         }
@@ -123,7 +121,7 @@ struct Retention {
 impl Retention {
     /// Runs the configured rule at `index`, or waits for the next poll after the last rule. Both
     /// statements are idempotent, so the worker needs no state.
-    fn apply_rule(&self, index: u64, cx: &mut PartContext<'_, '_>) {
+    fn apply_rule(&self, index: u64, cx: &mut PartContext<'_>) {
         let rules = [("drop", self.spec.drop_after), ("archive", self.spec.cold_after)];
         let rule =
             rules.into_iter().filter_map(|(verb, age)| Some((verb, age?))).nth(index as usize);
@@ -136,11 +134,11 @@ impl Retention {
 }
 
 impl Part for Retention {
-    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, _: u64, cx: &mut PartContext<'_>) {
         self.apply_rule(0, cx);
     }
 
-    fn on_result(&mut self, index: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, index: u64, result: PartResult, cx: &mut PartContext<'_>) {
         self.cutoff.has_found_table |= result.is_ok();
         if let Err(error) = result {
             self.cutoff.on_error(&format!("retention {}", self.spec.table), &error, cx);

@@ -6,10 +6,7 @@
 use super::age_of;
 use super::retention::RetentionSpec;
 use super::sizes::PartitionSizes;
-use crate::SqlEvent;
-use crate::invariants::Tables;
-use crate::parts::{Observation, Observer, PartId, Verdict};
-use crate::service::LogOutput;
+use crate::{Observation, Observer, PartId, Tables, Verdict};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -17,8 +14,6 @@ use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sharding::app::ApplyResult;
-use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::Timestamp;
@@ -82,12 +77,9 @@ impl Observer for RetentionObserver {
             Observation::Catalog(catalog) if catalog.version == self.own_version => {
                 self.check_drop(meta, catalog);
             }
-            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
-                result: ApplyResult::Service(LogOutput::Shard(applied)),
-                ..
-            })) => {
-                if let ShardRequest::StageSchema { version, .. } = applied.call.request
-                    && PartId::of_session(&applied.call.context.txn.client).is_some()
+            Observation::Applied(applied) => {
+                if let ShardRequest::StageSchema { version, .. } = *applied.request
+                    && PartId::of_session(&applied.context.txn.client).is_some()
                 {
                     self.own_version = self.own_version.max(version);
                 }

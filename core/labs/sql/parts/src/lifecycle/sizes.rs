@@ -3,7 +3,7 @@
 //! A schema change can rewrite or remove rows without a row event, so the rows are counted anew
 //! after each. In between, the counts follow the commits.
 
-use crate::invariants::Tables;
+use crate::Tables;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_sql::Value;

@@ -7,13 +7,12 @@
 //!
 //! A round is a set of shard requests that a gateway sends together on behalf of a statement.
 
-pub(crate) mod pool;
+pub mod pool;
 pub(crate) mod retry;
-pub(crate) mod throttle;
+pub mod throttle;
 
 use super::{PartId, Payload};
-use crate::SqlEvent;
-use crate::machine::ProcessContext;
+use crate::{Node, PartEffect};
 use alloc::collections::BTreeSet;
 use alloc::{format, rc::Rc, string::String};
 use core::ops::Range;
@@ -27,21 +26,21 @@ const MILLION: u64 = 1_000_000;
 /// The pool and the throttle that a gateway must apply to a statement.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Limits {
-    pub(crate) pool: Option<(PartId, pool::PoolSpec)>,
-    pub(crate) throttle: Option<throttle::Throttle>,
+    pub pool: Option<(PartId, pool::PoolSpec)>,
+    pub throttle: Option<throttle::Throttle>,
 }
 
 /// A read or write of one shard's rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Access {
-    pub(crate) shard: u16,
+pub struct Access {
+    pub shard: u16,
     is_write: bool,
 }
 
 impl Access {
     /// Returns `None` for requests that are never limited, such as commits, rollbacks and
     /// resharding.
-    pub(crate) fn of(shard: u16, request: &ShardRequest) -> Option<Self> {
+    pub fn of(shard: u16, request: &ShardRequest) -> Option<Self> {
         use ShardRequest::{Modify, Probe, Run, Write};
         matches!(request, Run { .. } | Probe { .. } | Write { .. } | Modify(_))
             .then(|| Self { shard, is_write: !request.is_read() })
@@ -50,7 +49,7 @@ impl Access {
 
 /// A trace event that a gateway emits for the observer of its pool or throttle.
 #[derive(Debug)]
-pub(crate) enum LimitEvent {
+pub enum LimitEvent {
     /// A round that has been answered or has timed out, timed by the gateway's clock.
     Served { accesses: BTreeSet<Access>, period: Range<Time> },
     /// A statement was rejected because its request to this shard exceeded a limit.
@@ -62,8 +61,8 @@ pub(crate) enum LimitEvent {
 }
 
 impl LimitEvent {
-    pub(crate) fn trace(self, part: PartId, ctx: &mut ProcessContext<'_>) {
-        ctx.trace(SqlEvent::Part(part, Rc::new(self)));
+    pub fn trace(self, part: PartId, ctx: &mut dyn Node) {
+        ctx.perform(PartEffect::Trace { part, event: Rc::new(self) });
     }
 }
 

@@ -9,8 +9,7 @@
 use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Event, Migration, Release, Released};
-use crate::clients::ClientId;
-use crate::parts::{Call, Part, PartContext, PartResult, Payload};
+use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
@@ -52,7 +51,7 @@ impl Part for Application {
         Some(&self.spec.table)
     }
 
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let pinned = self.transactions.get(&call.session).filter(|_| call.in_block);
         let release = pinned.copied().unwrap_or(self.release);
         let table = cx.catalog.tables.get(&self.spec.table).map(Rc::as_ref);
@@ -76,7 +75,7 @@ impl Part for Application {
         None
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(call) = self.calls.remove(&token) else { return };
         let stays_open = result.as_ref().is_ok_and(|reply| match reply.command_tag.as_str() {
             "BEGIN" => true,
@@ -96,7 +95,7 @@ impl Part for Application {
         cx.respond(&call, result);
     }
 
-    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         let Some(&release) = message.get::<Release>() else { return };
         if release > self.release {
             self.release = release;

@@ -18,7 +18,7 @@ mod rewrite;
 mod runner;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
-use crate::Spec;
+use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -271,7 +271,7 @@ fn with_implicit_steps(listed: &[Step]) -> Vec<Step> {
 }
 
 impl PartSpec for Migration {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0).then(|| "a migration runs on a worker; add `1 worker`".into())
     }
 
@@ -287,7 +287,7 @@ impl PartSpec for Migration {
         holds_values.then_some("a migration misses the values that are kept outside its table")
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if cx.is_client() {
             Some(Box::new(application::Application::new(self)))
         } else if cx.worker() == Some(cx.node()) {

@@ -15,11 +15,8 @@
 //! observer then keeps the row that this write replaced, and compares that instead.
 
 use super::{Event, INVARIANT, Migration, Release, Released, Step};
-use crate::SqlEvent;
-use crate::invariants::Tables;
-use crate::parts::shape::literal;
-use crate::parts::{Observation, Observer, Verdict};
-use crate::service::{AppliedCall, LogOutput};
+use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
+use crate::shape::literal;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -28,8 +25,6 @@ use alloc::{format, vec};
 use shardlab_base::Time;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sharding::app::ApplyResult;
-use shardlab_sharding::message::ShardingEvent;
 use shardlab_sql::Dialect;
 use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::shard::{Change, ShardRequest};
@@ -108,8 +103,8 @@ impl MigrationObserver {
         }
     }
 
-    fn on_applied(&mut self, applied: &AppliedCall) {
-        let ShardRequest::AlterColumn { name, exists } = &applied.call.request else { return };
+    fn on_applied(&mut self, applied: AppliedRequest<'_>) {
+        let ShardRequest::AlterColumn { name, exists } = applied.request else { return };
         let (column, shards) = if *exists {
             (&self.spec.new, &mut self.expanded)
         } else {
@@ -119,7 +114,7 @@ impl MigrationObserver {
             && name.column == *column
             && applied.effects.ended.is_some()
         {
-            shards.insert(applied.call.shard.index());
+            shards.insert(applied.shard);
         }
     }
 
@@ -189,10 +184,7 @@ impl Observer for MigrationObserver {
                 self.shard_count = catalog.layout.shard_count();
                 self.last_commit = self.last_commit.max(catalog.version);
             }
-            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
-                result: ApplyResult::Service(LogOutput::Shard(applied)),
-                ..
-            })) => self.on_applied(applied),
+            Observation::Applied(applied) => self.on_applied(applied),
             _ => {}
         }
     }

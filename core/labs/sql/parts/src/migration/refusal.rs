@@ -6,8 +6,8 @@
 //! and the 5 would be dropped with it. Such a statement fails instead.
 
 use super::{Migration, Release};
-use crate::parts::Sql;
-use crate::parts::usage::{Relations, Usage};
+use crate::Sql;
+use crate::usage::{Relations, Usage};
 use shardlab_sql::catalog::{Catalog, View};
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::parse::{Node, find_identifier, walk};

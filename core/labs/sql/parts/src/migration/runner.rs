@@ -9,9 +9,9 @@
 
 use super::rewrite::needs_cast;
 use super::{Event, Migration, Release, Step};
-use crate::bugs::Bug;
-use crate::parts::shape::literal;
-use crate::parts::{Part, PartContext, PartResult, Payload};
+use crate::bugs::PartBug;
+use crate::shape::literal;
+use crate::{Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -68,7 +68,7 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) fn start(spec: Rc<Migration>, cx: &mut PartContext<'_, '_>) -> Self {
+    pub(super) fn start(spec: Rc<Migration>, cx: &mut PartContext<'_>) -> Self {
         let mut runner = Self { spec, ..Self::default() };
         runner.run(CLUSTER_TOKEN, Purpose::CreateCheckpoints, CREATE_CHECKPOINTS.into(), cx);
         runner
@@ -78,7 +78,7 @@ impl Runner {
         self.spec.steps.get(self.step_index).copied().unwrap_or(Step::Done)
     }
 
-    fn run(&mut self, token: u64, purpose: Purpose, sql: String, cx: &mut PartContext<'_, '_>) {
+    fn run(&mut self, token: u64, purpose: Purpose, sql: String, cx: &mut PartContext<'_>) {
         let sql: Rc<str> =
             if token == CLUSTER_TOKEN { sql } else { format!("on shard s{token} {sql}") }.into();
         cx.query(Rc::clone(&sql), token);
@@ -91,13 +91,13 @@ impl Runner {
     /// old column after a dual write has set both. The new column is then stale instead of NULL.
     /// Without dual writes the columns keep diverging, so a comparison would never let the backfill
     /// end.
-    fn needs_copy(&self, cx: &PartContext<'_, '_>) -> String {
+    fn needs_copy(&self, cx: &PartContext<'_>) -> String {
         let Migration { old, new, new_type, steps, .. } = &*self.spec;
         let release = steps.iter().take(self.step_index).filter_map(|step| match step {
             Step::Deploy(release) => Some(*release),
             _ => None,
         });
-        if release.max() == Some(Release::DualWrite) && !cx.config.has_bug(Bug::BackfillStaleValues)
+        if release.max() == Some(Release::DualWrite) && !cx.config.has_bug(PartBug::BackfillStaleValues)
         {
             // Every type can be compared as text, even one without an equality, such as JSON.
             format!("{new}::text is distinct from cast({old} as {new_type})::text")
@@ -106,7 +106,7 @@ impl Runner {
         }
     }
 
-    fn step_statement(&self, cx: &PartContext<'_, '_>) -> String {
+    fn step_statement(&self, cx: &PartContext<'_>) -> String {
         let Migration { table, old, new, new_type, batch, .. } = &*self.spec;
         match self.step() {
             Step::Reserve => self.spec.reserve_statement(),
@@ -119,7 +119,7 @@ impl Runner {
         }
     }
 
-    fn start_wave(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn start_wave(&mut self, cx: &mut PartContext<'_>) {
         match self.step() {
             Step::Expand | Step::Backfill | Step::Contract => {
                 for shard in self.next_shard..self.next_shard + self.spec.wave {
@@ -131,20 +131,20 @@ impl Runner {
             }
             Step::Deploy(release) => {
                 cx.send(cx.config.clients, release);
-                cx.set_timer(DEPLOY_TIMER, cx.config.tick().scaled(25));
+                cx.set_timer(DEPLOY_TIMER, cx.config.tick.scaled(25));
             }
             Step::Done => {}
         }
     }
 
-    fn enter_step(&mut self, index: usize, cx: &mut PartContext<'_, '_>) {
+    fn enter_step(&mut self, index: usize, cx: &mut PartContext<'_>) {
         (self.step_index, self.next_shard, self.is_last_wave) = (index, 0, false);
         cx.trace(Event::Started(self.step()));
         self.save_checkpoint(cx);
     }
 
     /// Moves on to the next wave or step, once every shard of the current wave has finished.
-    fn finish_shard(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn finish_shard(&mut self, cx: &mut PartContext<'_>) {
         if self.tasks.is_empty() && self.is_last_wave {
             self.enter_step(self.step_index + 1, cx);
         } else if self.tasks.is_empty() {
@@ -155,7 +155,7 @@ impl Runner {
 
     /// Stores the current step and wave, which begins when the reply arrives. The checkpoint never
     /// moves back, because a statement from before a crash can arrive late.
-    fn save_checkpoint(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn save_checkpoint(&mut self, cx: &mut PartContext<'_>) {
         let (table, step, shard) = (&self.spec.table, self.step_index, self.next_shard);
         let sql = format!(
             "insert into schema_migrations as m values ('{table}', {step}, {shard}) \
@@ -166,7 +166,7 @@ impl Runner {
     }
 
     /// Reads the checkpoint of an earlier run. FOR UPDATE rules out a stale follower read.
-    fn load_checkpoint(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn load_checkpoint(&mut self, cx: &mut PartContext<'_>) {
         let table = &self.spec.table;
         let sql = format!(
             "select step, next_shard from schema_migrations where name = '{table}' for update"
@@ -175,7 +175,7 @@ impl Runner {
     }
 
     /// Continues from the checkpoint. Without one, the migration is new and waits for its table.
-    fn resume(&mut self, checkpoint: Option<&Row>, cx: &mut PartContext<'_, '_>) {
+    fn resume(&mut self, checkpoint: Option<&Row>, cx: &mut PartContext<'_>) {
         if let Some(&[Value::Integer(step @ 0..), Value::Integer(shard @ 0..)]) =
             checkpoint.map(|row| &row[..])
         {
@@ -188,7 +188,7 @@ impl Runner {
     }
 
     /// Takes the first step, unless the table's definition rules out the migration.
-    fn begin(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn begin(&mut self, cx: &mut PartContext<'_>) {
         let name = &self.spec.table;
         match self.spec.obstacle(cx.catalog) {
             Some(obstacle) => cx.report_error(format!("refused to migrate {name}: {obstacle}")),
@@ -197,7 +197,7 @@ impl Runner {
     }
 
     /// Makes `value`, an expression of the old column's type, assignable to the new column.
-    fn convert(&self, value: &str, cx: &PartContext<'_, '_>) -> String {
+    fn convert(&self, value: &str, cx: &PartContext<'_>) -> String {
         let Migration { table, old, new, new_type, .. } = &*self.spec;
         let column = |name: &str| {
             let table = cx.catalog.tables.get(table)?;
@@ -213,10 +213,10 @@ impl Runner {
 
     /// Copies the selected rows to the new column. The UPDATE rereads each row under its lock, so
     /// it cannot undo a concurrent dual write.
-    fn write_batch(&mut self, shard: u64, rows: &[Row], cx: &mut PartContext<'_, '_>) {
+    fn write_batch(&mut self, shard: u64, rows: &[Row], cx: &mut PartContext<'_>) {
         let Migration { table, old, new, batch, .. } = &*self.spec;
         let ids = Vec::from_iter(rows.iter().map(|row| literal(&row[0]))).join(", ");
-        let sql = if cx.config.has_bug(Bug::BackfillStaleValues) {
+        let sql = if cx.config.has_bug(PartBug::BackfillStaleValues) {
             let arm = |row: &Row| format!("when {} then {}", literal(&row[0]), literal(&row[1]));
             let arms = Vec::from_iter(rows.iter().map(arm)).join(" ");
             let value = self.convert(&format!("case rowid {arms} end"), cx);
@@ -234,7 +234,7 @@ impl Runner {
         token: u64,
         purpose: Purpose,
         reply: &Reply,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         match purpose {
             Purpose::CreateCheckpoints => self.load_checkpoint(cx),
@@ -265,7 +265,7 @@ impl Runner {
         token: u64,
         mut task: Task,
         error: &SqlError,
-        cx: &mut PartContext<'_, '_>,
+        cx: &mut PartContext<'_>,
     ) {
         match (task.purpose, self.step(), error.state) {
             // An earlier attempt succeeded.
@@ -279,7 +279,7 @@ impl Runner {
                 return self.finish_shard(cx);
             }
             (Purpose::AwaitTable, _, SqlState::UndefinedTable) => {}
-            _ if crate::parts::is_transient(error) || self.has_reported => cx.trace(Event::Retried),
+            _ if crate::is_transient(error) || self.has_reported => cx.trace(Event::Retried),
             _ => {
                 self.has_reported = true;
                 cx.report_error(format!("cannot migrate {}: {}", self.spec.table, error.message));
@@ -292,7 +292,7 @@ impl Runner {
 }
 
 impl Part for Runner {
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(task) = self.tasks.remove(&token) else { return };
         match result {
             Ok(reply) => self.on_reply(token, task.purpose, &reply, cx),
@@ -300,7 +300,7 @@ impl Part for Runner {
         }
     }
 
-    fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_, '_>) {
+    fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         let deployed = message.get::<Release>().copied().map(Step::Deploy);
         if deployed == Some(self.step()) && self.tasks.is_empty() {
             cx.cancel_timer(DEPLOY_TIMER);
@@ -308,7 +308,7 @@ impl Part for Runner {
         }
     }
 
-    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if let Some(task) = self.tasks.get(&token) {
             cx.query(Rc::clone(&task.sql), token);
         } else if token == DEPLOY_TIMER && self.tasks.is_empty() {

@@ -13,16 +13,13 @@
 //! holds. The same goes for a run in which a statement computes new text from a personal column.
 
 use super::Rule;
-use super::contents::{catalog_in, visit_disk, visit_message};
+use super::contents::{catalog_in, visit_message};
 use super::operands::text_operands;
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
-use crate::invariants::Tables;
-use crate::parts::renames::FollowedTable;
-use crate::parts::{Observation, Observer, Redirected, Verdict};
-use crate::service::{AppliedCall, LogOutput};
-use crate::{Message, Process, SqlEvent};
+use crate::{AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Tables, Verdict};
+use crate::renames::FollowedTable;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -30,12 +27,8 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable, Role, Time};
-use shardlab_raft::EntryId;
-use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::hooks::Transmission;
-use shardlab_runtime::lab::{ClusterView, EventMeta};
-use shardlab_sharding::app::ApplyResult;
-use shardlab_sharding::message::ShardingEvent;
+use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
@@ -113,8 +106,7 @@ pub(super) struct Checker {
     /// personal value under another name.
     unchecked_statements: u64,
     sightings: Sightings,
-    /// The last entry seen of each log.
-    scanned: BTreeMap<(NodeId, GroupId), EntryId>,
+    scanned: LogPositions,
     /// The version of the last catalog that each node has sent or received.
     catalog_versions: BTreeMap<NodeId, Timestamp>,
     last_seq: u32,
@@ -185,9 +177,9 @@ impl Checker {
 
     /// Learns the values that an UPDATE has written but not committed. Its transaction can already
     /// read them, and may yet roll them back.
-    fn learn_uncommitted(&mut self, applied: &AppliedCall) {
-        if let ShardRequest::Modify(modification) = &applied.call.request
-            && applied.call.context.schema_version >= self.columns_version
+    fn learn_uncommitted(&mut self, applied: AppliedRequest<'_>) {
+        if let ShardRequest::Modify(modification) = applied.request
+            && applied.context.schema_version >= self.columns_version
         {
             for row in &applied.effects.uncommitted_rows {
                 self.learn(Some(modification.table.name.as_str()), row);
@@ -225,13 +217,13 @@ impl Checker {
     }
 
     /// Whether the message carries new rows that have the table's present columns.
-    fn has_current_rows(&self, message: &Message) -> bool {
+    fn has_current_rows(&self, message: &SentMessage<'_>) -> bool {
         match message {
-            Message::Shard(_, call) => {
-                matches!(call.request, ShardRequest::Write { .. })
-                    && call.context.schema_version >= self.columns_version
+            SentMessage::ShardRequest { context, request } => {
+                matches!(request, ShardRequest::Write { .. })
+                    && context.schema_version >= self.columns_version
             }
-            Message::Metadata(_) => true,
+            SentMessage::MetadataRequests(_) => true,
             _ => false,
         }
     }
@@ -302,11 +294,8 @@ impl Observer for Checker {
                     });
                 }
             }
-            Observation::Other(SqlEvent::Sharding(ShardingEvent::Applied {
-                result: ApplyResult::Service(LogOutput::Shard(applied)),
-                ..
-            })) => self.learn_uncommitted(applied),
-            Observation::Other(SqlEvent::Part(_, event)) => {
+            Observation::Applied(applied) => self.learn_uncommitted(applied),
+            Observation::OtherPart(event) => {
                 self.is_replaced |=
                     event.get::<Redirected>().is_some_and(|event| event.from == self.rule.table);
             }
@@ -314,11 +303,11 @@ impl Observer for Checker {
         }
     }
 
-    fn on_sent(&mut self, message: &Message, Transmission { sent, to, .. }: Transmission) {
+    fn on_sent(&mut self, message: &SentMessage<'_>, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
         let medium = match message {
-            Message::Statement(_) | Message::Shard(..) => Medium::Request,
-            Message::ShardReply(reply) if matches!(reply.response, ShardResponse::Receipt(_)) => {
+            SentMessage::Statement { .. } | SentMessage::ShardRequest { .. } => Medium::Request,
+            SentMessage::ShardResponse(ShardResponse::Receipt(_)) => {
                 Medium::Request
             }
             _ => Medium::OtherMessage,
@@ -332,8 +321,8 @@ impl Observer for Checker {
             self.check(sent.node, medium, table, values);
         });
         self.unchecked_statements += u64::from(!is_readable);
-        if let Message::Statement(request) = message {
-            self.note_derived_values(&request.text);
+        if let SentMessage::Statement { text, .. } = message {
+            self.note_derived_values(text);
         }
         if let Some(catalog) = catalog_in(message) {
             self.check_catalog(to, catalog);
@@ -347,25 +336,19 @@ impl Observer for Checker {
         self.reloaded_rows = self.followed.rows(tables).cloned().collect();
     }
 
-    fn inspect(&mut self, cluster: &ClusterView<'_, Process>, geography: &Rc<Geography>) {
-        (self.geography, self.nodes) = (Rc::clone(geography), cluster.node_table().clone());
+    fn inspect(&mut self, nodes: &NodeTable, disks: &dyn Disks, geography: &Rc<Geography>) {
+        (self.geography, self.nodes) = (Rc::clone(geography), nodes.clone());
         // The rule may come after the data. A value must be known before its copies are visited.
         if let Some(table) = self.followed.table.clone() {
             for row in core::mem::take(&mut self.reloaded_rows) {
                 self.learn(Some(table.name.as_str()), &row);
             }
         }
-        for node in cluster.nodes() {
-            for (group, storage) in cluster.durable(node).into_iter().flat_map(|it| &it.groups) {
-                let last = storage.disk.log.last();
-                let seen = self.scanned.insert((node, *group), last);
-                if seen != Some(last) {
-                    visit_disk(&storage.disk, seen, &mut |table, values| {
-                        self.check(node, Medium::Disk, table, values);
-                    });
-                }
-            }
-        }
+        let mut scanned = core::mem::take(&mut self.scanned);
+        disks.visit_new_values(&mut scanned, &mut |node, table, values| {
+            self.check(node, Medium::Disk, table, values);
+        });
+        self.scanned = scanned;
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {

@@ -5,7 +5,7 @@
 //! node in `us`, whether in a row, an index entry or the text of a statement.
 //!
 //! The part enforces nothing. Its observer (`checker`) learns the personal values from the table,
-//! and searches for them. `contents` lists the values in messages and on disks, `texts` extracts
+//! and searches for them. `contents` lists the values in messages, `texts` extracts
 //! their pieces of text, and `sightings` remembers where each piece has been. `operands` notices the
 //! statements that turn a value into text which the search would not recognize.
 
@@ -16,7 +16,7 @@ mod sightings;
 mod texts;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::Spec;
+use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -72,11 +72,11 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 }
 
 impl PartSpec for Rule {
-    fn misconfiguration(&self, _: &Spec) -> Option<String> {
+    fn misconfiguration(&self, _: &ClusterOptions) -> Option<String> {
         None
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         if cx.is_client() && cx.config.geography.names.is_empty() {
             cx.report_error("`residency` needs regions, as in `region eu: n1 gateway`");
         }

@@ -18,9 +18,9 @@
 //! **Invariant:** a step commits only together with a successful compare-and-set of the progress.
 
 use super::{Progress, SagaSpec, State};
-use crate::bugs::Bug;
-use crate::parts::shape::{Equalities, identifier, literal, predicate};
-use crate::parts::{PartContext, PartResult, Payload, is_transient};
+use crate::bugs::PartBug;
+use crate::shape::{Equalities, identifier, literal, predicate};
+use crate::{PartContext, PartResult, Payload, is_transient};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;
@@ -134,7 +134,7 @@ impl Execution {
     }
 
     /// Starts the next step or compensation, after its delay.
-    pub(super) fn schedule(&mut self, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn schedule(&mut self, cx: &mut PartContext<'_>) {
         if self.progress == Progress::CANCELLED_EARLY {
             self.target = Progress::undoing(0);
             return self.begin(cx);
@@ -154,11 +154,11 @@ impl Execution {
         }
     }
 
-    pub(super) fn begin(&mut self, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn begin(&mut self, cx: &mut PartContext<'_>) {
         self.send(Phase::Beginning, "begin", cx);
     }
 
-    fn send(&mut self, phase: Phase, sql: &str, cx: &mut PartContext<'_, '_>) {
+    fn send(&mut self, phase: Phase, sql: &str, cx: &mut PartContext<'_>) {
         self.phase = phase;
         cx.execute(self.session, sql, self.session.into());
     }
@@ -169,10 +169,10 @@ impl Execution {
         format!("update {table} set {new} where {} and {old} returning *", self.key)
     }
 
-    pub(super) fn on_result(&mut self, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    pub(super) fn on_result(&mut self, result: PartResult, cx: &mut PartContext<'_>) {
         match (self.phase, result) {
             (Phase::Beginning, Ok(_)) => {
-                let new = if cx.config.has_bug(Bug::SagaProgressApart) {
+                let new = if cx.config.has_bug(PartBug::SagaProgressApart) {
                     self.progress
                 } else {
                     self.target
@@ -197,7 +197,7 @@ impl Execution {
 
     /// Binds the step's parameters to the saga's row, which the claim has locked, and starts the
     /// step. Rolls back unless the claim matched exactly one row.
-    fn on_claimed(&mut self, reply: &Reply, cx: &mut PartContext<'_, '_>) {
+    fn on_claimed(&mut self, reply: &Reply, cx: &mut PartContext<'_>) {
         if reply.rows.len() > 1 {
             cx.report_error(format!("saga {}: several rows have {}", self.spec.table, self.key));
         }
@@ -210,14 +210,14 @@ impl Execution {
             });
         }
         self.statements.push_back("commit".into());
-        if cx.config.has_bug(Bug::SagaProgressApart) {
+        if cx.config.has_bug(PartBug::SagaProgressApart) {
             self.statements.push_back(self.compare_and_set(self.target));
         }
         self.execute_next(cx);
     }
 
     /// Sends the transaction's next statement. If none is left, the transaction has committed.
-    fn execute_next(&mut self, cx: &mut PartContext<'_, '_>) {
+    fn execute_next(&mut self, cx: &mut PartContext<'_>) {
         if let Some(sql) = self.statements.pop_front() {
             return self.send(Phase::Executing, &sql, cx);
         }
@@ -233,7 +233,7 @@ impl Execution {
         self.schedule(cx);
     }
 
-    fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_, '_>) {
+    fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
         let is_forward = self.phase == Phase::Executing && self.target.step > self.progress.step;
         if is_forward && matches!(&error.state.code()[..2], "22" | "23") {
             cx.trace(SagaEvent {

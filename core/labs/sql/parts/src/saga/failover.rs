@@ -6,7 +6,7 @@
 //! reveals the problem.
 
 use super::{Progress, ProgressColumns, SagaSpec, State};
-use crate::invariants::Tables;
+use crate::Tables;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;

@@ -16,8 +16,7 @@ mod observer;
 mod worker;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::Spec;
-use crate::spec::parse_interval;
+use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -219,7 +218,7 @@ impl SagaSpec {
             ("wait", Some(step)) => step.wait = reader.duration("a delay")?,
             ("saga-key", _) => self.shard_key = Some(reader.word("a column")?.into()),
             ("saga-filter", _) => self.filter = format!(" and ({})", read_sql(reader)?),
-            ("poll", _) => self.poll = parse_interval(reader, "a poll interval")?,
+            ("poll", _) => self.poll = reader.interval("a poll interval")?,
             ("concurrency", _) => {
                 self.concurrency = reader.count("a number of sagas", 1, 256)? as u32;
             }
@@ -276,7 +275,7 @@ impl ProgressColumns {
 }
 
 impl PartSpec for SagaSpec {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0).then(|| "a saga runs on a worker; add `1 worker`".into())
     }
 
@@ -284,7 +283,7 @@ impl PartSpec for SagaSpec {
         self.steps.iter().flat_map(|step| step.action.iter().chain(&step.undo)).collect()
     }
 
-    fn start(self: Rc<Self>, cx: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         cx.is_worker().then(|| Box::new(worker::Worker::start(self, cx)) as _)
     }
 

@@ -14,10 +14,8 @@
 use super::execution::StepFailed;
 use super::failover::Failover;
 use super::{Progress, ProgressColumns, SagaSpec, State};
-use crate::SqlEvent;
-use crate::invariants::Tables;
-use crate::parts::observer::STALL_TIME;
-use crate::parts::{Observation, Observer, Redirected, Verdict};
+use crate::{Observation, Observer, Redirected, Tables, Verdict};
+use crate::observer::STALL_TIME;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
@@ -354,7 +352,7 @@ impl Observer for SagaObserver {
             Observation::Own(event) if event.get::<StepFailed>().is_some() => {
                 self.failed_at = Some(meta.at);
             }
-            Observation::Other(SqlEvent::Part(_, event)) => {
+            Observation::OtherPart(event) => {
                 if let Some(event) =
                     event.get::<Redirected>().filter(|it| it.from == self.spec.table)
                     && self.failover.is_none()

@@ -5,9 +5,9 @@
 
 use super::SagaSpec;
 use super::execution::Execution;
-use crate::parts::padding::stored_rows;
-use crate::parts::shape::identifier;
-use crate::parts::{Part, PartContext, PartResult};
+use crate::padding::stored_rows;
+use crate::shape::identifier;
+use crate::{Part, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -25,14 +25,14 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    pub(super) fn start(spec: Rc<SagaSpec>, cx: &mut PartContext<'_, '_>) -> Self {
+    pub(super) fn start(spec: Rc<SagaSpec>, cx: &mut PartContext<'_>) -> Self {
         cx.set_timer(POLL, spec.poll);
         Self { spec, executions: BTreeMap::new() }
     }
 
     /// Starts an execution for each polled saga that has none, while sessions are free. The rows
     /// may be outdated, in which case their executions fail to claim a step and end.
-    fn admit(&mut self, reply: &Reply, cx: &mut PartContext<'_, '_>) {
+    fn admit(&mut self, reply: &Reply, cx: &mut PartContext<'_>) {
         for row in &stored_rows(reply) {
             let mut sessions = 0..self.spec.concurrency;
             let Some(session) = sessions.find(|it| !self.executions.contains_key(&u64::from(*it)))
@@ -54,7 +54,7 @@ impl Worker {
 }
 
 impl Part for Worker {
-    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         if let Some(execution) = self.executions.get_mut(&token) {
             return execution.begin(cx);
         }
@@ -66,7 +66,7 @@ impl Part for Worker {
         cx.query(format!("select * from {table} where state in ('running', 'undoing'){filter} order by id limit {limit}"), POLL);
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         if let Some(execution) = self.executions.get_mut(&token) {
             execution.on_result(result, cx);
             if execution.has_ended() {

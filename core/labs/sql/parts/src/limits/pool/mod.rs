@@ -10,11 +10,10 @@
 mod observer;
 mod pools;
 
-pub(crate) use pools::Pools;
+pub use pools::Pools;
 
 use super::{Limits, next_option};
-use crate::Spec;
-use crate::parts::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
+use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{ParseResult, Reader};
 
@@ -45,7 +44,7 @@ pub(crate) const KIND: PartKind = PartKind {
 
 /// The settings of a `pool` command.
 #[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct PoolSpec {
+pub struct PoolSpec {
     /// The most connections from one gateway to one shard.
     size: u64,
     /// The connections that a shard accepts in total. This is only checked before the run.
@@ -62,7 +61,7 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
 }
 
 impl PartSpec for PoolSpec {
-    fn misconfiguration(&self, cluster: &Spec) -> Option<String> {
+    fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         let (needed, max) = (self.size * u64::from(cluster.gateways), self.max_connections);
         (needed > max).then(|| {
             format!(
@@ -76,7 +75,7 @@ impl PartSpec for PoolSpec {
         (other.kind().command == KIND.command).then_some("a cluster has only one pool")
     }
 
-    fn start(self: Rc<Self>, _: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, _: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         None
     }
 
@@ -84,7 +83,7 @@ impl PartSpec for PoolSpec {
         Box::new(observer::PoolObserver::new(self.size))
     }
 
-    fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_, '_>) {
+    fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_>) {
         limits.pool = Some((cx.part, *self));
     }
 }

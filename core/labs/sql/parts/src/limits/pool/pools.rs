@@ -7,9 +7,8 @@
 //! until one times out.
 
 use super::PoolSpec;
-use crate::machine::ProcessContext;
-use crate::parts::PartId;
-use crate::parts::limits::LimitEvent;
+use crate::{Node, PartId};
+use crate::limits::LimitEvent;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_base::Time;
@@ -32,7 +31,7 @@ struct Waiter {
 
 /// The pools of one gateway, and the tasks that wait for their connections.
 #[derive(Clone, Debug)]
-pub(crate) struct Pools {
+pub struct Pools {
     part: PartId,
     size: u64,
     by_shard: BTreeMap<u16, Pool>,
@@ -41,26 +40,26 @@ pub(crate) struct Pools {
 }
 
 impl Pools {
-    pub(crate) fn new(part: PartId, spec: PoolSpec) -> Self {
+    pub fn new(part: PartId, spec: PoolSpec) -> Self {
         Self { part, size: spec.size, by_shard: BTreeMap::new(), queue: Vec::new() }
     }
 
     /// Returns whether the session has a connection to each shard. If not, the task is queued.
-    pub(crate) fn acquire(
+    pub fn acquire(
         &mut self,
         task: u64,
         session: u32,
         missing_shards: Vec<u16>,
-        ctx: &mut ProcessContext<'_>,
+        ctx: &mut dyn Node,
     ) -> bool {
-        let mut waiter = Waiter { task, session, missing_shards, since: ctx.now };
+        let mut waiter = Waiter { task, session, missing_shards, since: ctx.now() };
         let is_ready = self.check_out(&mut waiter, ctx);
         self.queue.extend((!is_ready).then_some(waiter));
         is_ready
     }
 
     /// Gives the waiter each missing connection that is free, and returns whether it now has all.
-    fn check_out(&mut self, waiter: &mut Waiter, ctx: &mut ProcessContext<'_>) -> bool {
+    fn check_out(&mut self, waiter: &mut Waiter, ctx: &mut dyn Node) -> bool {
         waiter.missing_shards.retain(|&shard| {
             let pool = self.by_shard.entry(shard).or_default();
             if (pool.holders.len() as u64) < self.size {
@@ -76,23 +75,23 @@ impl Pools {
     }
 
     /// Takes back the connections of every session for which `is_busy` is false.
-    pub(crate) fn release_unless(&mut self, is_busy: impl Fn(u32) -> bool) {
+    pub fn release_unless(&mut self, is_busy: impl Fn(u32) -> bool) {
         self.by_shard
             .values_mut()
             .for_each(|pool| pool.holders.retain(|session| is_busy(*session)));
     }
 
     /// Dequeues the first task that has all its connections, or that has ended meanwhile.
-    pub(crate) fn next_ready(
+    pub fn next_ready(
         &mut self,
         is_alive: impl Fn(u64) -> bool,
-        ctx: &mut ProcessContext<'_>,
+        ctx: &mut dyn Node,
     ) -> Option<u64> {
         let mut queue = core::mem::take(&mut self.queue);
         let ready = queue.iter_mut().position(|it| !is_alive(it.task) || self.check_out(it, ctx));
         self.queue = queue;
         let waiter = self.queue.remove(ready?);
-        LimitEvent::Waited(ctx.now.since(waiter.since)).trace(self.part, ctx);
+        LimitEvent::Waited(ctx.now().since(waiter.since)).trace(self.part, ctx);
         Some(waiter.task)
     }
 }

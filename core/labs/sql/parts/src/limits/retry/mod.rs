@@ -10,9 +10,8 @@
 mod observer;
 
 use super::{MILLION, next_option};
-use crate::Spec;
-use crate::bugs::Bug;
-use crate::parts::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::{Call, ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::bugs::PartBug;
 use alloc::collections::BTreeMap;
 use alloc::{boxed::Box, rc::Rc, string::String};
 use observer::{RetryEvent, RetryObserver};
@@ -72,11 +71,11 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
 }
 
 impl PartSpec for RetrySpec {
-    fn misconfiguration(&self, _: &Spec) -> Option<String> {
+    fn misconfiguration(&self, _: &ClusterOptions) -> Option<String> {
         None
     }
 
-    fn start(self: Rc<Self>, _: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, _: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         Some(Box::new(Retrier { spec: *self, balance: 0, calls: BTreeMap::new(), last_token: 0 }))
     }
 
@@ -102,19 +101,19 @@ fn is_autocommit_dml(call: &Call) -> bool {
 }
 
 /// Whether the error is transient and proves that the statement had no effect.
-fn is_retryable(result: &PartResult, cx: &PartContext<'_, '_>) -> bool {
+fn is_retryable(result: &PartResult, cx: &PartContext<'_>) -> bool {
     result.as_ref().is_err_and(|error| match error.state {
         SqlState::ConfigurationLimitExceeded | SqlState::QueryCanceled => true,
-        SqlState::StatementCompletionUnknown => cx.config.has_bug(Bug::RetryUnknownOutcome),
+        SqlState::StatementCompletionUnknown => cx.config.has_bug(PartBug::RetryUnknownOutcome),
         _ => false,
     })
 }
 
 impl Retrier {
-    fn attempt(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn attempt(&mut self, token: u64, cx: &mut PartContext<'_>) {
         let Some((call, attempts)) = self.calls.get_mut(&token) else { return };
         *attempts += 1;
-        if *attempts == 1 || cx.config.has_bug(Bug::RetriesEarnBudget) {
+        if *attempts == 1 || cx.config.has_bug(PartBug::RetriesEarnBudget) {
             self.balance =
                 (self.balance + self.spec.budget.unwrap_or(0)).min(MAX_SAVED_RETRIES * MILLION);
         }
@@ -123,7 +122,7 @@ impl Retrier {
     }
 
     /// Takes one retry from the budget. Returns false if the budget is spent.
-    fn pay_for_retry(&mut self, cx: &mut PartContext<'_, '_>) -> bool {
+    fn pay_for_retry(&mut self, cx: &mut PartContext<'_>) -> bool {
         if self.spec.budget.is_some() && self.balance < MILLION {
             cx.trace(RetryEvent::Denied);
             return false;
@@ -134,7 +133,7 @@ impl Retrier {
 }
 
 impl Part for Retrier {
-    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_, '_>) -> Option<Call> {
+    fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if !is_autocommit_dml(&call) {
             return Some(call);
         }
@@ -144,7 +143,7 @@ impl Part for Retrier {
         None
     }
 
-    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_, '_>) {
+    fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some((call, attempts)) = self.calls.remove(&token) else { return };
         if is_retryable(&result, cx) && attempts < self.spec.attempts && self.pay_for_retry(cx) {
             let pause = Duration(cx.rng().below(self.spec.backoff.0 << (attempts - 1)));
@@ -155,7 +154,7 @@ impl Part for Retrier {
         }
     }
 
-    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_, '_>) {
+    fn on_timer(&mut self, token: u64, cx: &mut PartContext<'_>) {
         self.attempt(token, cx);
     }
 }

@@ -4,8 +4,7 @@
 //! mistake in the part's own accounting therefore cannot hide a violation.
 
 use super::{INVARIANT, MILLION, RetrySpec};
-use crate::invariants::Tables;
-use crate::parts::{Observation, Observer, Payload, Verdict};
+use crate::{Observation, Observer, Payload, Tables, Verdict};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
 use shardlab_base::Time;

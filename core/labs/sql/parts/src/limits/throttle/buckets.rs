@@ -9,13 +9,13 @@
 //! capacity.
 
 use super::{MIN_BURST, Throttle};
-use crate::parts::limits::{Access, MILLION};
+use crate::limits::{Access, MILLION};
 use alloc::collections::{BTreeMap, BTreeSet};
 use shardlab_base::{Duration, Time};
 
 /// Identifies a bucket. Reads and writes always have separate ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Limit {
+pub enum Limit {
     /// The most that one shard serves, whatever capacity is provisioned.
     Hard(Access),
     /// One shard's equal share of the provisioned capacity.
@@ -25,7 +25,7 @@ pub(crate) enum Limit {
 }
 
 impl Limit {
-    pub(crate) fn describe(self) -> &'static str {
+    pub fn describe(self) -> &'static str {
         match self {
             Self::Hard(_) => "the limit of one shard",
             Self::Share(_) => "that shard's share of the provisioned capacity",
@@ -62,7 +62,7 @@ impl Throttle {
 
 /// The levels of all token buckets of one gateway.
 #[derive(Clone, Debug)]
-pub(crate) struct Buckets {
+pub struct Buckets {
     /// The tokens in each bucket, and when they were counted.
     levels: BTreeMap<Limit, (u64, Time)>,
     /// When the unused buckets were empty: at boot, or when the number of shards last changed.
@@ -71,12 +71,12 @@ pub(crate) struct Buckets {
 }
 
 impl Buckets {
-    pub(crate) fn new(now: Time) -> Self {
+    pub fn new(now: Time) -> Self {
         Self { levels: BTreeMap::new(), empty_at: now, shards: None }
     }
 
     /// Pays for all accesses or for none. The error names the first shard over a limit.
-    pub(crate) fn take(
+    pub fn take(
         &mut self,
         throttle: &Throttle,
         accesses: &BTreeSet<Access>,
@@ -112,7 +112,7 @@ impl Buckets {
 mod tests {
     use super::super::ThrottleSpec;
     use super::*;
-    use crate::parts::PartId;
+    use crate::PartId;
 
     /// Offers evenly spaced requests to one shard, and yields whether each was admitted.
     fn offer(

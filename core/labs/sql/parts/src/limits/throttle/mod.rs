@@ -10,12 +10,11 @@
 mod buckets;
 mod observer;
 
-pub(crate) use buckets::Buckets;
+pub use buckets::Buckets;
 
 use super::{Limits, MILLION, next_option};
-use crate::Spec;
-use crate::bugs::Bug;
-use crate::parts::{Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
+use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
+use crate::bugs::PartBug;
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{ParseResult, Reader, Unit};
 use shardlab_base::{Duration, Time};
@@ -73,8 +72,8 @@ impl ThrottleSpec {
 
 /// A deployed throttle. Each gateway enforces an equal share of it.
 #[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct Throttle {
-    pub(crate) part: PartId,
+pub struct Throttle {
+    pub part: PartId,
     spec: ThrottleSpec,
     deployed_at: Time,
     gateways: u64,
@@ -82,7 +81,7 @@ pub(crate) struct Throttle {
     has_unbounded_burst: bool,
 }
 
-impl crate::parts::Payload for Throttle {
+impl crate::Payload for Throttle {
     fn kind(&self) -> &'static str {
         "throttle"
     }
@@ -122,7 +121,7 @@ fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
 }
 
 impl PartSpec for ThrottleSpec {
-    fn misconfiguration(&self, _: &Spec) -> Option<String> {
+    fn misconfiguration(&self, _: &ClusterOptions) -> Option<String> {
         None
     }
 
@@ -130,7 +129,7 @@ impl PartSpec for ThrottleSpec {
         (other.kind().command == KIND.command).then_some("a cluster has only one throttle")
     }
 
-    fn start(self: Rc<Self>, _: &mut PartContext<'_, '_>) -> Option<Box<dyn Part>> {
+    fn start(self: Rc<Self>, _: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         None
     }
 
@@ -138,7 +137,7 @@ impl PartSpec for ThrottleSpec {
         Box::<observer::ThrottleObserver>::default()
     }
 
-    fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_, '_>) {
+    fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_>) {
         if self.provisioned.is_none() && (self.is_adaptive || self.burst > MIN_BURST) {
             cx.report_error("`burst` and `adaptive` have no effect without `provisioned`");
         }
@@ -147,7 +146,7 @@ impl PartSpec for ThrottleSpec {
             spec: *self,
             deployed_at: cx.now(),
             gateways: cx.config.gateways.len() as u64,
-            has_unbounded_burst: cx.config.has_bug(Bug::UnboundedBurst),
+            has_unbounded_burst: cx.config.has_bug(PartBug::UnboundedBurst),
         };
         cx.trace(*limits.throttle.insert(throttle));
     }

@@ -1,0 +1,64 @@
+//! The regions of a cluster's nodes.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_runtime::lab::Lab;
+use shardlab_runtime::lab::setup::Builder;
+
+/// A position in [`Geography::names`].
+pub type RegionId = usize;
+
+/// The regions that a scenario declares, and the nodes in each.
+#[derive(Clone, Debug, Default)]
+pub struct Geography {
+    /// In the order of declaration.
+    pub names: Vec<String>,
+    /// Node names as the scenario gives them.
+    members: BTreeMap<String, RegionId>,
+    nodes: BTreeMap<NodeId, RegionId>,
+}
+
+impl Geography {
+    /// Reads the scenario's `region` statements, and locates `nodes` in them.
+    pub fn new<L: Lab>(builder: &Builder<'_, L>, nodes: &[NodeId]) -> Self {
+        let mut geography = Self::default();
+        for location in builder.locations().iter().filter(|it| it.is_region) {
+            let region = geography.find(&location.name).unwrap_or_else(|| {
+                geography.names.push(location.name.clone());
+                geography.names.len() - 1
+            });
+            geography.members.extend(location.nodes.iter().map(|name| (name.clone(), region)));
+        }
+        for node in nodes {
+            let short_name = builder.short_name(*node);
+            geography.add_node(*node, &short_name, &builder.full_name(&short_name));
+        }
+        geography
+    }
+
+    fn add_node(&mut self, node: NodeId, short_name: &str, full_name: &str) {
+        let region = self.members.get(full_name).or(self.members.get(short_name));
+        self.nodes.extend(region.map(|region| (node, *region)));
+    }
+
+    /// Adds the nodes that have joined since the start, and those of other clusters.
+    #[must_use]
+    pub fn with_all_nodes(mut self, table: &NodeTable) -> Self {
+        for (id, entry) in (0..).zip(table.all()) {
+            self.add_node(NodeId(id), &entry.short_name, &entry.name);
+        }
+        self
+    }
+
+    #[must_use]
+    pub fn find(&self, name: &str) -> Option<RegionId> {
+        self.names.iter().position(|it| it == name)
+    }
+
+    #[must_use]
+    pub fn region_of(&self, node: NodeId) -> Option<RegionId> {
+        self.nodes.get(&node).copied()
+    }
+}

@@ -1,0 +1,36 @@
+//! Identifies the database sessions of an application node.
+//!
+//! Gateways and shards know a session only by its name, so observers use the name to tell on whose
+//! behalf a transaction ran.
+
+use crate::PartId;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+
+/// The owner of a database session.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ClientId {
+    Scripted(Rc<str>),
+    Workload(u32),
+    Part(PartId, u32),
+    /// Runs the autocommit statements of any part.
+    Shared(u32),
+}
+
+impl ClientId {
+    pub fn workload_name(number: u32) -> String {
+        format!("client {number}")
+    }
+
+    /// Whether the session called `name` belongs to the workload, or is shared by the parts that
+    /// act on its behalf. A scripted client's name has no spaces.
+    pub fn serves_workload(name: &str) -> bool {
+        name.starts_with("client ") || Self::is_shared(name)
+    }
+
+    /// Whether the session called `name` is one of those that the parts share.
+    pub fn is_shared(name: &str) -> bool {
+        name.starts_with("part session ")
+    }
+}

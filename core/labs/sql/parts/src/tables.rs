@@ -1,0 +1,61 @@
+//! The committed contents of the database, against which observers check their parts.
+//!
+//! The lab's checker keeps its own copy of every committed row, and lends it to the observers.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::txn::{Timestamp, TxnId};
+use shardlab_sql::value::Row;
+
+/// The form in which observers receive the committed contents of the database.
+pub type Tables<'a> = &'a dyn CommittedTables;
+
+/// The committed contents of the database at one moment of the run.
+pub trait CommittedTables {
+    fn now(&self) -> Time;
+
+    fn catalog(&self) -> &Catalog;
+
+    /// The committed rows of a table with their shards. Each row ends in its row ID.
+    fn rows(&self, table: &str) -> Box<dyn Iterator<Item = (usize, &Row)> + '_>;
+
+    /// The definition and rows of a table at an earlier snapshot.
+    fn at(&self, table: &str, snapshot: Timestamp) -> Option<(&Table, Vec<&Row>)>;
+
+    /// The last rows that a table had under the catalog `version`, whatever later schema changes did.
+    fn rows_under(
+        &self,
+        table: &str,
+        version: Timestamp,
+    ) -> Box<dyn Iterator<Item = &Row> + '_>;
+
+    /// Whether a schema change after the catalog `version` replaced the table or changed its rows.
+    /// Such a change has no row events, so sums over an observer's events no longer describe the table.
+    fn is_rewritten_since(&self, table: &str, version: Timestamp) -> bool;
+
+    /// The renames of the table's columns after the catalog `version`, oldest first.
+    fn column_renames(&self, table: &Table, version: Timestamp) -> Vec<&ColumnRename>;
+
+    /// All shards have applied their shares of the commits below this timestamp.
+    fn settled_before(&self) -> Timestamp;
+
+    /// Whether some shard has yet to end `txn`, which has been prepared or acknowledged.
+    fn is_in_flight(&self, txn: TxnId) -> bool;
+
+    /// False while some shard has yet to apply its share of a commit.
+    fn is_settled(&self) -> bool;
+}
+
+/// A RENAME COLUMN that has committed.
+#[derive(Clone, Debug)]
+pub struct ColumnRename {
+    /// The table's `created_at`.
+    pub table: Timestamp,
+    /// The first version of the catalog with the new name.
+    pub version: Timestamp,
+    pub old: String,
+    pub new: String,
+}

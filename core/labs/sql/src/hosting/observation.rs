@@ -1,0 +1,127 @@
+//! Describes the cluster's events, messages and disks to the observers of parts.
+
+use crate::event::StatementResult;
+use crate::parts::{
+    AppliedRequest, DiskVisitor, Disks, LogPositions, Observation, Observers, SentMessage,
+};
+use crate::service::{AppliedCall, LogCommand, LogOutput, SqlService};
+use crate::{Message, Process, SqlEvent};
+use shardlab_raft::{Durable, EntryData, EntryId, Index};
+use shardlab_runtime::lab::{ClusterView, EventMeta};
+use shardlab_sharding::app::{ApplyResult, ShardCommand, ShardsApp};
+use shardlab_sharding::message::{ShardingEvent, ShardingMessage};
+use shardlab_sql::shard::ValueVisitor;
+
+pub(crate) fn report_event(observers: &mut Observers, meta: EventMeta, event: &SqlEvent) {
+    let observation = match event {
+        SqlEvent::Deployed(deployment) => return observers.on_deployed(meta, deployment),
+        SqlEvent::Part(part, event) => return observers.on_part_event(meta, *part, event),
+        SqlEvent::PartError(error) => return observers.on_alert(meta, error),
+        SqlEvent::Sharding(ShardingEvent::Applied {
+            result: ApplyResult::Service(LogOutput::Shard(applied)),
+            ..
+        }) => Observation::Applied(applied_request(applied)),
+        SqlEvent::Workload(event) => Observation::Workload(event),
+        SqlEvent::Acknowledged(trace) => Observation::Acknowledged(trace),
+        SqlEvent::Completed(outcome) if outcome.result.reply().is_some() => {
+            Observation::ScriptSucceeded(&outcome.trace)
+        }
+        _ => Observation::Other,
+    };
+    observers.on_event(meta, observation);
+}
+
+/// Reports the commit or the new catalog that results from the first application of a log entry.
+pub(crate) fn report_output(observers: &mut Observers, meta: EventMeta, output: &LogOutput) {
+    match output {
+        LogOutput::Shard(applied) => observers.report_commit(meta, applied_request(applied)),
+        LogOutput::Metadata(metadata) => observers.report_catalog(meta, &metadata.catalog),
+        LogOutput::Maintained { .. } => {}
+    }
+}
+
+fn applied_request(applied: &AppliedCall) -> AppliedRequest<'_> {
+    AppliedRequest {
+        shard: applied.call.shard.index(),
+        context: &applied.call.context,
+        request: &applied.call.request,
+        response: &applied.response,
+        effects: &applied.effects,
+    }
+}
+
+pub(crate) fn sent_message(message: &Message) -> SentMessage<'_> {
+    match message {
+        Message::Statement(request) => {
+            SentMessage::Statement { client: &request.client, text: &request.text }
+        }
+        Message::Result { outcome, .. } => SentMessage::Result {
+            client: &outcome.client,
+            text: &outcome.text,
+            reply: outcome.result.reply(),
+            error: match &outcome.result {
+                StatementResult::Error(error) => Some(error),
+                _ => None,
+            },
+            catalog: outcome.catalog.as_deref(),
+        },
+        Message::Part(_, payload) => SentMessage::Part(&**payload),
+        Message::Shard(_, call) => {
+            SentMessage::ShardRequest { context: &call.context, request: &call.request }
+        }
+        Message::ShardReply(reply) => SentMessage::ShardResponse(&reply.response),
+        Message::Sharding(ShardingMessage::Chunk(chunk)) => SentMessage::Transfer(&chunk.batch),
+        Message::Metadata(calls) => {
+            SentMessage::MetadataRequests(calls.iter().flat_map(|call| &*call.requests).collect())
+        }
+        Message::MetadataReplies(batch) => {
+            let last = batch.replies.last().and_then(|(_, replies)| replies.last());
+            SentMessage::MetadataReplies {
+                replies: batch.replies.iter().flat_map(|(_, replies)| replies).collect(),
+                catalog: last.map(|reply| &*reply.catalog),
+            }
+        }
+        _ => SentMessage::Other,
+    }
+}
+
+/// The Raft logs and snapshots of a cluster's servers.
+pub(crate) struct ServerDisks<'a, 'w>(pub(crate) &'a ClusterView<'w, Process>);
+
+impl Disks for ServerDisks<'_, '_> {
+    fn visit_new_values(&self, positions: &mut LogPositions, visit: DiskVisitor<'_>) {
+        for node in self.0.nodes() {
+            for (group, storage) in self.0.durable(node).into_iter().flat_map(|disk| &disk.groups) {
+                let last = storage.disk.log.last();
+                let seen = positions.insert((node, *group), last);
+                if seen != Some(last) {
+                    visit_disk(&storage.disk, seen, &mut |table, values| visit(node, table, values));
+                }
+            }
+        }
+    }
+}
+
+/// Visits the entries after `seen`, or the snapshot and the whole log if that entry is gone.
+fn visit_disk(
+    disk: &Durable<ShardsApp<SqlService>>,
+    seen: Option<EntryId>,
+    visit: ValueVisitor<'_>,
+) {
+    let seen = seen.filter(|it| disk.log.term(it.index) == Some(it.term));
+    if let (None, Some(snapshot)) = (seen, &disk.snapshot) {
+        let store = &snapshot.state.store;
+        store.shards().for_each(|(_, it)| it.data.visit_values(visit));
+        store.outgoing_shards().for_each(|it| it.data.visit_values(visit));
+        store.incoming.values().for_each(|it| it.data.visit_values(visit));
+    }
+    for (_, entry) in disk.log.iter_from(Index(seen.unwrap_or(disk.log.base()).index.0 + 1)) {
+        match &entry.data {
+            EntryData::Command(ShardCommand::Service(LogCommand::Shard { call, .. })) => {
+                call.request.visit_values(visit);
+            }
+            EntryData::Command(ShardCommand::Install(chunk)) => chunk.batch.visit_values(visit),
+            _ => {}
+        }
+    }
+}
