@@ -192,7 +192,7 @@ impl Setup for Spec {
                     &storage_nodes,
                     failure_domains(builder),
                     &geography,
-&mut placement_error,
+                    &mut placement_error,
                 )),
                 round_trip: builder.max_round_trip(&[&storage_nodes[..], &controllers].concat()),
                 controllers,
@@ -305,7 +305,11 @@ impl CommandHooks for Spec {
     }
 
     fn unsupported_command(&self, command: &Command) -> Option<String> {
-        if let Command::Deploy(part) = command { part.spec.misconfiguration(&self.options_for_parts()) } else { None }
+        if let Command::Deploy(part) = command {
+            part.spec.misconfiguration(&self.options_for_parts())
+        } else {
+            None
+        }
     }
 
     fn declared_objects(command: &Command) -> Vec<&str> {

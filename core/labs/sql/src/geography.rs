@@ -33,7 +33,8 @@ pub(crate) fn place_groups(
     let local = |region| {
         Vec::from_iter(machines.iter().filter(|it| geography.region_of(**it) == Some(region)))
     };
-    let regions = (0..geography.names.len()).map(|region| (&geography.names[region], local(region)));
+    let regions =
+        (0..geography.names.len()).map(|region| (&geography.names[region], local(region)));
     let regions = Vec::from_iter(regions.filter(|(_, nodes)| !nodes.is_empty()));
     if regions.is_empty() {
         return Err("no storage node is in a region; add `region eu: n1`".into());
@@ -41,12 +42,9 @@ pub(crate) fn place_groups(
     let place = |(index, group): (usize, &ReplicaGroup)| {
         let ((name, nodes), replicas) = (&regions[index % regions.len()], group.machines.len());
         if nodes.len() < replicas {
-            return Err(format!(
-                "region {name} needs {replicas} storage nodes, one per replica"
-            ));
+            return Err(format!("region {name} needs {replicas} storage nodes, one per replica"));
         }
-        let chosen =
-            nodes.iter().cycle().skip(index / regions.len()).take(replicas).map(|it| **it);
+        let chosen = nodes.iter().cycle().skip(index / regions.len()).take(replicas).map(|it| **it);
         Ok(ReplicaGroup {
             founding_node: chosen.clone().next(),
             machines: chosen.collect(),

@@ -14,8 +14,8 @@ mod transactions;
 mod transfer;
 
 use crate::event::{SqlEvent, StatementOutcome};
-use crate::keywords::STATEMENT_METRICS;
 use crate::hosting::observation::{self, ServerDisks};
+use crate::keywords::STATEMENT_METRICS;
 use crate::parts::Observers;
 use crate::service::{LogOutput, SqlService};
 use crate::{Message, Spec};
@@ -108,9 +108,10 @@ impl SqlMetrics {
     /// Adds up the scripts and the workload. A workload limits throughput to the time that it ran.
     fn request_metric(&self, keyword: &str, now: Time) -> Option<Number> {
         let scripted = match keyword {
-            "throughput" if self.workload.has_started() => {
-                Some(Number::per_second(self.statements_during_workload, self.workload.active_time(now)))
-            }
+            "throughput" if self.workload.has_started() => Some(Number::per_second(
+                self.statements_during_workload,
+                self.workload.active_time(now),
+            )),
             // Beside a workload's metrics, these would seem to describe the workload.
             "shards-touched" | "rows-moved" | "bytes-moved" | "rows-read" | "query-time"
             | "scatters" | "shard-reads"
@@ -405,8 +406,12 @@ impl MetricHooks for Spec {
         metrics.transfer.locate_nodes(cluster);
         metrics.parts.reload_rows(&checkers.tables(cluster.now()));
         for observer in metrics.parts.iter_mut() {
-observer.inspect(cluster.node_table(), &ServerDisks(cluster), &metrics.transfer.geography);
-}
+            observer.inspect(
+                cluster.node_table(),
+                &ServerDisks(cluster),
+                &metrics.transfer.geography,
+            );
+        }
     }
 
     fn record_processing(metrics: &mut SqlMetrics, _: &Message, _: Duration, now: Time) {
@@ -427,8 +432,8 @@ observer.inspect(cluster.node_table(), &ServerDisks(cluster), &metrics.transfer.
                 .for_each(|it| it.on_charge(charge, &metrics.transfer.geography));
         }
         for observer in metrics.parts.iter_mut() {
-observer.on_sent(&observation::sent_message(message), transmission);
-}
+            observer.on_sent(&observation::sent_message(message), transmission);
+        }
         if let Message::Result { connection, seq, outcome } = message {
             metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
             if !metrics.statements.is_scripted(&outcome.client) {

@@ -13,10 +13,10 @@
 //! a transaction block, it then commits, and only afterwards replies.
 
 use super::connections::session::Session;
-use super::reply::command_complete;
 use super::dml::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
 use super::dml::plan::Continuation;
 use super::queries::read::{QueryExecution, QueryStep};
+use super::reply::command_complete;
 use super::state::{JobState, ShardRequests};
 use super::transactions::transaction::{Transaction, TxnStatus};
 use super::{Gateway, Reply, ReshardProgress, SessionContext, Traffic, TxnTrace};

@@ -5,7 +5,6 @@
 //! the previous round, and each state returns its successor. For example, an autocommit SELECT
 //! typically passes through `Start`, `Snapshot`, `Plan`, `Read` and `Commit`, and ends in `Done`.
 
-use super::reply::command_complete;
 use super::ddl::schema_change::SchemaPhase;
 use super::ddl::schema_edit::EditInputs;
 use super::dml::foreign_keys::ForeignKeyAction;
@@ -17,6 +16,7 @@ use super::dml::sequence_calls::{SequenceCalls, SequenceRequest};
 use super::dml::write::WriteExecution;
 use super::queries::change_feed::FeedRead;
 use super::queries::read::QueryExecution;
+use super::reply::command_complete;
 use super::resharding::copy::Reshard;
 use super::transactions::commit::{Cleanup, CommitPhase};
 use super::transactions::lock_wait::LockWait;

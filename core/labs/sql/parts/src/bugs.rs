@@ -26,7 +26,11 @@ pub enum PartBug {
 
 /// Each bug with its scenario keyword and description.
 pub const PART_BUGS: &[(PartBug, &str, &str)] = &[
-    (PartBug::UnboundedBurst, "unbounded-burst", "a throttle saves up unused capacity without limit"),
+    (
+        PartBug::UnboundedBurst,
+        "unbounded-burst",
+        "a throttle saves up unused capacity without limit",
+    ),
     (
         PartBug::EarlyPoolRelease,
         "early-pool-release",

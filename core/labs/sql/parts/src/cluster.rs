@@ -31,7 +31,10 @@ pub struct AppliedRequest<'a> {
 #[derive(Debug)]
 pub enum SentMessage<'a> {
     /// A statement on its way to a gateway. `client` is the name of its session.
-    Statement { client: &'a Rc<str>, text: &'a str },
+    Statement {
+        client: &'a Rc<str>,
+        text: &'a str,
+    },
     /// A gateway's answer to a statement. After a timeout, it has neither a reply nor an error.
     Result {
         client: &'a str,
@@ -41,7 +44,10 @@ pub enum SentMessage<'a> {
         catalog: Option<&'a Catalog>,
     },
     Part(&'a dyn Payload),
-    ShardRequest { context: &'a TxnContext, request: &'a ShardRequest },
+    ShardRequest {
+        context: &'a TxnContext,
+        request: &'a ShardRequest,
+    },
     ShardResponse(&'a ShardResponse),
     /// Rows of a shard that is moving to another group.
     Transfer(&'a TransferBatch),

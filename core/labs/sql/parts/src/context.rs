@@ -9,9 +9,9 @@
 //! A *token* is a number that the part chooses for a statement or a timer. It comes back with the
 //! result or the timeout, so that the part can tell which one has ended.
 
+use crate::geography::RegionId;
 use crate::takeover::Peers;
 use crate::{ClientId, Node, PartConfig, PartEffect, Payload, Sql};
-use crate::geography::RegionId;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng, Time};

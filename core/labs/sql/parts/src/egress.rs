@@ -5,9 +5,12 @@
 //! the trace, for the metric `transfer-cost`, and its observer checks that messages are charged at
 //! them.
 
-use crate::{ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Tables, Verdict};
 use crate::bugs::PartBug;
 use crate::geography::{Geography, RegionId};
+use crate::{
+    ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Tables,
+    Verdict,
+};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;

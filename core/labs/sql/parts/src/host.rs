@@ -12,10 +12,13 @@
 //! is therefore announced periodically, and a node starts whichever parts it lacks.
 
 use crate::context::Action;
+use crate::geography::RegionId;
 use crate::prepared::PreparedStatements;
 use crate::takeover::Peers;
-use crate::{Call, Caller, ClientId, Deployment, Node, Part, PartConfig, PartContext, PartEffect, PartId, PartResult, admission};
-use crate::geography::RegionId;
+use crate::{
+    Call, Caller, ClientId, Deployment, Node, Part, PartConfig, PartContext, PartEffect, PartId,
+    PartResult, admission,
+};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -110,12 +113,7 @@ impl Host {
         }
     }
 
-    pub fn on_announcement(
-        &mut self,
-        from: NodeId,
-        all: &[Rc<Deployment>],
-        ctx: &mut dyn Node,
-    ) {
+    pub fn on_announcement(&mut self, from: NodeId, all: &[Rc<Deployment>], ctx: &mut dyn Node) {
         self.catch_up(all, ctx);
         self.peers.on_heard(from, ctx.now());
     }

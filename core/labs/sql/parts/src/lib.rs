@@ -199,8 +199,7 @@ pub trait Part: DynClone + Debug {
 
     /// A message from the same part on another node. Messages can be lost, duplicated and
     /// reordered.
-    fn on_message(&mut self, _from: NodeId, _message: &dyn Payload, _cx: &mut PartContext<'_>) {
-    }
+    fn on_message(&mut self, _from: NodeId, _message: &dyn Payload, _cx: &mut PartContext<'_>) {}
 
     fn on_timer(&mut self, _token: u64, _cx: &mut PartContext<'_>) {}
 }

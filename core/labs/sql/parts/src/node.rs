@@ -13,13 +13,30 @@ use shardlab_base::{Duration, NodeId, Rng, Time};
 #[derive(Debug)]
 pub enum PartEffect {
     /// Sends a message to the same part on another node.
-    Send { to: NodeId, part: PartId, message: Rc<dyn Payload> },
+    Send {
+        to: NodeId,
+        part: PartId,
+        message: Rc<dyn Payload>,
+    },
     /// Sends all deployments, in their order, to the host on another node.
-    Announce { to: NodeId, deployments: Rc<[Rc<Deployment>]> },
-    SetTimer { part: PartId, token: u64, after: Duration },
-    CancelTimer { part: PartId, token: u64 },
+    Announce {
+        to: NodeId,
+        deployments: Rc<[Rc<Deployment>]>,
+    },
+    SetTimer {
+        part: PartId,
+        token: u64,
+        after: Duration,
+    },
+    CancelTimer {
+        part: PartId,
+        token: u64,
+    },
     /// Records an event for the part's observer.
-    Trace { part: PartId, event: Rc<dyn Payload> },
+    Trace {
+        part: PartId,
+        event: Rc<dyn Payload>,
+    },
     /// Records that a part has been deployed, which creates its observer.
     Deployed(Rc<Deployment>),
     /// Records a problem that the user must fix.

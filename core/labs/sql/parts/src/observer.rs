@@ -5,8 +5,10 @@
 //! them, and combines their metrics and verdicts.
 
 use crate::egress::Charge;
-use crate::{AppliedRequest, ClientId, Deployment, Disks, PartId, Payload, Redirected, SentMessage, Tables};
 use crate::geography::Geography;
+use crate::{
+    AppliedRequest, ClientId, Deployment, Disks, PartId, Payload, Redirected, SentMessage, Tables,
+};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
@@ -16,8 +18,8 @@ use core::fmt::Debug;
 use dyn_clone::DynClone;
 use shardlab_base::number::{DisplayUnit, Number};
 use shardlab_base::{Duration, NodeTable, Time};
-use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::EventMeta;
+use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::TxnTrace;

@@ -26,11 +26,7 @@ pub trait CommittedTables {
     fn at(&self, table: &str, snapshot: Timestamp) -> Option<(&Table, Vec<&Row>)>;
 
     /// The last rows that a table had under the catalog `version`, whatever later schema changes did.
-    fn rows_under(
-        &self,
-        table: &str,
-        version: Timestamp,
-    ) -> Box<dyn Iterator<Item = &Row> + '_>;
+    fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_>;
 
     /// Whether a schema change after the catalog `version` replaced the table or changed its rows.
     /// Such a change has no row events, so sums over an observer's events no longer describe the table.

@@ -4,9 +4,12 @@
 //! population has done so. Users can travel: given several regions, they spend `stay` in each and
 //! then start over. A transaction block remains in the region where it began.
 
-use crate::{Call, ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Tables, Verdict};
 use crate::bugs::PartBug;
 use crate::geography::RegionId;
+use crate::{
+    Call, ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload,
+    Tables, Verdict,
+};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -128,7 +131,8 @@ impl Part for Users {
     fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if call.region.is_none() && !call.in_block && self.spec.matches(&call.sql) {
             let stop = self.spec.stop_at(cx.now());
-            call.region = (!cx.config.has_bug(PartBug::IgnoreUserRegion)).then(|| self.regions[stop]);
+            call.region =
+                (!cx.config.has_bug(PartBug::IgnoreUserRegion)).then(|| self.regions[stop]);
             cx.trace(UserRequest(self.spec.itinerary[stop].clone()));
         }
         Some(call)

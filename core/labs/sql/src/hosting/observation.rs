@@ -95,7 +95,9 @@ impl Disks for ServerDisks<'_, '_> {
                 let last = storage.disk.log.last();
                 let seen = positions.insert((node, *group), last);
                 if seen != Some(last) {
-                    visit_disk(&storage.disk, seen, &mut |table, values| visit(node, table, values));
+                    visit_disk(&storage.disk, seen, &mut |table, values| {
+                        visit(node, table, values)
+                    });
                 }
             }
         }

@@ -44,8 +44,8 @@ mod workload_audit;
 
 pub use verdicts::SqlInvariant;
 
-use crate::parts::{ClientId, diversion};
 use crate::message::{ShardCall, StatementRequest};
+use crate::parts::{ClientId, diversion};
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;

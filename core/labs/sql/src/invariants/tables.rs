@@ -38,11 +38,7 @@ impl CommittedTables for CheckedTables<'_> {
         epoch.tables.get(table).map(|versions| (&*versions.table, versions.rows_at(snapshot)))
     }
 
-    fn rows_under(
-        &self,
-        table: &str,
-        version: Timestamp,
-    ) -> Box<dyn Iterator<Item = &Row> + '_> {
+    fn rows_under(&self, table: &str, version: Timestamp) -> Box<dyn Iterator<Item = &Row> + '_> {
         let (epoch, _) = self.commits.history.epochs_at(version, Time::ZERO);
         Box::new(epoch.tables.get(table).into_iter().flat_map(TableVersions::rows))
     }

@@ -31,7 +31,12 @@ fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict
     let none = BTreeSet::new();
     let damaged = cluster.monitor.audit.as_ref().map_or(&none, |audit| &audit.damaged_tables);
     let repeating = cluster.monitor.logs.parts_with_repeated_writes(&cluster.monitor.commits);
-    cluster.metrics.parts.verdict(keyword, &cluster.monitor.tables(cluster.now), damaged, &repeating)
+    cluster.metrics.parts.verdict(
+        keyword,
+        &cluster.monitor.tables(cluster.now),
+        damaged,
+        &repeating,
+    )
 }
 
 /// Whether the only violation is a `final-audit` on the final state, while some part still had work

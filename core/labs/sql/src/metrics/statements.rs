@@ -188,7 +188,9 @@ impl Stats {
             "shard-reads" => self.shard_reads,
             "hedges" => self.hedges,
             "hedges-won" => self.hedges_won,
-            "throughput" => return Some(Number::per_second(self.requests.succeeded(), now.since(Time::ZERO))),
+            "throughput" => {
+                return Some(Number::per_second(self.requests.succeeded(), now.since(Time::ZERO)));
+            }
             "latency" | "p50" | "p99" => {
                 let latencies = self.requests.histogram(now);
                 return (latencies.sample_count() > 0).then(|| latency_metric(keyword, &latencies));

@@ -6,6 +6,7 @@
 
 use super::options::SessionOptions;
 use crate::gateway::dml::sequence_calls::SessionSequences;
+use crate::gateway::transactions::transaction::{Transaction, TxnTrace};
 use crate::gateway::{Footprint, Gateway, PreparedStatements, SessionContext};
 use crate::txn::{Timestamp, TxnId};
 use alloc::rc::Rc;
@@ -14,7 +15,6 @@ use shardlab_base::Time;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::variables::Variables;
 use shardlab_sql_value::memory::MemoryBudget;
-use crate::gateway::transactions::transaction::{Transaction, TxnTrace};
 
 /// The gateway's state for one client connection, including its current transaction.
 #[derive(Clone, Debug, Default)]

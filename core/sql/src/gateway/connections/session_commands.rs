@@ -2,8 +2,8 @@
 //! `set_config`. As in PostgreSQL, variables are transactional: they are saved at BEGIN and at each
 //! savepoint, and a rollback restores them.
 
-use super::session::Session;
 use super::options::SessionOptions;
+use super::session::Session;
 use super::show::show;
 use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;

@@ -3,11 +3,11 @@
 //! A *local* index covers each shard's own rows, whereas a *global* index is stored in a separately
 //! sharded backing table.
 
-use crate::gateway::reply::command_complete;
 use super::schema_edit::choose_name;
 use super::time_partitions::check_partitioned_index;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::dml::plan::{Continuation, column_positions};
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, SessionContext};
 use crate::shard::SchemaOp;

@@ -5,8 +5,8 @@
 //! summarizes the sample, and its heartbeats share the result with the other gateways.
 
 use crate::gateway::SessionContext;
-use crate::gateway::reply::command_complete;
 use crate::gateway::dml::plan::{Continuation, with_filter};
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec;

@@ -13,8 +13,8 @@
 //! The metadata service stores it, and holds back garbage collection of the table accordingly.
 
 use crate::gateway::ddl::schema_change::to_all_shards;
-use crate::gateway::reply::command_complete;
 use crate::gateway::dml::global_index::WriteSet;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::LockBatch;
 use crate::gateway::{Gateway, Reply, Responses, SessionContext};

@@ -5,9 +5,9 @@
 
 use super::{ReshardPhase, ReshardProgress};
 use crate::gateway::ddl::schema_change::{SchemaOps, SchemaPhase};
-use crate::gateway::reply::command_complete;
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::queries::change_feed::{change_requests, replay_changes};
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
@@ -15,8 +15,8 @@ use crate::shard::{Relocation, SchemaOp, ShardRequest, ShardResponse};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use alloc::vec;
+use alloc::vec::Vec;
 use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};

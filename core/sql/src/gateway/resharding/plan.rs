@@ -5,15 +5,15 @@
 //! their entries store the shard key.
 
 use super::copy::Reshard;
+use crate::gateway::SessionContext;
 use crate::gateway::dml::global_index::global_index_table;
 use crate::gateway::state::JobState;
-use crate::gateway::SessionContext;
 use crate::shard::Relocation;
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use alloc::format;
 use shardlab_sql_query::catalog::{Catalog, Index, Table};
 use shardlab_sql_query::storage::{ShardingRule, Split};
 use shardlab_sql_syntax::ast::{Expr, Ident};

@@ -9,11 +9,11 @@
 //! shards to release them. If the next statement gets to a shard first, its request tells the shard
 //! to ignore those writes.
 
+use crate::gateway::SessionContext;
 use crate::gateway::connections::cursors::Cursors;
 use crate::gateway::dml::foreign_keys::ForeignKeyAction;
 use crate::gateway::dml::substatements::CompoundStatement;
 use crate::gateway::state::JobState;
-use crate::gateway::SessionContext;
 use crate::metadata::{MetadataRequest, Participants, PredicateLock};
 use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};

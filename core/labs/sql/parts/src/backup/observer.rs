@@ -21,8 +21,8 @@
 //! abandoned source, and is untested unless it includes the standby's table too.
 
 use super::{Backup, Dump, Event, INVARIANT, select_all};
-use crate::{Observation, Observer, Redirected, Tables, Verdict};
 use crate::padding::stored_rows;
+use crate::{Observation, Observer, Redirected, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;

@@ -12,8 +12,8 @@
 
 use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
-use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
 use crate::shape::Operation;
+use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;

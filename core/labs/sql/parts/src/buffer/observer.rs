@@ -14,9 +14,9 @@ use super::ledger::{Batch, Ledger};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
 use super::row_change::{Moves, RowChange};
 use super::{BufferSpec, INVARIANT};
-use crate::{Observation, Observer, Redirected, Tables, Verdict};
 use crate::observer::STALL_TIME;
 use crate::shape::predicate;
+use crate::{Observation, Observer, Redirected, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -323,9 +323,7 @@ impl BufferObserver {
 impl Observer for BufferObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
-            Observation::Workload(TrafficEvent::Began {
-                client, kind, ..
-            }) => {
+            Observation::Workload(TrafficEvent::Began { client, kind, .. }) => {
                 Rc::make_mut(&mut self.client_templates).insert(*client, Rc::clone(kind));
             }
             Observation::Acknowledged(trace) if self.worker == Some(meta.node) => {

@@ -14,10 +14,10 @@
 
 use super::CacheSpec;
 use super::protocol::{Message, Written};
-use crate::{Call, ClientId, PartContext, PartResult};
 use crate::keyed::Key;
 use crate::shape::{Equalities, Operation, Shape};
 use crate::usage::Usage;
+use crate::{Call, ClientId, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
@@ -82,12 +82,7 @@ impl Invalidator {
 
     /// Sends the invalidations of a finished statement, and answers its caller without waiting for
     /// their acknowledgements.
-    pub(super) fn on_result(
-        &mut self,
-        token: u64,
-        result: PartResult,
-        cx: &mut PartContext<'_>,
-    ) {
+    pub(super) fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some((call, writes)) = self.committing.remove(&token) else { return };
         if self.unacknowledged.is_empty() {
             cx.set_timer(RETRANSMIT, cx.config.retransmit_timeout);

@@ -13,9 +13,9 @@
 use super::freshness::WriteHistory;
 use super::protocol::{Event, Fill, Written};
 use super::{CacheSpec, INVARIANT};
-use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
 use crate::keyed::Key;
 use crate::shape::Equalities;
+use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;

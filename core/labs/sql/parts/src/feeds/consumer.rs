@@ -17,7 +17,10 @@ use super::progress::Progress;
 use super::subscription::{self, Subscription};
 use super::{FeedEvent, Redirected};
 use crate::bugs::PartBug;
-use crate::{ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Tables, Verdict, parse_quoted_sql};
+use crate::{
+    ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec,
+    Tables, Verdict, parse_quoted_sql,
+};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;

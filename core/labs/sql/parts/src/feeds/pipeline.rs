@@ -187,12 +187,7 @@ impl Pipeline {
         if self.steps.is_empty() { self.plan_next_batch(cx) } else { Ok(()) }
     }
 
-    fn on_reply(
-        &mut self,
-        step: &Step,
-        reply: &Reply,
-        cx: &mut PartContext<'_>,
-    ) -> SqlResult<()> {
+    fn on_reply(&mut self, step: &Step, reply: &Reply, cx: &mut PartContext<'_>) -> SqlResult<()> {
         let mut rows = reply.rows.iter();
         match step {
             Step::Describe => self.columns = rows.filter_map(|it| Column::from_row(it)).collect(),

@@ -19,8 +19,11 @@ use super::pipeline::Pipeline;
 use super::progress::{Progress, table_checksum};
 use super::subscription::{self, Subscription};
 use crate::bugs::PartBug;
-use crate::{ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec, Tables, Verdict, parse_quoted_sql};
 use crate::shape::identifier;
+use crate::{
+    ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec,
+    Tables, Verdict, parse_quoted_sql,
+};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -287,7 +290,7 @@ impl Observer for StandbyObserver {
             Observation::Acknowledged(trace) | Observation::ScriptSucceeded(trace) => {
                 self.lost.on_acknowledged(trace, &self.progress);
             }
-                        _ => {}
+            _ => {}
         }
     }
 

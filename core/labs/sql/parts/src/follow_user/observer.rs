@@ -9,9 +9,9 @@
 //! has several rows. A statement that finds one of those at home may still miss the others.
 
 use super::{FollowSpec, matched_no_row};
-use crate::{Observation, Observer, Payload, SentMessage, Tables, Verdict};
 use crate::keyed::compared_value;
 use crate::shape::literal;
+use crate::{Observation, Observer, Payload, SentMessage, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;

@@ -9,9 +9,9 @@
 
 use super::copy::{has_same_type, is_complete};
 use super::observer::CheckedTables;
-use crate::{Tables, Verdict};
 use crate::renames::FollowedTable;
 use crate::shape::literal;
+use crate::{Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;

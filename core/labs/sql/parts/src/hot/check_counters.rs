@@ -17,9 +17,9 @@
 use super::check_repeats::{Increment, RepeatChecker};
 use super::event::{CounterRequest, whole_number};
 use super::observer::CheckedTables;
-use crate::{Tables, Verdict};
 use crate::renames::FollowedTable;
 use crate::shape::literal;
+use crate::{Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;

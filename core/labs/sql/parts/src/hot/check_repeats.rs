@@ -8,8 +8,8 @@
 //! For example, if `likes = likes + 1` times out and the driver repeats it, two transactions belong
 //! to one request. If both commit, the request has added 2, although it asked for 1.
 
-use crate::{ClientId, PartId, SentMessage, Verdict};
 use crate::shape::literal;
+use crate::{ClientId, PartId, SentMessage, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;

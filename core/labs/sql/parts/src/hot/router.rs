@@ -149,12 +149,7 @@ impl Router {
     }
 
     /// Feeds the detector with the requests that the part can relieve.
-    pub(super) fn count(
-        &mut self,
-        access: &Access<'_>,
-        table: &Table,
-        cx: &mut PartContext<'_>,
-    ) {
+    pub(super) fn count(&mut self, access: &Access<'_>, table: &Table, cx: &mut PartContext<'_>) {
         let is_relevant = match self.spec.mode {
             Mode::Detect => true,
             Mode::Salt => access.increment().is_some_and(|(column, _)| {
@@ -215,12 +210,7 @@ impl Router {
     }
 
     /// Starts the job that answers a call on the base table, or refuses the call.
-    pub(super) fn intercept(
-        &mut self,
-        call: Call,
-        access: &Access<'_>,
-        cx: &mut PartContext<'_>,
-    ) {
+    pub(super) fn intercept(&mut self, call: Call, access: &Access<'_>, cx: &mut PartContext<'_>) {
         let original = access.sql.clone();
         let affects_side_rows = match self.spec.mode {
             Mode::Salt => access.usage.deletes,

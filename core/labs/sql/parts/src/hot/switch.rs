@@ -13,8 +13,8 @@ use super::event::{Handshake, HotEvent};
 use super::router::{Owner, Router, TICK_TIMER, WINDOW_TIMER};
 use super::statement::{TablePair, key_column, to_key};
 use super::{MAX_HOT_KEYS, Mode, copy, salt};
-use crate::bugs::PartBug;
 use crate::PartContext;
+use crate::bugs::PartBug;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -175,8 +175,7 @@ impl Router {
             copy::prepare(tables, &key)
         };
         // If the job fails, the key is tried again a tick later, after the others that are due.
-        self.keys
-            .insert(key.clone(), Phase::Transition { not_before: cx.now() + cx.config.tick });
+        self.keys.insert(key.clone(), Phase::Transition { not_before: cx.now() + cx.config.tick });
         self.start_job(
             Owner::Prepare(key),
             steps.into_iter().map(Into::into).collect(),

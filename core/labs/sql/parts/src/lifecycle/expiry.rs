@@ -9,9 +9,9 @@
 
 use super::expiry_observer::ExpiryObserver;
 use super::{Cutoff, parse_age};
-use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use crate::bugs::PartBug;
 use crate::shape::{identifier, literal};
+use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;

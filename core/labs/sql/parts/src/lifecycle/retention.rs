@@ -7,8 +7,10 @@
 
 use super::retention_observer::RetentionObserver;
 use super::{Cutoff, parse_age};
-use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use crate::shape::identifier;
+use crate::{
+    ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
+};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;

@@ -15,8 +15,8 @@
 //! observer then keeps the row that this write replaced, and compares that instead.
 
 use super::{Event, INVARIANT, Migration, Release, Released, Step};
-use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
 use crate::shape::literal;
+use crate::{AppliedRequest, Observation, Observer, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;

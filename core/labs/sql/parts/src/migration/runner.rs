@@ -97,7 +97,8 @@ impl Runner {
             Step::Deploy(release) => Some(*release),
             _ => None,
         });
-        if release.max() == Some(Release::DualWrite) && !cx.config.has_bug(PartBug::BackfillStaleValues)
+        if release.max() == Some(Release::DualWrite)
+            && !cx.config.has_bug(PartBug::BackfillStaleValues)
         {
             // Every type can be compared as text, even one without an equality, such as JSON.
             format!("{new}::text is distinct from cast({old} as {new_type})::text")
@@ -229,13 +230,7 @@ impl Runner {
         self.run(shard, Purpose::WriteBatch { is_last }, sql, cx);
     }
 
-    fn on_reply(
-        &mut self,
-        token: u64,
-        purpose: Purpose,
-        reply: &Reply,
-        cx: &mut PartContext<'_>,
-    ) {
+    fn on_reply(&mut self, token: u64, purpose: Purpose, reply: &Reply, cx: &mut PartContext<'_>) {
         match purpose {
             Purpose::CreateCheckpoints => self.load_checkpoint(cx),
             Purpose::LoadCheckpoint => self.resume(reply.rows.first(), cx),
@@ -260,13 +255,7 @@ impl Runner {
         }
     }
 
-    fn on_error(
-        &mut self,
-        token: u64,
-        mut task: Task,
-        error: &SqlError,
-        cx: &mut PartContext<'_>,
-    ) {
+    fn on_error(&mut self, token: u64, mut task: Task, error: &SqlError, cx: &mut PartContext<'_>) {
         match (task.purpose, self.step(), error.state) {
             // An earlier attempt succeeded.
             (Purpose::Step, Step::Reserve, SqlState::DuplicateColumn)

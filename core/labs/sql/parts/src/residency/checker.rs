@@ -18,8 +18,11 @@ use super::operands::text_operands;
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
-use crate::{AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Tables, Verdict};
 use crate::renames::FollowedTable;
+use crate::{
+    AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Tables,
+    Verdict,
+};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -27,8 +30,8 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable, Role, Time};
-use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::EventMeta;
+use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
@@ -307,9 +310,7 @@ impl Observer for Checker {
         self.last_seq = sent.seq;
         let medium = match message {
             SentMessage::Statement { .. } | SentMessage::ShardRequest { .. } => Medium::Request,
-            SentMessage::ShardResponse(ShardResponse::Receipt(_)) => {
-                Medium::Request
-            }
+            SentMessage::ShardResponse(ShardResponse::Receipt(_)) => Medium::Request,
             _ => Medium::OtherMessage,
         };
         let has_current_rows = self.has_current_rows(message);

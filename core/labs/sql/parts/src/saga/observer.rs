@@ -14,8 +14,8 @@
 use super::execution::StepFailed;
 use super::failover::Failover;
 use super::{Progress, ProgressColumns, SagaSpec, State};
-use crate::{Observation, Observer, Redirected, Tables, Verdict};
 use crate::observer::STALL_TIME;
+use crate::{Observation, Observer, Redirected, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;

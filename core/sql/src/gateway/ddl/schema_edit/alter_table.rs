@@ -4,8 +4,8 @@
 use super::SchemaEdit;
 use super::columns::check_new_column;
 use super::constraints::drop_constraint;
-use crate::gateway::reply::command_complete;
 use crate::gateway::dml::plan::column_position;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::shard::{ColumnName, SchemaOp};
 use alloc::{format, rc::Rc, vec, vec::Vec};

@@ -4,9 +4,9 @@
 
 use super::{SchemaEdit, choose_name};
 use crate::gateway::ddl::time_partitions::check_partitioned_index;
-use crate::gateway::reply::command_complete;
 use crate::gateway::dml::column_defaults::check_writable;
 use crate::gateway::dml::plan::{Continuation, as_row_id};
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::gateway::{Gateway, SessionContext};
 use alloc::format;

@@ -3,8 +3,8 @@
 //! their values.
 
 use super::{SchemaEdit, choose_name};
-use crate::gateway::reply::command_complete;
 use crate::gateway::dml::plan::column_position;
+use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::format;
 use alloc::rc::Rc;

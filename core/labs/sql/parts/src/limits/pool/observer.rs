@@ -4,8 +4,8 @@
 //! the pool's own accounts, and assigns the rounds to as few connections as their overlap allows.
 
 use super::INVARIANT;
-use crate::{Observation, Observer, Tables, Verdict};
 use crate::limits::LimitEvent;
+use crate::{Observation, Observer, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};

@@ -7,8 +7,8 @@
 //! until one times out.
 
 use super::PoolSpec;
-use crate::{Node, PartId};
 use crate::limits::LimitEvent;
+use crate::{Node, PartId};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_base::Time;

@@ -10,8 +10,8 @@
 mod observer;
 
 use super::{MILLION, next_option};
-use crate::{Call, ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use crate::bugs::PartBug;
+use crate::{Call, ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use alloc::collections::BTreeMap;
 use alloc::{boxed::Box, rc::Rc, string::String};
 use observer::{RetryEvent, RetryObserver};

@@ -13,8 +13,8 @@ mod observer;
 pub use buckets::Buckets;
 
 use super::{Limits, MILLION, next_option};
-use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
 use crate::bugs::PartBug;
+use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{ParseResult, Reader, Unit};
 use shardlab_base::{Duration, Time};

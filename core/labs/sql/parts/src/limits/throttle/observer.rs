@@ -8,8 +8,8 @@
 //! cannot hide the capacity that it hands out.
 
 use super::{INVARIANT, MIN_BURST, Throttle};
-use crate::{Observation, Observer, Tables, Verdict};
 use crate::limits::{Access, LimitEvent, MILLION};
+use crate::{Observation, Observer, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
