@@ -54,6 +54,7 @@ fn a_standby_refuses_a_copy_that_it_could_not_keep_equal_to_its_source() {
         ("u (id int primary key, p int references t)", "a foreign key links the copy"),
         ("u (id int primary key, p int); create table k (p int references u)", "`u` with `k`"),
         ("u (id int primary key, p int references u, unique (id, p))", "references itself"),
+        ("u (id numeric primary key, p numeric references u on update cascade)", "ON UPDATE"),
         (
             "r (id int primary key, p int) partition by range (id); \
              create table u partition of r for values from (0) to (9)",

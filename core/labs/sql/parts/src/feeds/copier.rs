@@ -12,6 +12,11 @@
 //! A copy may reference itself, because each batch leads from one consistent state to another. Its
 //! rows are overwritten in place, and the deletions come last. By then no remaining row references
 //! a deleted one, so a referential action cannot reach it.
+//!
+//! Some types have several *spellings* of one value, such as the NUMERIC 1.0 and 1.00. An update
+//! from one to the other looks like the deletion of one key and the insertion of another, but the
+//! database sees a single key. The overwrite therefore assigns such a key too, and the DELETE lets
+//! the database compare its keys with those that were just written.
 
 use super::delta::{Column, Delta, column_list, values_clause};
 use super::invalid;
@@ -23,6 +28,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::schema::Identity;
+use shardlab_sql::parse::statement::ReferentialAction;
+use shardlab_sql::value::Type;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
 
 /// The sink that applies a batch to the copy. Its statements name keys as literals, so that the
@@ -56,12 +63,34 @@ fn key_of<'r>(columns: &[Column], row: &'r [String]) -> Vec<&'r String> {
     columns.iter().zip(row).filter(|(column, _)| column.is_key).map(|(_, value)| value).collect()
 }
 
+/// Whether two equal values of this type can print differently.
+fn has_several_spellings(data_type: Type) -> bool {
+    use Type::{Any, Array, Char, Decimal, Float4, Interval, Jsonb, Numeric, Real};
+    matches!(
+        data_type,
+        Any | Array(_) | Char(None) | Decimal(None) | Float4 | Interval | Jsonb | Numeric | Real
+    )
+}
+
+/// The columns of the primary key whose values have several spellings, as SQL identifiers.
+fn respellable_key_columns(copy: &Table) -> BTreeSet<String> {
+    let primary_key = copy.indexes.iter().filter(|index| index.primary);
+    primary_key
+        .flat_map(|index| &index.columns)
+        .map(|position| &copy.columns[*position])
+        .filter(|column| has_several_spellings(column.data_type))
+        .map(|column| identifier(&column.name))
+        .collect()
+}
+
 /// The clause that makes an INSERT of the `written` columns overwrite the row with the same key.
-fn overwrite_clause(columns: &[Column], written: &[Column]) -> String {
+fn overwrite_clause(copy: &Table, columns: &[Column], written: &[Column]) -> String {
     let key: Vec<Column> = columns.iter().filter(|column| column.is_key).cloned().collect();
-    let others = written.iter().filter(|column| !column.is_key);
+    let respellable = respellable_key_columns(copy);
+    let assigned =
+        written.iter().filter(|column| !column.is_key || respellable.contains(&column.name));
     let assignments: Vec<String> =
-        others.map(|column| format!("{0} = excluded.{0}", column.name)).collect();
+        assigned.map(|column| format!("{0} = excluded.{0}", column.name)).collect();
     let action = if assignments.is_empty() {
         "nothing".into()
     } else {
@@ -100,6 +129,15 @@ fn obstacle(copy: &Table, catalog: &Catalog) -> Option<String> {
             linked.name
         ));
     }
+    // A new spelling of a key triggers the action, which could change rows that are not in the batch.
+    let has_update_action =
+        copy.foreign_keys.iter().any(|key| key.on_update != ReferentialAction::NoAction);
+    if has_update_action && !respellable_key_columns(copy).is_empty() {
+        return Some(format!(
+            "the copy `{name}` references itself by a key with several spellings, such as 1.0 and \
+             1.00, so its foreign key cannot have an ON UPDATE action"
+        ));
+    }
     (references(copy, copy) && !can_overwrite_rows(copy)).then(|| {
         format!(
             "the copy `{name}` references itself, so only its primary key may be unique or an \
@@ -124,7 +162,8 @@ fn insert(copy: &Table, columns: &[Column], rows: &[Vec<String>], overwrites: bo
 
     let has_identity = copy.columns.iter().any(|column| column.identity == Some(Identity::Always));
     let overriding = if has_identity { "overriding system value " } else { "" };
-    let on_conflict = if overwrites { overwrite_clause(columns, &written) } else { String::new() };
+    let on_conflict =
+        if overwrites { overwrite_clause(copy, columns, &written) } else { String::new() };
     let (table, names) = (identifier(&copy.name), column_list(&written));
     format!("insert into {table} ({names}) {overriding}{values}{on_conflict}")
 }
@@ -162,9 +201,15 @@ impl Sink for Copier {
             removed.retain(|row| !kept.contains(&key_of(columns, row)));
         }
 
+        let may_respell_keys =
+            overwrites && !delta.inserted.is_empty() && !respellable_key_columns(copy).is_empty();
         let deletion = (!removed.is_empty()).then(|| {
             let (table, keys) = (identifier(&self.table), key_predicate(columns, &removed));
-            format!("delete from {table} where {keys}")
+            let mut sql = format!("delete from {table} where {keys}");
+            if may_respell_keys {
+                sql += &format!(" and not ({})", key_predicate(columns, &delta.inserted));
+            }
+            sql
         });
         let insertion = (!delta.inserted.is_empty()).then(|| {
             insert(copy, columns, &delta.inserted, overwrites && !delta.deleted.is_empty())
