@@ -23,7 +23,7 @@
 use super::{Backup, Dump, Event, INVARIANT, select_all};
 use crate::padding::stored_rows;
 use crate::{Observation, Observer, Redirected, Tables, Verdict};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -45,6 +45,26 @@ type Checksum = Wrapping<u64>;
 
 fn checksum<'r>(table: &str, rows: impl IntoIterator<Item = &'r Row>) -> Checksum {
     rows.into_iter().map(|row| Wrapping(StableHasher::of(&(table, row)))).sum()
+}
+
+/// Gives a new row ID to each row whose ID has occurred before. A row that moves to another shard
+/// between two snapshots is in the backup twice. The restore loads rows by ID, so the second would
+/// otherwise replace the first and hide the duplicate.
+fn renumber_duplicates(rows: &mut [Row]) {
+    let row_id = |row: &Row| match row.last() {
+        Some(Value::Integer(id)) => Some(*id),
+        _ => None,
+    };
+    let mut highest_id = rows.iter().filter_map(row_id).max().unwrap_or(0);
+    let mut seen = BTreeSet::new();
+    for row in rows {
+        if let Some(Value::Integer(id)) = Rc::make_mut(row).last_mut()
+            && !seen.insert(*id)
+        {
+            highest_id += 1;
+            *id = highest_id;
+        }
+    }
 }
 
 /// The effect of one committed row change on the checksum.
@@ -215,6 +235,11 @@ impl BackupObserver {
             let Some(definition) = catalog.tables.get(table) else {
                 return Err(SqlError::new(SqlState::FeatureNotSupported, "not a whole table"));
             };
+            let mut rows = rows.clone();
+            // Every shard has all rows of a reference table, so their repetition is no error.
+            if !definition.is_reference() {
+                renumber_duplicates(&mut rows);
+            }
             let width = definition.columns.len();
             let writes = rows.iter().map(|row| match row.get(width..) {
                 Some([Value::Integer(row_id)]) => Ok((*row_id, Some(row))),
