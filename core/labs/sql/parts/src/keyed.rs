@@ -146,10 +146,11 @@ impl KeyWatcher {
         self.catalog.tables.contains_key(&format!("{}_salts", self.table))
     }
 
-    /// Whether a result has a column that no stored row has, as in `select t from t`.
-    pub(super) fn has_derived_column(&self, columns: &[String]) -> bool {
+    /// Whether the changes to a result with these columns can be followed. Commits name only whole
+    /// tables, not views or partitions, and no stored row has the column of `select t from t`.
+    pub(super) fn can_follow(&self, columns: &[String]) -> bool {
         self.catalog.tables.get(&*self.table).is_some_and(|table| {
-            columns.iter().any(|name| name != ROW_ID && table.column_position(name).is_none())
+            columns.iter().all(|name| name == ROW_ID || table.column_position(name).is_some())
         })
     }
 

@@ -35,7 +35,10 @@ pub(super) fn missing_reason(
         }
         "cache-hit-rate" => if_zero(&[keyword, "cache-fetches"], "no read reached the cache"),
         "stale-hits" | "cache-staleness" => {
+            let has_cache = value_of("cache-hit-rate").is_some();
+            let unchecked = if_absent("no cache hit could be compared with the committed writes");
             if_zero(&[keyword, "cache-hit-rate"], "no read hit the cache")
+                .or(unchecked.filter(|_| has_cache))
         }
         "writes-per-flush" | "flush-delay" => if_zero(&[keyword], "no flush has ended"),
         "lost-increments" => if_zero(&["buffered-writes"], "no increment was buffered"),

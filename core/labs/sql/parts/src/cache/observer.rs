@@ -59,7 +59,8 @@ struct Totals {
     hits: u64,
     /// The checked hits on a key that had been written. No other hit can be stale.
     hits_after_write: u64,
-    /// The hits on a value from before a rewrite of the table, or on one that no column stores.
+    /// The hits on a value from before a rewrite of the table, or on one that no column of a table
+    /// stores.
     unchecked_hits: u64,
     stale_hits: u64,
     stale_sets: u64,
@@ -184,8 +185,8 @@ impl CacheObserver {
             let changed = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
             since = since.into_iter().chain(changed).min();
         }
-        let is_derived = self.history.watcher.has_derived_column(&fill.reply.columns);
-        if since.is_none() && (is_rewritten || is_derived) {
+        let is_followed = self.history.watcher.can_follow(&fill.reply.columns);
+        if since.is_none() && (is_rewritten || !is_followed) {
             self.totals.unchecked_hits += 1;
             return;
         }
@@ -225,7 +226,10 @@ impl Observer for CacheObserver {
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
         let (totals, fetches) = (self.totals, self.fetches.len() as u64);
         let reads = totals.served + totals.coalesced + fetches;
+        let has_only_unchecked_hits = totals.hits > 0 && totals.unchecked_hits == totals.hits;
         Some(match keyword {
+            // A zero would claim that the hits were fresh.
+            "stale-hits" | "cache-staleness" if has_only_unchecked_hits => return None,
             "cache-hit-rate" => Number::fraction(fraction_millionths(totals.served, reads)),
             "cache-fetches" => Number::count(fetches),
             "peak-fetch-rate" => Number::per_second(totals.peak_fetches, PEAK_WINDOW),
@@ -243,7 +247,7 @@ impl Observer for CacheObserver {
             Some(violation) => violation.clone(),
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
             None if hits_after_write == 0 && unchecked_hits > 0 => {
-                Verdict::Untested("a schema change or a whole-row value made the hits incomparable")
+                Verdict::Untested("a view, a partition, a schema change or a whole-row value made the hits incomparable")
             }
             None if hits_after_write == 0 => {
                 Verdict::Untested("no hit followed a change to its row, so none could be stale")
