@@ -16,6 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::shard::{Change, ValueVisitor};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, Type, cast};
@@ -127,6 +128,15 @@ pub(super) fn normalize(value: Value) -> Value {
     }
 }
 
+/// Whether a lookup by `column` may read an asynchronous index, and so miss recent writes.
+pub(super) fn has_async_index(table: &Table, column: &str) -> bool {
+    let Some(position) = table.column_position(column) else { return false };
+    let mut indexes = table.indexes.iter();
+    indexes.any(|index| {
+        index.scope == IndexScope::GlobalAsync && index.columns.first() == Some(&position)
+    })
+}
+
 /// Attributes the commits on one table to keys, for an observer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyWatcher {
@@ -152,6 +162,12 @@ impl KeyWatcher {
         self.catalog.tables.get(&*self.table).is_some_and(|table| {
             columns.iter().all(|name| name == ROW_ID || table.column_position(name).is_some())
         })
+    }
+
+    /// Whether the database may look up `key` in an asynchronous index.
+    pub(super) fn may_read_async_index(&self, key: &Key) -> bool {
+        let table = self.catalog.tables.get(&*self.table);
+        table.is_some_and(|table| key.0.keys().any(|column| has_async_index(table, column)))
     }
 
     /// Follows all keys on the same columns. Returns the key of the rows that `equalities` select.

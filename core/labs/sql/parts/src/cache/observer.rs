@@ -9,6 +9,10 @@
 //! two-phase commit is acknowledged once its primary shard has applied it, so the invalidation and
 //! even the set may come before the row's own shard reports the write. The checker therefore dates
 //! a commit by its primary shard, and examines a set again whenever a hit returns its value.
+//!
+//! An asynchronous index has no bound on its lag, so a fetch that reads one may be outdated from the
+//! start. The cache is then at fault only if it keeps the entry for too long. Any other excess leaves
+//! the invariant untested.
 
 use super::freshness::WriteHistory;
 use super::protocol::{Event, Fill, Written};
@@ -38,6 +42,7 @@ const PEAK_WINDOW: Duration = Duration::millis(100);
 struct Fetch {
     key: Key,
     replica_lag: Duration,
+    may_read_async_index: bool,
     started_at: Time,
     fetched_at: Time,
     stored_at: Time,
@@ -82,6 +87,8 @@ pub(super) struct CacheObserver {
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<(EventMeta, Written)>,
     totals: Totals,
+    /// Whether a value was staler than the invariant allows, but may have come from a lagging index.
+    has_doubtful_value: bool,
     violation: Option<Verdict>,
 }
 
@@ -96,6 +103,7 @@ impl CacheObserver {
             recent_fetches,
             invalidations,
             totals,
+            has_doubtful_value: false,
             violation,
         }
     }
@@ -118,10 +126,17 @@ impl CacheObserver {
 
     fn on_fetching(&mut self, at: Time, read: u64, equalities: &Equalities, replica_lag: Duration) {
         let key = self.history.watcher.watch(equalities);
-        self.fetches.insert(
-            read,
-            Fetch { key, replica_lag, started_at: at, fetched_at: at, stored_at: at, set: None },
-        );
+        let may_read_async_index = self.history.watcher.may_read_async_index(&key);
+        let fetch = Fetch {
+            key,
+            replica_lag,
+            may_read_async_index,
+            started_at: at,
+            fetched_at: at,
+            stored_at: at,
+            set: None,
+        };
+        self.fetches.insert(read, fetch);
         while self.recent_fetches.pop_front_if(|it| at.since(*it) >= PEAK_WINDOW).is_some() {}
         self.recent_fetches.push_back(at);
         self.totals.peak_fetches = self.totals.peak_fetches.max(self.recent_fetches.len() as u64);
@@ -165,7 +180,10 @@ impl CacheObserver {
         let Some(invalidated_at) = invalidated_at else { return };
         self.totals.stale_sets += 1;
         // Leases cannot prevent a lagging follower from supplying the old value.
-        if self.spec.has_leases && invalidated_at.since(since) > fetch.replica_lag {
+        let is_forbidden = self.spec.has_leases && invalidated_at.since(since) > fetch.replica_lag;
+        if is_forbidden && fetch.may_read_async_index {
+            self.has_doubtful_value = true;
+        } else if is_forbidden {
             let text =
                 format!("an outdated value for {} was cached after its invalidation", fill.key);
             self.violation.get_or_insert(Verdict::Violated(text, Some(set.seq)));
@@ -193,10 +211,14 @@ impl CacheObserver {
         self.totals.hits_after_write += u64::from(self.history.has_writes(&fetch.key));
         let Some(since) = since else { return };
         let staleness = meta.at.since(since);
+        let may_blame_index =
+            fetch.may_read_async_index && meta.at.since(fetch.started_at) <= bound;
         self.check_set(fill);
         self.totals.stale_hits += 1;
         self.totals.staleness = self.totals.staleness.max(staleness);
-        if staleness > bound {
+        if staleness > bound && may_blame_index {
+            self.has_doubtful_value = true;
+        } else if staleness > bound {
             let text =
                 format!("a hit for {} was {staleness} stale; the bound is {bound}", fill.key);
             self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
@@ -245,6 +267,7 @@ impl Observer for CacheObserver {
         let Totals { hits, hits_after_write, unchecked_hits, stale_hits, .. } = self.totals;
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
+            None if self.has_doubtful_value => Verdict::Untested("an outdated value may have come from an asynchronous index"),
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
             None if hits_after_write == 0 && unchecked_hits > 0 => {
                 Verdict::Untested("a view, a partition, a schema change or a whole-row value made the hits incomparable")

@@ -7,9 +7,12 @@
 //!
 //! A statement is left unchecked if the observer cannot see its rows, as in a view, or if its user
 //! has several rows. A statement that finds one of those at home may still miss the others.
+//!
+//! An asynchronous index on the user column may lack a recent row, however well the part routes. A
+//! miss then leaves the invariant untested.
 
 use super::{FollowSpec, matched_no_row};
-use crate::keyed::compared_value;
+use crate::keyed::{compared_value, has_async_index};
 use crate::shape::literal;
 use crate::{Observation, Observer, Payload, SentMessage, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -78,6 +81,8 @@ pub(super) struct HomeObserver {
     /// The position of the user column in the table's rows.
     user_position: Option<usize>,
     user_type: Option<Type>,
+    /// Whether the user column has an asynchronous index.
+    has_async_index: bool,
     /// The time since which each row has belonged to its user, keyed by user and row ID. The row ID
     /// is needed because two rows have the same user while a commit that swaps them is reported.
     exists_since: Rc<BTreeMap<(Value, i64), Time>>,
@@ -93,6 +98,8 @@ pub(super) struct HomeObserver {
     found: u64,
     unchecked: u64,
     moves: u64,
+    /// Whether a statement missed a row that an asynchronous index may have lacked.
+    has_doubtful_miss: bool,
     violation: Option<Verdict>,
 }
 
@@ -102,6 +109,7 @@ impl HomeObserver {
             spec,
             user_position: None,
             user_type: None,
+            has_async_index: false,
             exists_since: Rc::default(),
             users: Rc::default(),
             started_at: LayeredMap::default(),
@@ -111,6 +119,7 @@ impl HomeObserver {
             found: 0,
             unchecked: 0,
             moves: 0,
+            has_doubtful_miss: false,
             violation: None,
         }
     }
@@ -167,6 +176,10 @@ impl HomeObserver {
             && let Some(start) = self.started_at.get(request)
             && self.existing_since(user).is_some_and(|rows| rows.iter().any(|since| since < start))
         {
+            if self.has_async_index {
+                self.has_doubtful_miss = true;
+                return;
+            }
             let text = format!("a statement missed the row of user {}", literal(user));
             self.violation.get_or_insert(Verdict::Violated(text, Some(meta.seq)));
         }
@@ -205,6 +218,8 @@ impl Observer for HomeObserver {
         self.user_position = table.and_then(|table| table.column_position(&self.spec.user_column));
         self.user_type =
             table.zip(self.user_position).map(|(table, at)| table.columns[at].data_type);
+        self.has_async_index =
+            table.is_some_and(|table| has_async_index(table, &self.spec.user_column));
         let (mut users, mut exists_since) = (BTreeMap::new(), BTreeMap::new());
         for (_, row) in tables.rows(&self.spec.table) {
             if let (Some(user), Some(Value::Integer(row_id))) = (self.user_of(row), row.last()) {
@@ -224,6 +239,9 @@ impl Observer for HomeObserver {
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         (keyword == "reachable-users").then(|| match &self.violation {
             Some(violation) => violation.clone(),
+            None if self.has_doubtful_miss => Verdict::Untested(
+                "a statement missed a row that an asynchronous index may have lacked",
+            ),
             None if self.found == 0 && self.unchecked > 0 => {
                 Verdict::Untested("no answered statement concerned a user with one row in a table")
             }
