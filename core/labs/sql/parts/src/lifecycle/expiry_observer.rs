@@ -2,6 +2,10 @@
 //!
 //! The age is that of the deleted version at the time of the commit. A row that was refreshed after
 //! the worker had selected it therefore counts as young.
+//!
+//! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its younger
+//! replies with it. The shards do not say why they deleted a row, so a young row with such a
+//! reference is left unchecked.
 
 use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
@@ -13,19 +17,32 @@ use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::catalog::Table;
+use shardlab_sql::parse::statement::ReferentialAction;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
+use shardlab_sql::value::Row;
+
+/// Whether deleting another row of `table` can delete `row`.
+fn has_cascading_parent(table: &Table, row: &Row) -> bool {
+    let is_set = |position: &usize| row.get(*position).is_some_and(|value| !value.is_null());
+    table.foreign_keys.iter().any(|key| {
+        key.referenced_table == table.name
+            && key.on_delete == ReferentialAction::Cascade
+            && key.columns.iter().all(is_set)
+    })
+}
 
 /// Checks `safe-expiry`, and measures how many rows expired and how late.
 #[derive(Clone, Debug)]
 pub(super) struct ExpiryObserver {
     spec: Rc<ExpirySpec>,
     /// The table that stores the rows, which differs if the part names one of its partitions.
-    table: Rc<str>,
+    table: Option<Rc<Table>>,
     /// The position of the time column in the current schema.
     column: Option<usize>,
     deleted: u64,
-    /// The deleted rows whose age is unknown.
+    /// The deleted rows whose age is unknown, or that a cascade may have deleted.
     unchecked: u64,
     max_age: Duration,
     violation: Option<Verdict>,
@@ -33,10 +50,9 @@ pub(super) struct ExpiryObserver {
 
 impl ExpiryObserver {
     pub(super) fn new(spec: Rc<ExpirySpec>) -> Self {
-        let table = Rc::clone(&spec.table);
         Self {
             spec,
-            table,
+            table: None,
             column: None,
             deleted: 0,
             unchecked: 0,
@@ -56,23 +72,23 @@ impl Observer for ExpiryObserver {
         if let Observation::Catalog(catalog) = observation {
             let table = catalog.table(&self.spec.table);
             self.column = table.as_ref().and_then(|table| table.column_position(&self.spec.column));
-            if let Some(table) = table {
-                self.table = table.name.as_str().into();
-            }
+            self.table = table;
         }
     }
 
     fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
+        let (Some(table), Some(column)) = (&self.table, self.column) else { return };
         let deletions = changes
             .iter()
-            .filter(|change| change.table == self.table && change.after == RowWrite::Delete);
-        for time in deletions.filter_map(|it| it.before.as_ref()?.get(self.column?)) {
+            .filter(|change| *change.table == *table.name && change.after == RowWrite::Delete);
+        for row in deletions.filter_map(|change| change.before.as_ref()) {
+            let Some(time) = row.get(column) else { continue };
             self.deleted += 1;
-            if is_unreadable_time(time) {
+            let age = age_of(time, meta.at);
+            if is_unreadable_time(time) || age < self.spec.ttl && has_cascading_parent(table, row) {
                 self.unchecked += 1;
                 continue;
             }
-            let age = age_of(time, meta.at);
             self.max_age = self.max_age.max(age);
             if age < self.spec.ttl && self.violation.is_none() {
                 let text = format!(
