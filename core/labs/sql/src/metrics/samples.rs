@@ -45,6 +45,8 @@ pub(super) fn missing_reason(
         "pool-wait" | "connections-per-shard" => {
             if_zero(&["pooled-connections"], "no connection was opened")
         }
+        // The backlog leaves out the backfill, so it is zero even if that never commits.
+        "consumer-backlog" => if_zero(&[keyword, "changes-applied"], "no row was changed"),
         "consumer-lag" => {
             if_zero(&[keyword, "changes-applied", "consumer-backlog"], "no row was changed")
         }

@@ -238,11 +238,22 @@ impl BufferObserver {
         }
     }
 
+    /// The age of the oldest batch that is waiting or in flight.
+    fn oldest_batch_age(&self, now: Time) -> Duration {
+        let in_flight = self.ledger.in_flight.iter().map(|(batch, _)| batch);
+        let batches = self.waiting.values().chain(in_flight);
+        batches.map(|batch| now.since(batch.opened_at)).max().unwrap_or(Duration::ZERO)
+    }
+
+    /// The longest delay of a batch. An unfinished batch counts with its age, so that a stuck buffer
+    /// does not seem fast. Until the first flush has ended, the zero says that there is no sample.
+    fn flush_delay(&self, now: Time) -> Duration {
+        if self.flushes == 0 { Duration::ZERO } else { self.delay.max(self.oldest_batch_age(now)) }
+    }
+
     /// Whether a batch has waited, or has been in flight, for far longer than the flush interval.
     fn is_stalled(&self, now: Time) -> bool {
-        let in_flight = self.ledger.in_flight.iter().map(|(batch, _)| batch);
-        let mut batches = self.waiting.values().chain(in_flight);
-        batches.any(|batch| now.since(batch.opened_at) > self.interval + STALL_TIME)
+        self.oldest_batch_age(now) > self.interval + STALL_TIME
     }
 
     /// Whether a batch is overdue although no flush holds it up. The worker has then lost it or
@@ -359,14 +370,14 @@ impl Observer for BufferObserver {
         }
     }
 
-    fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
+    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         Some(match keyword {
             "buffered-writes" => Number::count(self.progress.len() as u64),
             "unflushed-writes" => Number::count(self.unflushed() as u64),
             "writes-per-flush" => {
                 Number::ratio(fraction_millionths(self.flushed_writes, self.flushes))
             }
-            "flush-delay" => Number::time(self.delay.0),
+            "flush-delay" => Number::time(self.flush_delay(now).0),
             "lost-increments" => Number::count(self.lost() as u64),
             _ => return None,
         })

@@ -6,10 +6,14 @@
 //! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its younger
 //! replies with it. The shards do not say why they deleted a row, so a young row with such a
 //! reference is left unchecked.
+//!
+//! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise stay
+//! low for as long as the worker is down.
 
 use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
 use crate::{Observation, Observer, Tables, Verdict};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,6 +21,7 @@ use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::Value;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::statement::ReferentialAction;
 use shardlab_sql::shard::{Change, RowWrite};
@@ -41,6 +46,8 @@ pub(super) struct ExpiryObserver {
     table: Option<Rc<Table>>,
     /// The position of the time column in the current schema.
     column: Option<usize>,
+    /// The number of stored rows with each time that can expire.
+    rows_by_time: Rc<BTreeMap<Value, i64>>,
     deleted: u64,
     /// The deleted rows whose age is unknown, or that a cascade may have deleted.
     unchecked: u64,
@@ -54,6 +61,7 @@ impl ExpiryObserver {
             spec,
             table: None,
             column: None,
+            rows_by_time: Rc::default(),
             deleted: 0,
             unchecked: 0,
             max_age: Duration::ZERO,
@@ -61,9 +69,42 @@ impl ExpiryObserver {
         }
     }
 
-    /// The longest time for which a deleted row had outlived its TTL.
-    fn lag(&self) -> Option<Number> {
-        (self.deleted > 0).then(|| Number::time(self.max_age.0.saturating_sub(self.spec.ttl.0)))
+    /// The table whose stored rows are counted. There is none if the part names a partition, because
+    /// the rows of the other partitions never expire.
+    fn counted_table(&self) -> Option<Rc<Table>> {
+        self.table.clone().filter(|table| table.target_partition.is_none())
+    }
+
+    /// Adds a row to `rows_by_time` if `sign` is 1, or removes it if `sign` is -1.
+    fn count_row(&mut self, row: Option<&Row>, sign: i64) {
+        let time = row.zip(self.column).and_then(|(row, column)| row.get(column));
+        let Some(time) = time.filter(|time| !time.is_null() && !is_unreadable_time(time)) else {
+            return;
+        };
+        let rows_by_time = Rc::make_mut(&mut self.rows_by_time);
+        let count = rows_by_time.entry(time.clone()).or_default();
+        *count += sign;
+        if *count == 0 {
+            rows_by_time.remove(time);
+        }
+    }
+
+    fn on_committed(&mut self, shard: usize, changes: &[Rc<Change>]) {
+        // Every shard reports a change to a reference table, but only the first one counts.
+        let table = self.counted_table().filter(|table| shard == 0 || !table.is_reference());
+        let Some(table) = table else { return };
+        for change in changes.iter().filter(|change| *change.table == *table.name) {
+            self.count_row(change.before.as_ref(), -1);
+            self.count_row(change.after.row(), 1);
+        }
+    }
+
+    /// The longest time for which a row has outlived its TTL, whether or not it was deleted since.
+    fn lag(&self, now: Time) -> Option<Number> {
+        let oldest_stored = self.rows_by_time.keys().next();
+        let stored_age = oldest_stored.map_or(Duration::ZERO, |time| age_of(time, now));
+        let lag = self.max_age.max(stored_age).0.saturating_sub(self.spec.ttl.0);
+        (self.deleted > 0 || lag > 0).then(|| Number::time(lag))
     }
 }
 
@@ -73,6 +114,15 @@ impl Observer for ExpiryObserver {
             let table = catalog.table(&self.spec.table);
             self.column = table.as_ref().and_then(|table| table.column_position(&self.spec.column));
             self.table = table;
+        } else if let Observation::Committed { shard, changes, .. } = observation {
+            self.on_committed(shard, changes);
+        }
+    }
+
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        self.rows_by_time = Rc::default();
+        if let Some(table) = self.counted_table() {
+            tables.rows(&table.name).for_each(|(_, row)| self.count_row(Some(row), 1));
         }
     }
 
@@ -101,10 +151,10 @@ impl Observer for ExpiryObserver {
         }
     }
 
-    fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
+    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         match keyword {
             "expired-rows" => Some(Number::count(self.deleted)),
-            "expiry-lag" => self.lag(),
+            "expiry-lag" => self.lag(now),
             _ => None,
         }
     }
@@ -123,9 +173,9 @@ impl Observer for ExpiryObserver {
         })
     }
 
-    fn status(&self, _: Time) -> Vec<(&'static str, String)> {
+    fn status(&self, now: Time) -> Vec<(&'static str, String)> {
         let mut status = vec![("Rows deleted", Number::count(self.deleted).format())];
-        status.extend(self.lag().map(|it| ("Longest delay", it.format())));
+        status.extend(self.lag(now).map(|it| ("Longest delay", it.format())));
         status
     }
 }
