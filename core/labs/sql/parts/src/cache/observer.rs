@@ -267,11 +267,13 @@ impl Observer for CacheObserver {
         let Totals { hits, hits_after_write, unchecked_hits, stale_hits, .. } = self.totals;
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
-            None if self.has_doubtful_value => Verdict::Untested("an outdated value may have come from an asynchronous index"),
-            None if hits == 0 => Verdict::Untested("no read hit the cache"),
-            None if hits_after_write == 0 && unchecked_hits > 0 => {
-                Verdict::Untested("a view, a partition, a schema change or a whole-row value made the hits incomparable")
+            None if self.has_doubtful_value => {
+                Verdict::Untested("an outdated value may come from an asynchronous index")
             }
+            None if hits == 0 => Verdict::Untested("no read hit the cache"),
+            None if hits_after_write == 0 && unchecked_hits > 0 => Verdict::Untested(
+                "a view, partition, schema change or whole-row value left the hits unchecked",
+            ),
             None if hits_after_write == 0 => {
                 Verdict::Untested("no hit followed a change to its row, so none could be stale")
             }
