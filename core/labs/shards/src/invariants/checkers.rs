@@ -10,7 +10,8 @@ use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::SnapshotChecker;
 use super::stuck_groups::has_stuck_key;
 use super::unreachable_keys::{
-    PassSchedule, replaces_lost_write, up_to_date_stores, update_unreachable_keys,
+    PassSchedule, has_write, newest_store, replaces_lost_write, up_to_date_stores,
+    update_unreachable_keys,
 };
 use crate::app::{ApplyResult, KvOutput};
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
@@ -353,7 +354,16 @@ impl ShardCheckers {
         let Some(latest) = self.trusted_config() else { return };
         let key = &item.key;
         let owner = latest.owner(latest.shard(key));
-        let stores = up_to_date_stores(owner.into_iter(), &self.applied, *cluster);
+        let mut stores = up_to_date_stores(owner.into_iter(), &self.applied, *cluster);
+        // A group that has lost entries reuses their indexes. The ledger has then not been told of
+        // the write, and no replica counts as up to date, so the newest one must show it.
+        if let Some(group) = owner.filter(|group| self.truncated_groups.contains(group))
+            && let Some(store) = newest_store(group, *cluster)
+            && has_write(store, item)
+        {
+            ledger.record_replica(ledger_id(group), item, cluster.now());
+            stores.insert(group, store);
+        }
         if let Some(ack) = ledger.latest_ack(key).filter(|ack| ack.version > item.version)
             && stores.values().any(|store| replaces_lost_write(store, item, ack))
         {

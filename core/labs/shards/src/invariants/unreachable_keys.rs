@@ -12,7 +12,8 @@
 //!
 //! An owner that never saw the lost write counts its versions independently. For example, x = 1 is
 //! lost at version 5, and the owner then stores x = 2 at version 3. Once that write is acknowledged,
-//! it replaces the lost one despite its lower version.
+//! it replaces the lost one despite its lower version. The same happens in a group whose disks have
+//! all lost their latest entries, because its version counter is lost with them.
 //!
 //! A key is examined when its write is acknowledged. All keys are examined after a group has gained
 //! or lost a shard, as often as the [`PassSchedule`] allows, and once more at the end of the run.
@@ -88,6 +89,13 @@ pub(super) fn replaces_lost_write(store: &GroupStore, item: &Item, ack: LatestAc
         && shard.is_some_and(|shard| shard.data.item(&item.key) == Some(item))
 }
 
+/// Whether the `store` holds `item` or a later version of its key.
+pub(super) fn has_write(store: &GroupStore, item: &Item) -> bool {
+    let shard = store.configuration().and_then(|config| store.shard(config.shard(&item.key)));
+    let stored = shard.and_then(|shard| shard.data.item(&item.key));
+    stored.is_some_and(|stored| stored.version >= item.version)
+}
+
 /// Whether the store lacks the acknowledged write; `None` if the write may still be on its way.
 fn lacks_write(store: &GroupStore, key: &Key, ack: LatestAck) -> Option<bool> {
     let config = store.configuration()?;
@@ -121,4 +129,18 @@ pub(super) fn up_to_date_stores<'w>(
         }
     }
     stores
+}
+
+/// The store of the group's running replica that has applied the most entries in the latest term.
+pub(super) fn newest_store(
+    group: GroupId,
+    cluster: ClusterView<'_, Process>,
+) -> Option<&GroupStore> {
+    let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
+        Process::Server(server) => server.replica(group),
+        Process::Client(_) => None,
+    });
+    let newest =
+        replicas.max_by_key(|replica| (replica.node().term(), replica.node().applied_index()))?;
+    Some(&newest.state().store)
 }
