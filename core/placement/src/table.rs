@@ -100,13 +100,19 @@ impl PartitionTable {
 
     /// Changes the weights of several members and then rebalances once. Rebalancing after each one
     /// would move partitions for the sake of quotas that the next change overturns.
+    ///
+    /// Nothing moves if the weights keep their proportions. A rebalance would not ensure that,
+    /// because `valkey-cli` rounds its quotas differently when it creates a cluster.
     pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
+        let old_nodes = self.nodes.clone();
         for (node, weight) in &mut self.nodes {
             if let Some(spec) = specs.iter().find(|spec| spec.node == *node) {
                 *weight = spec.weight.max(1);
             }
         }
-        self.rebalance();
+        if !have_same_proportions(&old_nodes, &self.nodes) {
+            self.rebalance();
+        }
     }
 
     pub fn leave(&mut self, node: NodeId) {
@@ -164,6 +170,18 @@ impl PartitionTable {
             remaining_quotas[index] = remaining_quotas[index].saturating_sub(1);
         }
     }
+}
+
+/// Whether each node has the same share of the total weight in both lists, which name the same nodes
+/// in the same order.
+fn have_same_proportions(before: &[(NodeId, u32)], after: &[(NodeId, u32)]) -> bool {
+    let total_weight = |nodes: &[(NodeId, u32)]| -> u64 {
+        nodes.iter().map(|(_, weight)| u64::from(*weight)).sum()
+    };
+    let (old_total, new_total) = (total_weight(before), total_weight(after));
+    before.iter().zip(after).all(|((_, old_weight), (_, new_weight))| {
+        u64::from(*old_weight) * new_total == u64::from(*new_weight) * old_total
+    })
 }
 
 #[cfg(test)]
