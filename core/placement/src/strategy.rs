@@ -136,6 +136,9 @@ impl Strategy {
                 | Self::MultiProbe { .. }
                 | Self::Anchor { .. }
                 | Self::Bounded { .. }
+                | Self::Ring { space: HashSpace::Cassandra | HashSpace::CassandraRandom, .. }
+                | Self::ManualRing { .. }
+                | Self::List { .. }
         )
     }
 

@@ -205,6 +205,9 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 });
                 return has_no_effect.then(|| {
                 match targets.find(|cluster| cluster.lab_spec.lab().uses_placement) {
+                    Some(cluster) if has_explicit_points(cluster) => String::from(
+                        "statement has no effect: a ring with explicit points ignores weights",
+                    ),
                     Some(cluster) => {
                         let keyword = cluster.common.strategy.keyword();
                         format!("statement has no effect: `{keyword}` placement ignores weights")
@@ -275,6 +278,10 @@ fn has_ranges(cluster: &ClusterSpec) -> bool {
 fn has_composite_partitioning(cluster: &ClusterSpec) -> bool {
     cluster.lab_spec.lab().uses_placement
         && matches!(cluster.common.strategy, Strategy::Layered { .. })
+}
+
+fn has_explicit_points(cluster: &ClusterSpec) -> bool {
+    matches!(cluster.common.strategy, Strategy::ManualRing { .. })
 }
 
 fn supports_weights(cluster: &ClusterSpec) -> bool {

@@ -63,7 +63,7 @@ fn empty_node_counts_towards_balance() {
 
 #[test]
 fn unweighted_strategies_ignore_weights() {
-    for strategy in ["jump", "anchor", "multiprobe", "modulo", "bounded"] {
+    for strategy in ["jump", "anchor", "multiprobe", "modulo", "bounded", "cassandra"] {
         assert_holds(&format!(
             "place a: {strategy}, 4 nodes\nload 20000 keys \"u{{n}}\"\nat 1s weight n1 3\n\
              expect moved = 0\nexpect expected-moved = 0\nexpect balance < 1.3\n"
