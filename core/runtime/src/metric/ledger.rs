@@ -27,6 +27,10 @@ use shardlab_storage::{CowMap, Item, Key, Value, Version};
 use smallvec::SmallVec;
 use unavailability::UnavailabilityTracker;
 
+/// The fixed-point value of a share of 100%. It is so large that rounding the share of each key does
+/// not change the sum in millionths.
+const WHOLE_SHARE: u128 = 10_u128.pow(24);
+
 /// The newest acknowledged version of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LatestAck {
@@ -90,6 +94,9 @@ pub struct ReplicaLedger {
     unavailable: u64,
     /// Keys that rebalancing has copied to a new node, each counted once per placement change.
     moved_keys: u64,
+    /// The share of the keys that have moved, in units of `1 / WHOLE_SHARE`. Each counts relative to
+    /// the keys that were live when it moved, so that later inserts and deletes do not change it.
+    moved_share: u128,
     /// Number of placement changes started.
     rebalance_epoch: u32,
     /// The sum of `transfers`: all data moved between nodes.
@@ -450,6 +457,9 @@ impl ReplicaLedger {
                 is_first_move =
                     entry.moved_in_epoch != epoch && entry.highest_acked_version > Version(0);
                 entry.moved_in_epoch = if is_first_move { epoch } else { entry.moved_in_epoch };
+                if is_first_move && entry.is_live() {
+                    self.moved_share += WHOLE_SHARE.div_ceil(u128::from(self.live_keys.max(1)));
+                }
             }
             self.moved_keys += u64::from(is_first_move);
         }

@@ -15,6 +15,7 @@ use crate::client;
 use crate::lab::LabInfo;
 use crate::lab::metrics::{ClusterMetrics, RunMetrics};
 use crate::lab::{ClusterMonitor, Process};
+use crate::metric::ReplicaLedger;
 use crate::scenario::table::TableSpec;
 use crate::scenario::{self, MetricName, Scenario};
 use alloc::vec::Vec;
@@ -349,7 +350,8 @@ impl MetricSource<'_> {
         let keys = || sum(|m| m.common.ledger.live_key_count());
         Some(match keyword {
             "moved" => {
-                Number::fraction(fraction_millionths(sum(|m| m.common.ledger.moved()), keys()))
+                let ledgers = per_cluster.iter().map(|metrics| &metrics.common.ledger);
+                Number::fraction(ReplicaLedger::moved_ppm(ledgers))
             }
             "moved-keys" => Number::count(sum(|m| m.common.ledger.moved())),
             "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.total_transferred().bytes)),

@@ -2,7 +2,7 @@
 //! the versions that were acknowledged. `Version(0)` means that no write was acknowledged.
 
 use super::entry::LedgerEntry;
-use super::{LatestAck, NodeUsage, ReplicaLedger, SiblingStatus, TransferStats};
+use super::{LatestAck, NodeUsage, ReplicaLedger, SiblingStatus, TransferStats, WHOLE_SHARE};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
@@ -90,6 +90,20 @@ impl ReplicaLedger {
     #[must_use]
     pub fn moved(&self) -> u64 {
         self.moved_keys
+    }
+
+    /// The share of the keys that rebalancing has moved, in millionths. This is the mean over the
+    /// `ledgers`, weighted by their live keys.
+    #[must_use]
+    pub fn moved_ppm<'l>(ledgers: impl Iterator<Item = &'l Self>) -> i64 {
+        let (mut weighted_shares, mut total_weight) = (0_u128, 0_u128);
+        for ledger in ledgers {
+            // A cluster counts even if all of its keys were deleted after they had moved.
+            let weight = u128::from(ledger.live_keys.max(u64::from(ledger.moved_share > 0)));
+            weighted_shares += ledger.moved_share * weight;
+            total_weight += weight;
+        }
+        (weighted_shares / total_weight.max(1) / (WHOLE_SHARE / 1_000_000)) as i64
     }
 
     /// Total data streamed, including repairs.
