@@ -183,6 +183,7 @@ impl Process {
                 is_snapshot_scan: worker == self.config.workload.workers,
                 has_snapshot_window: self.config.workload.snapshot_window.is_some(),
                 overlapping_writes: self.acked_writes - acked_writes_at_start,
+                think_time: self.config.workload.think_time,
             };
             self.acked_writes += u64::from(op.is_write());
             let completed = CompletedStorageOp {

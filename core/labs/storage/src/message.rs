@@ -110,6 +110,8 @@ pub struct OpContext {
     /// Number of writes that were acknowledged while the operation ran. Unlike the latency, this
     /// count does not depend on the node's clock.
     pub overlapping_writes: u64,
+    /// The time for which a worker rests before its next operation.
+    pub think_time: Duration,
 }
 
 /// Excluded from the trace hash, because the operations determine it.

@@ -58,6 +58,9 @@ pub struct EngineMetrics {
     pub stalled_since: Option<Time>,
     /// Start of the current pause of the engine's node.
     pub(super) paused_since: Option<Time>,
+    /// The time by which some worker begins an operation that has not completed. `None` until the
+    /// first completion after a start.
+    next_op_at: Option<Time>,
     /// Bytes by which the LSM tree's levels exceed their target sizes.
     pub compaction_debt: u64,
     /// Acknowledged writes that were missing after a recovery.
@@ -93,6 +96,7 @@ impl EngineMetrics {
         common: &mut CommonMetrics,
     ) {
         self.latency.add(completed.latency);
+        self.next_op_at = Some(at + completed.context.think_time);
         self.disk_bytes_written += completed.bytes_written;
         self.disk_bytes_read += completed.bytes_read;
         (self.file_bytes, self.versions) = (completed.file_bytes, completed.context.version_count);
@@ -137,6 +141,7 @@ impl EngineMetrics {
     pub(super) fn on_crash(&mut self, at: Time) {
         self.is_down = true;
         self.paused_since = None;
+        self.next_op_at = None;
         self.end_stall(at);
     }
 
@@ -289,14 +294,19 @@ impl MetricsCollector for EngineMetrics {
         values.reduce(Number::combine)
     }
 
-    /// At least one worker is waiting while writes are stalled or the engine is paused.
+    /// At least one worker is waiting while writes are stalled, while the engine is paused, and
+    /// while no operation completes, as when the disk hangs.
     fn backlog(&self, name: &str, _: Option<&str>, now: Time) -> Backlog {
         let (answered, stalled_since) = match name {
             "read-p99" => (&self.read_latency, None),
             "write-p99" | "slowest-write" => (&self.write_latency, self.stalled_since),
             _ => (&self.latency, self.stalled_since),
         };
-        let waiting_since = Time::earlier(stalled_since, self.paused_since);
+        // The waiting operation may be a read or a write, so it is compared with both kinds.
+        let threshold = Backlog::stall_threshold(&self.latency);
+        let hanging_since = self.next_op_at.filter(|start| now > *start + threshold);
+        let blocked_since = Time::earlier(self.paused_since, hanging_since);
+        let waiting_since = Time::earlier(stalled_since, blocked_since);
         Backlog::new(answered, waiting_since.map(|start| now.since(start)).into_iter())
     }
 
