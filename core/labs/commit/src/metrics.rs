@@ -173,6 +173,7 @@ pub struct BankMetrics {
     pub last_audit: Option<Rc<AuditResult>>,
     audit_latency: Histogram,
     audits_begun: u64,
+    failed_audits: u64,
     audit_restarts: u64,
     pub(super) waits_for: WaitsForGraph,
     shares: BTreeMap<NodeId, ShareSummary>,
@@ -426,9 +427,8 @@ impl MetricsCollector for BankMetrics {
                 });
             }
             BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),
-            BankEventKind::AuditFailed
-            | BankEventKind::LockWait(_)
-            | BankEventKind::Sequenced(_) => {}
+            BankEventKind::AuditFailed => self.failed_audits += 1,
+            BankEventKind::LockWait(_) | BankEventKind::Sequenced(_) => {}
             BankEventKind::Requested(_)
             | BankEventKind::Completed(..)
             | BankEventKind::Abandoned
@@ -513,8 +513,18 @@ impl MetricsCollector for BankMetrics {
         }
     }
 
-    fn backlog(&self, _: &str, _: Option<&str>, now: Time) -> Backlog {
+    fn backlog(&self, metric: &str, _: Option<&str>, now: Time) -> Backlog {
+        if metric == "lock-time" {
+            // The mean covers only the locks that were released.
+            let lock_ages = self.locks.values().map(|lock| now.since(lock.since));
+            return Backlog::new(&self.lock_time, lock_ages);
+        }
         self.requests.latency.backlog(now)
+    }
+
+    fn unknown_value_reason(&self, metric: &str, _: Option<&str>, _: Time) -> Option<&'static str> {
+        (metric == "audit-time" && self.failed_audits > self.audit_latency.sample_count())
+            .then_some("most audits failed, and the mean leaves them out")
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {

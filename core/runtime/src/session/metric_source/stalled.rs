@@ -23,7 +23,7 @@ fn latency_quantile(keyword: &str) -> Option<u64> {
     match keyword {
         "p50" | "read-p50" => Some(500),
         // Strictly, one open request leaves a mean unbounded. It gets the tolerance of `p99`.
-        "latency" | "p99" | "read-p99" | "write-p99" | "worst-p99" => Some(990),
+        "latency" | "lock-time" | "p99" | "read-p99" | "write-p99" | "worst-p99" => Some(990),
         "p999" | "read-p999" => Some(999),
         "slowest-write" => Some(1_000),
         _ => None,
