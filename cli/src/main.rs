@@ -8,8 +8,9 @@ use clap::Parser;
 use shardlab_advisor_cli::{advise, verify};
 use shardlab_cli::placement::{compare, rebalance};
 use shardlab_cli::scenario::{interleavings, keywords, link, run};
-use shardlab_cli::sql::{tpch, workload};
-use shardlab_cli::{check, course, isolation, node, plan, raft_tests, router, sql, sweep, vectors};
+use shardlab_cli::sql::workload;
+use shardlab_cli::{check, course, plan, router, sql, sweep};
+use shardlab_conformance::command::ConformanceCommand;
 
 /// Simulations make millions of small allocations, which mimalloc serves faster than the system.
 #[global_allocator]
@@ -76,39 +77,17 @@ enum Command {
     ///
     /// Exits with 1 if a verdict is unknown or not the expected one.
     Check(check::CheckArgs),
-    /// Replay Hermitage or PostgreSQL isolation tests and compare with the published results.
-    ///
-    /// Compares blocking, SQLSTATEs and rows. Exits with 1 unless every permutation matches; one
-    /// that is skipped for unsupported SQL does not.
-    Isolation(isolation::IsolationArgs),
     /// Run SQL on sharded tables and show results, plans and network traffic.
     ///
     /// Exits with 1 if a statement fails.
     Sql(sql::SqlArgs),
-    /// Run sqllogictest files on any number of shards.
-    ///
-    /// Exits with 1 if a statement or query does not give the expected result.
-    Slt(sql::SltArgs),
-    /// Run the 22 TPC-H queries and report data movement and time.
-    ///
-    /// If Python's `duckdb` module is installed, compares with DuckDB and exits with 1 if a result
-    /// differs.
-    Tpch(tpch::TpchArgs),
     /// Run TPC-C, SmallBank or YCSB and report the cost of each transaction type.
     ///
     /// Exits with 2 if the tables are inconsistent afterwards.
     Workload(workload::WorkloadArgs),
-    /// Run etcd's data-driven Raft tests of quorums and membership changes.
-    ///
-    /// Exits with 1 if a test case fails.
-    #[command(alias = "tables")]
-    RaftTests(raft_tests::RaftTestArgs),
-    /// Check hash functions, placement and ID formats against test vectors.
-    ///
-    /// Exits with 1 if a vector does not match.
-    Vectors(vectors::VectorsArgs),
-    /// Act as a Maelstrom node for the lin-kv, txn-list-append and txn-rw-register workloads.
-    Node(node::NodeArgs),
+    /// Run other projects' test suites against Shardlab.
+    #[command(subcommand)]
+    Conformance(ConformanceCommand),
     /// Run Maelstrom nodes over a faulty network and check the client history.
     ///
     /// Exits with 1 if the history is invalid or undecided, and with 2 if a node fails.
@@ -132,14 +111,9 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Interleavings(args) => interleavings::interleavings(&args)?,
         Command::Sweep(args) => sweep::sweep(&args)?,
         Command::Check(args) => check::check(&args)?,
-        Command::Isolation(args) => isolation::isolation(&args)?,
         Command::Sql(args) => sql::sql(&args)?,
-        Command::Slt(args) => sql::slt(&args)?,
-        Command::Tpch(args) => tpch::tpch(&args)?,
         Command::Workload(args) => workload::workload(&args)?,
-        Command::RaftTests(args) => raft_tests::run(&args)?,
-        Command::Vectors(args) => vectors::vectors(&args)?,
-        Command::Node(args) => node::node(&args)?,
+        Command::Conformance(command) => command.run()?,
         Command::Maelstrom(args) => router::run(&args)?,
     })
 }

@@ -7,7 +7,7 @@ use shardlab::LABS;
 use shardlab::session::{Session, encode_link};
 use shardlab_capacity::{FIELDS, Inputs, LoadTest, Measurement, Plan, Table};
 
-use crate::scenario::report::format_table;
+use crate::terminal::format_table;
 
 #[derive(Debug, thiserror::Error)]
 #[error("cannot run the plan: {0}")]

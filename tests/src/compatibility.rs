@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use shardlab_cli::isolation::{Backend, load_spec, run_spec};
 use shardlab_compat::grade::{Grade, Graded, count};
 use shardlab_compat::{Result, applications, regress};
+use shardlab_conformance::isolation::{Backend, load_spec, run_spec};
 
 use crate::paths;
 use crate::postgres::Server;

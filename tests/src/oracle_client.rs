@@ -1,10 +1,11 @@
-//! Calls the `oracle` crate, natively or as wasm in a browser. That crate exposes the engine's
-//! checks of test vectors (known inputs and outputs) and of operation histories.
+//! Calls `shardlab_conformance::oracle`, natively or as wasm in a browser. That module exposes the
+//! engine's checks of test vectors (known inputs and outputs) and of operation histories.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use shardlab_cli::vectors::VectorFile;
+use shardlab_conformance::oracle;
+use shardlab_conformance::vectors::VectorFile;
 
 use crate::paths;
 use crate::static_server::StaticServer;

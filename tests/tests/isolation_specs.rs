@@ -1,6 +1,6 @@
 //! Replays PostgreSQL's isolation specs, if a copy exists, in process and on the replicated cluster.
 
-use shardlab_cli::isolation::{Backend, SpecResults, load_spec, run_spec};
+use shardlab_conformance::isolation::{Backend, SpecResults, load_spec, run_spec};
 use shardlab_testkit::{report_skipped, scale};
 
 /// The specs whose every permutation must give PostgreSQL's output.

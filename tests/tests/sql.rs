@@ -8,7 +8,7 @@ use harness::sqlite::{self, Oracle};
 use shardlab::base::Rng;
 use shardlab::sql::distributed_planner::JoinStrategy;
 use shardlab::sql::{Cluster, DefaultSharding, Dialect, Settings};
-use shardlab_cli::sql::slt;
+use shardlab_conformance::slt;
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{random, reply};

@@ -6,8 +6,8 @@
 
 use harness::paths;
 use shardlab::sql::Dialect;
-use shardlab_cli::sql::tpch::{self, ShardKey};
 use shardlab_cli::sql::{import::import, to_csv};
+use shardlab_conformance::tpch::{self, ShardKey};
 use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply, rows};
 

@@ -1,16 +1,30 @@
 //! Runs SQLite's original sqllogictest corpus on our SQL engine through the `sqllogictest` crate.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
 use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Settings, Value};
+use shardlab_cli_support::sql::{
+    DialectArg, Placement, ShardCountError, StatementError, execute, settings,
+};
+use shardlab_cli_support::{fs, terminal};
 use sqllogictest::{
     Condition, Control, DB, DBOutput, DefaultColumnType as Type, QueryExpect, Record, ResultMode,
     Runner, StatementExpect, TestError,
 };
 
-use super::{StatementError, execute};
+/// The test files could not be run.
+#[derive(Debug, thiserror::Error)]
+pub enum SltError {
+    #[error(transparent)]
+    File(#[from] fs::FileError),
+    #[error(transparent)]
+    Script(#[from] ScriptError),
+    #[error(transparent)]
+    ShardCount(#[from] ShardCountError),
+}
 
 /// A script could not be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -19,6 +33,59 @@ pub enum ScriptError {
     Parse(#[from] sqllogictest::ParseError),
     #[error("{file}: unsupported record `{}`", record.trim_end())]
     Unsupported { file: String, record: String },
+}
+
+/// Arguments of `shardlab conformance slt`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct SltArgs {
+    /// Shard counts to run each file with.
+    #[arg(long, value_delimiter = ',', default_value = "1,3")]
+    pub shards: Vec<usize>,
+    /// Sharding strategies to run each file with.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "key")]
+    pub placement: Vec<Placement>,
+    /// SQL dialect, also matched against `skipif` and `onlyif`.
+    #[arg(long, value_enum, default_value_t = DialectArg::Sqlite)]
+    pub engine: DialectArg,
+    /// Maximum number of failures to print per run.
+    #[arg(long, alias = "show", default_value_t = 5)]
+    pub max_failures: usize,
+    /// Test files, or directories of `.test` and `.slt` files.
+    #[arg(required = true)]
+    pub paths: Vec<PathBuf>,
+}
+
+/// Runs each file with every shard count and placement. Returns whether all records (sqllogictest's
+/// term for test cases) pass.
+pub fn slt(args: &SltArgs) -> Result<bool, SltError> {
+    let (mut records, mut failed) = (0, 0);
+    for path in fs::expand_dirs(&args.paths, &["test", "slt"])? {
+        let text = fs::read_bytes(&path)?;
+        let text = String::from_utf8_lossy(&text);
+        let cases = parse(&path, &text, args.engine.label())?;
+        for shards in &args.shards {
+            for placement in &args.placement {
+                let settings = settings(*shards, args.engine, *placement)?;
+                let start = Instant::now();
+                let failures = check(&cases, settings);
+                println!(
+                    "{}: {} shards, {placement:?}: {} records, {} failed, {}",
+                    path.display(),
+                    shards,
+                    cases.len(),
+                    failures.len(),
+                    terminal::format_duration(start.elapsed()),
+                );
+                for failure in failures.iter().take(args.max_failures) {
+                    eprintln!("{failure}");
+                }
+                records += cases.len();
+                failed += failures.len();
+            }
+        }
+    }
+    println!("{records} records, {failed} failed");
+    Ok(failed == 0)
 }
 
 /// A statement or query with its expected result.

@@ -11,6 +11,7 @@ pub use linearizability::LinearizabilityReport;
 
 use clap::builder::PossibleValuesParser;
 use shardlab::check::isolation::LEVELS;
+use shardlab_conformance::oracle;
 
 use crate::error::{BatchError, check_all};
 use crate::fs;

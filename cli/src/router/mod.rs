@@ -42,7 +42,7 @@ pub enum RouterError {
 /// Arguments of `shardlab maelstrom`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct MaelstromArgs {
-    /// Node executable; `shardlab node` by default.
+    /// Node executable; `shardlab conformance node` by default.
     program: Option<PathBuf>,
     /// Arguments for the program.
     #[arg(last = true)]

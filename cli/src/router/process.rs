@@ -29,7 +29,7 @@ pub(super) struct NodeProcesses {
 
 impl NodeProcesses {
     /// Starts `count` processes named `n1`, `n2` and so on. Without a `program`, runs this
-    /// executable's `node` subcommand.
+    /// executable's `conformance node` subcommand.
     pub(super) fn start(
         program: Option<&Path>,
         arguments: &[String],
@@ -42,7 +42,7 @@ impl NodeProcesses {
             let name = format!("n{number}");
             let mut command = Command::new(program.unwrap_or(&current_exe));
             if program.is_none() {
-                command.arg("node");
+                command.args(["conformance", "node"]);
             }
             command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped());
             let mut child = command.spawn().map_err(|source| RouterError::Spawn {

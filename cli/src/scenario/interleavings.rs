@@ -14,7 +14,7 @@ use shardlab::session::Session;
 
 use super::ScenarioError;
 use crate::fs;
-use crate::scenario::report::format_table;
+use crate::terminal::format_table;
 
 /// Arguments of `shardlab interleavings`.
 #[derive(Debug, Clone, clap::Args)]

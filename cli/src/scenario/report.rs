@@ -11,7 +11,7 @@ use shardlab::session::{Diagnostic, MetricView, Session, Verdict};
 use super::ScenarioError;
 use super::load::open;
 use crate::scenario::diagnostic::SourceDiagnostic;
-use crate::terminal;
+use crate::terminal::{self, format_table};
 
 /// A sparse table row: pairs of column index and value.
 type Cells<'t> = Vec<(usize, &'t str)>;
@@ -89,29 +89,6 @@ pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> 
         static_warning_count,
         elapsed: started.elapsed(),
     })
-}
-
-/// Left-aligns the first column and right-aligns the others.
-#[must_use]
-pub fn format_table(lines: &[Vec<String>]) -> String {
-    let columns = lines.iter().map(Vec::len).max().unwrap_or_default();
-    let width = |index: usize| {
-        let cells = lines.iter().filter_map(|line| line.get(index));
-        cells.map(|cell| cell.chars().count()).max().unwrap_or_default()
-    };
-    let widths: Vec<usize> = (0..columns).map(width).collect();
-    let mut text = String::new();
-    for line in lines {
-        let mut row = String::from(" ");
-        for (index, (cell, width)) in line.iter().zip(&widths).enumerate() {
-            let _ = match index {
-                0 => write!(row, " {cell:<width$}"),
-                _ => write!(row, "  {cell:>width$}"),
-            };
-        }
-        let _ = writeln!(text, "{}", row.trim_end());
-    }
-    text
 }
 
 impl RunReport {

@@ -7,10 +7,11 @@ use shardlab::session::Session;
 
 use super::ScenarioError;
 use super::load::open;
-use super::report::{RunReport, format_table, open_validated, run_scenario};
+use super::report::{RunReport, open_validated, run_scenario};
 use super::vary;
 use crate::error::{BatchError, check_all};
 use crate::fs;
+use crate::terminal::format_table;
 
 const TIME_INTERVALS: usize = 20;
 const TRACE_BATCH_SIZE: u32 = 4_096;

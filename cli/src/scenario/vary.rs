@@ -6,7 +6,7 @@ use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::sweep::{ParameterSweep, SweepPoint};
 
-use super::report::format_table;
+use crate::terminal::format_table;
 
 const REQUEST_METRICS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
 const TXN_METRICS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];

@@ -1,29 +1,14 @@
 //! CSV import with column type inference.
 
-use shardlab::sql::error::Span;
-use shardlab::sql::parse::ast::Ident;
-use shardlab::sql::parse::statement::{CopyData, Insert, Statement};
 use shardlab::sql::value::{Type, cast};
 use shardlab::sql::{
     Cluster, Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv, quote_identifier,
 };
+use shardlab_cli_support::sql::copy;
 
 /// Candidates for type inference, narrowest first. `Decimal(None)` has no fixed precision or scale.
 const CANDIDATE_TYPES: [Type; 6] =
     [Type::BigInt, Type::Decimal(None), Type::Date, Type::Timestamp, Type::TimestampTz, Type::Uuid];
-
-/// Runs `COPY` on CSV text, bypassing the SQL parser. A non-empty `columns` implies a header row.
-pub fn copy(
-    cluster: &mut Cluster,
-    table: &str,
-    columns: &[String],
-    text: String,
-) -> SqlResult<Reply> {
-    let ident = |text: &str| Ident { text: text.to_owned(), span: Span { start: 0, end: 0 } };
-    let csv = CopyData { text, has_header: !columns.is_empty() };
-    let columns = columns.iter().map(|it| ident(it)).collect();
-    cluster.run_statement(Statement::Insert(Insert::from_copy(ident(table), columns, csv)))
-}
 
 /// Whether the cast preserves the text; the postal code 01234 must not become a number.
 fn round_trips(data_type: Type, cell: &Value) -> bool {

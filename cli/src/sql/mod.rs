@@ -1,23 +1,22 @@
-//! `shardlab sql` and `shardlab slt`: run statements and sqllogictest files on sharded tables.
+//! `shardlab sql`: runs statements on sharded tables.
 
 pub mod import;
 mod listen;
-pub mod slt;
-pub mod tpch;
 pub mod workload;
 
 use std::io::{IsTerminal, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use shardlab::labs::sql::command;
 use shardlab::sql::limits::DEFAULT_MEMORY_LIMIT;
 use shardlab::sql::parse::scanner::scan;
-use shardlab::sql::{Cluster, DefaultSharding, Dialect, Reply, Settings, SqlError, Value, csv};
+use shardlab::sql::{Cluster, Dialect, Reply, Value, csv};
 use shardlab::sql_import::{ImportWarning, import_files, needs_import};
+use shardlab_cli_support::sql::{DialectArg, Placement, ShardCountError, settings};
+use shardlab_conformance::tpch;
 
-use crate::{fs, terminal};
+use crate::fs;
 
 /// An SQL command could not be run.
 #[derive(Debug, thiserror::Error)]
@@ -25,90 +24,15 @@ pub enum SqlCommandError {
     #[error(transparent)]
     File(#[from] fs::FileError),
     #[error(transparent)]
-    Statement(#[from] StatementError),
+    ShardCount(#[from] ShardCountError),
     #[error(transparent)]
-    Script(#[from] slt::ScriptError),
+    Tpch(#[from] tpch::TpchError),
     #[error("terminal I/O failed")]
     Terminal(#[source] std::io::Error),
-    #[error("expected 1 to {MAX_SHARDS} shards, found {0}")]
-    ShardCount(usize),
     #[error("--scenario requires a schema dump, but none of the files is one")]
     NoSchema,
-    #[error("expected a scale factor from 0.01 to 0.4, found {0}")]
-    Scale(f64),
-    #[error("cannot load table `{table}`: {error}")]
-    Load { table: &'static str, error: SqlError },
     #[error("cannot listen on {address}")]
     Listen { address: SocketAddr, source: std::io::Error },
-    #[error("cannot run DuckDB")]
-    DuckDb(#[source] std::io::Error),
-}
-
-/// An engine error, together with the SQL text that its position refers to.
-#[derive(Debug, thiserror::Error)]
-#[error("{}", error.render(sql))]
-pub struct StatementError {
-    error: SqlError,
-    sql: String,
-}
-
-fn execute(cluster: &mut Cluster, sql: &str) -> Result<Vec<Reply>, StatementError> {
-    cluster.run(sql).map_err(|error| StatementError { error, sql: sql.into() })
-}
-
-/// Sharding of tables without a SHARD BY clause.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Placement {
-    /// By hash of the primary key's first column or, without a primary key, of the first column.
-    Key,
-    /// By hash of the last column.
-    Last,
-    /// By consistent hashing of the same column as `key`.
-    Ring,
-    /// By ranges of the first column.
-    Range,
-    /// By lists of values of the first column.
-    List,
-    /// Replicated to every shard.
-    Reference,
-}
-
-impl Placement {
-    fn default_sharding(self) -> DefaultSharding {
-        match self {
-            Self::Key => DefaultSharding::HashPrimaryKey,
-            Self::Last => DefaultSharding::HashLastColumn,
-            Self::Ring => DefaultSharding::Ring,
-            Self::Range => DefaultSharding::Range,
-            Self::List => DefaultSharding::List,
-            Self::Reference => DefaultSharding::Reference,
-        }
-    }
-}
-
-/// SQL dialect.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum DialectArg {
-    /// Dynamic typing; NULLs sort first.
-    Sqlite,
-    /// Static typing; NULLs sort last.
-    Postgresql,
-}
-
-impl DialectArg {
-    fn dialect(self) -> Dialect {
-        match self {
-            Self::Sqlite => Dialect::Sqlite,
-            Self::Postgresql => Dialect::Postgres,
-        }
-    }
-
-    fn label(self) -> &'static str {
-        match self {
-            Self::Sqlite => "sqlite",
-            Self::Postgresql => "postgresql",
-        }
-    }
 }
 
 /// Arguments of `shardlab sql`.
@@ -153,40 +77,7 @@ pub struct SqlArgs {
     pub files: Vec<PathBuf>,
 }
 
-/// Arguments of `shardlab slt`.
-#[derive(Debug, Clone, clap::Args)]
-pub struct SltArgs {
-    /// Shard counts to run each file with.
-    #[arg(long, value_delimiter = ',', default_value = "1,3")]
-    pub shards: Vec<usize>,
-    /// Sharding strategies to run each file with.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "key")]
-    pub placement: Vec<Placement>,
-    /// SQL dialect, also matched against `skipif` and `onlyif`.
-    #[arg(long, value_enum, default_value_t = DialectArg::Sqlite)]
-    pub engine: DialectArg,
-    /// Maximum number of failures to print per run.
-    #[arg(long, alias = "show", default_value_t = 5)]
-    pub max_failures: usize,
-    /// Test files, or directories of `.test` and `.slt` files.
-    #[arg(required = true)]
-    pub paths: Vec<PathBuf>,
-}
-
-const MAX_SHARDS: usize = 4_096;
 const MEGABYTE: u64 = 1_000_000;
-
-fn settings(
-    shards: usize,
-    engine: DialectArg,
-    placement: Placement,
-) -> Result<Settings, SqlCommandError> {
-    if shards == 0 || shards > MAX_SHARDS {
-        return Err(SqlCommandError::ShardCount(shards));
-    }
-    let (dialect, default_sharding) = (engine.dialect(), placement.default_sharding());
-    Ok(Settings { shards, dialect, default_sharding, ..Settings::default() })
-}
 
 /// Runs statements; false if one of them failed.
 pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
@@ -355,37 +246,4 @@ fn render_reply(reply: &Reply, dialect: Dialect) -> String {
         text.extend(rows.iter().map(|row| line(row)));
     }
     text + &format!("{} ({})\n", reply.command_tag, reply.traffic.summary())
-}
-
-/// Runs each file with every shard count and placement. Returns whether all records (sqllogictest's
-/// term for test cases) pass.
-pub fn slt(args: &SltArgs) -> Result<bool, SqlCommandError> {
-    let (mut records, mut failed) = (0, 0);
-    for path in fs::expand_dirs(&args.paths, &["test", "slt"])? {
-        let text = fs::read_bytes(&path)?;
-        let text = String::from_utf8_lossy(&text);
-        let cases = slt::parse(&path, &text, args.engine.label())?;
-        for shards in &args.shards {
-            for placement in &args.placement {
-                let settings = settings(*shards, args.engine, *placement)?;
-                let start = Instant::now();
-                let failures = slt::check(&cases, settings);
-                println!(
-                    "{}: {} shards, {placement:?}: {} records, {} failed, {}",
-                    path.display(),
-                    shards,
-                    cases.len(),
-                    failures.len(),
-                    terminal::format_duration(start.elapsed()),
-                );
-                for failure in failures.iter().take(args.max_failures) {
-                    eprintln!("{failure}");
-                }
-                records += cases.len();
-                failed += failures.len();
-            }
-        }
-    }
-    println!("{records} records, {failed} failed");
-    Ok(failed == 0)
 }

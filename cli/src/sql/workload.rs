@@ -12,8 +12,7 @@ use shardlab::workload::{
     ADMIN_CLIENT, Action, Tpcc, Traffic, TrafficChecker, TrafficEvent, TrafficInvariant,
     TrafficSpec, Workload,
 };
-
-use super::{StatementError, execute};
+use shardlab_cli_support::sql::{StatementError, execute};
 
 /// A statement failed or returned a wrong result.
 #[derive(Debug, thiserror::Error)]

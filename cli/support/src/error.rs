@@ -15,7 +15,7 @@ pub fn format_chain(error: &dyn Error) -> String {
 pub struct BatchError<E: Error>(pub Vec<E>);
 
 /// Checks every input, even after a failure, and returns whether all of them passed.
-pub(crate) fn check_all<T, E: Error>(
+pub fn check_all<T, E: Error>(
     inputs: &[T],
     check: impl FnMut(&T) -> Result<bool, E>,
 ) -> Result<bool, BatchError<E>> {

@@ -14,7 +14,8 @@ pub enum FileError {
     NoMatch { path: PathBuf, extensions: &'static [&'static str] },
 }
 
-pub(crate) fn read_error(path: &Path) -> impl FnOnce(io::Error) -> FileError {
+/// For `map_err`: adds the path to an error that occurred while reading it.
+pub fn read_error(path: &Path) -> impl FnOnce(io::Error) -> FileError {
     move |source| FileError::Read { path: path.into(), source }
 }
 

@@ -1,5 +1,6 @@
 //! Progress indicators and formatting for the terminal.
 
+use std::fmt::Write as _;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -36,4 +37,27 @@ pub fn format_duration(duration: Duration) -> String {
     } else {
         format!("{}ms", duration.as_millis())
     }
+}
+
+/// Left-aligns the first column and right-aligns the others.
+#[must_use]
+pub fn format_table(lines: &[Vec<String>]) -> String {
+    let columns = lines.iter().map(Vec::len).max().unwrap_or_default();
+    let width = |index: usize| {
+        let cells = lines.iter().filter_map(|line| line.get(index));
+        cells.map(|cell| cell.chars().count()).max().unwrap_or_default()
+    };
+    let widths: Vec<usize> = (0..columns).map(width).collect();
+    let mut text = String::new();
+    for line in lines {
+        let mut row = String::from(" ");
+        for (index, (cell, width)) in line.iter().zip(&widths).enumerate() {
+            let _ = match index {
+                0 => write!(row, " {cell:<width$}"),
+                _ => write!(row, "  {cell:>width$}"),
+            };
+        }
+        let _ = writeln!(text, "{}", row.trim_end());
+    }
+    text
 }

@@ -11,6 +11,7 @@ use std::time::Instant;
 
 use serde_json::Value;
 use shardlab_cli::fs;
+use shardlab_conformance::oracle;
 use shardlab_test_scale::report_skipped;
 
 /// Checks a history of the given format within `budget` search steps and returns the report.

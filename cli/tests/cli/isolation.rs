@@ -1,4 +1,4 @@
-//! `shardlab isolation` must fail whenever the expected output is not reproduced.
+//! `shardlab conformance isolation` must fail whenever the expected output is not reproduced.
 
 use std::fs;
 use std::process::Command;
@@ -34,7 +34,8 @@ fn exit_code(spec: &str, expected: &str) -> Option<i32> {
         fs::write(dir.path().join(folder).join(file), text).unwrap();
     }
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
-    command.arg("isolation").arg(dir.path().join("specs")).output().unwrap().status.code()
+    command.args(["conformance", "isolation"]).arg(dir.path().join("specs"));
+    command.output().unwrap().status.code()
 }
 
 #[test]

@@ -1,7 +1,7 @@
-//! End-to-end tests of `shardlab node` and `shardlab maelstrom`.
+//! End-to-end tests of `shardlab conformance node` and `shardlab maelstrom`.
 //!
-//! `shardlab node` speaks the protocol of Jepsen's Maelstrom. `shardlab maelstrom` runs a workload
-//! against such nodes and checks the history; arguments after `--` are passed to the nodes.
+//! The former speaks the protocol of Jepsen's Maelstrom. The latter runs a workload against such
+//! nodes and checks the history; arguments after `--` are passed to the nodes.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -59,7 +59,9 @@ fn migration_preserves_linearizability() {
 #[test]
 fn sharded_store_rejects_single_op_transactions() {
     let mut node = Command::new(env!("CARGO_BIN_EXE_shardlab"));
-    node.args(["node", "--shards", "4"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    node.args(["conformance", "node", "--shards", "4"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped());
     let mut node = node.spawn().expect("the binary starts");
     let mut input = node.stdin.take().expect("stdin is piped");
     for body in [

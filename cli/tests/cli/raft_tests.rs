@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 use shardlab_cli::fs;
-use shardlab_cli::raft_tests::{TestFile, check, files};
+use shardlab_conformance::raft_tests::{TestFile, check, files};
 
 fn read(path: &Path) -> TestFile {
     let text = fs::read(path).expect("the file is readable");

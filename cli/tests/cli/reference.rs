@@ -46,16 +46,20 @@ fn scenario_reference_is_up_to_date() {
     assert_up_to_date("scenarios.md", &markdown);
 }
 
+/// The help of the command that `words` names, followed by that of each of its subcommands.
+fn help_sections(words: &[&str]) -> String {
+    let help = stdout(&[words, &["--help"]].concat());
+    let mut markdown = section(&[&["shardlab"], words].concat().join(" "), &help);
+    let subcommands = help.split_once("\nCommands:\n").map_or("", |(_, list)| list);
+    let names = subcommands.lines().map_while(|line| line.split_whitespace().next());
+    for name in names.filter(|name| *name != "help") {
+        markdown += &help_sections(&[words, &[name]].concat());
+    }
+    markdown
+}
+
 #[test]
 fn cli_reference_is_up_to_date() {
-    let help = stdout(&["--help"]);
-    let mut markdown =
-        String::from("# CLI reference\n\nIn a checkout, `cargo lab` runs `shardlab`.\n");
-    markdown += &section("shardlab", &help);
-    let (_, commands) = help.split_once("Commands:\n").expect("the help lists subcommands");
-    let names = commands.lines().map_while(|line| line.split_whitespace().next());
-    for name in names.filter(|name| *name != "help") {
-        markdown += &section(&format!("shardlab {name}"), &stdout(&[name, "--help"]));
-    }
-    assert_up_to_date("cli.md", &markdown);
+    let introduction = "# CLI reference\n\nIn a checkout, `cargo lab` runs `shardlab`.\n";
+    assert_up_to_date("cli.md", &format!("{introduction}{}", help_sections(&[])));
 }

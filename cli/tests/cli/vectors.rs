@@ -1,11 +1,11 @@
-//! `shardlab vectors` with valid, mismatching and malformed files.
+//! `shardlab conformance vectors` with valid, mismatching and malformed files.
 //!
 //! A vector file lists known inputs and outputs of hashes, placement strategies and ID formats.
 
 use std::path::Path;
 
 use shardlab_cli::fs;
-use shardlab_cli::vectors::{VectorError, VectorFile};
+use shardlab_conformance::vectors::{VectorError, VectorFile};
 
 fn golden() -> String {
     fs::read(&crate::root().join("tests/golden/vectors/own.json")).expect("the golden file exists")

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use rusqlite::Connection;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Settings};
-use shardlab_cli::sql::slt;
+use shardlab_conformance::slt;
 use sqlparser::ast::{BinaryOperator, Expr, visit_expressions_mut};
 use sqlparser::dialect::SQLiteDialect;
 use sqlparser::parser::Parser;

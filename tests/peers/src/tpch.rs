@@ -1,5 +1,5 @@
 //! Times the 22 TPC-H queries at scale factor 0.1 on one shard against DuckDB. Only row counts are
-//! compared here; `cargo lab tpch` verifies the results.
+//! compared here; `cargo lab conformance tpch` verifies the results.
 
 use std::fmt::Display;
 
@@ -10,15 +10,16 @@ use crate::duckdb::DuckDb;
 use crate::measure::report_target;
 use crate::sql::{median_after_warmup, time_ms};
 
-const SCHEMA: &str = include_str!("../../../cli/src/sql/tpch/schema.sql");
-const QUERIES: &str = include_str!("../../../cli/src/sql/tpch/queries.sql");
+const SCHEMA: &str = include_str!("../../../cli/conformance/src/tpch/schema.sql");
+const QUERIES: &str = include_str!("../../../cli/conformance/src/tpch/queries.sql");
 /// Timed runs per query. One more run comes first as a warm-up, which `median_after_warmup` ignores.
 const ROUNDS: usize = 5;
 
 /// Returns whether the performance target is met, or true if DuckDB is not installed.
 pub(crate) fn tpch() -> bool {
     let Some(mut duck) = DuckDb::new() else { return true };
-    let mut cluster = Cluster::new(Settings { shards: 1, memory_limit: u64::MAX, ..Settings::default() });
+    let mut cluster =
+        Cluster::new(Settings { shards: 1, memory_limit: u64::MAX, ..Settings::default() });
     cluster.run(SCHEMA).expect("failed to create tables");
     // `shard by reference` is Shardlab's syntax for a table that is copied to every shard.
     duck.query(&SCHEMA.replace(" shard by reference", ""));

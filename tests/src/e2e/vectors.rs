@@ -15,7 +15,7 @@ use crate::webdriver::Engine;
 /// Selects vectors and browsers.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// Directory with wasm-bindgen's output for the oracle crate.
+    /// Directory with wasm-bindgen's output for the conformance crate.
     oracle: PathBuf,
     /// Additional vector files, or directories of them.
     paths: Vec<PathBuf>,
@@ -28,8 +28,8 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<bool, String> {
     let mut paths = options.paths.clone();
     paths.push(paths::root().join("tests/golden/vectors"));
-    let files =
-        shardlab_cli::vectors::expand_vector_paths(&paths).map_err(|error| error.to_string())?;
+    let files = shardlab_conformance::vectors::expand_vector_paths(&paths)
+        .map_err(|error| error.to_string())?;
     let report = Report::default();
     let mut histories = KnownHistory::bundled();
     match KnownHistory::external() {

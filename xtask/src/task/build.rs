@@ -105,16 +105,17 @@ pub(crate) fn package() -> Result<PathBuf> {
     Ok(dist)
 }
 
-/// Builds the `oracle` crate as a wasm module, which checks test vectors and histories in a
-/// browser. Returns its directory.
+/// Builds the `oracle` module of `shardlab-conformance` as wasm, which checks test vectors and
+/// histories in a browser. Returns the directory of `oracle.js` and the wasm file.
 pub(super) fn oracle_wasm() -> Result<PathBuf> {
     install_wasm_tools()?;
     // Selecting the page too makes Cargo resolve the same features and reuse its build.
-    run(cargo("build -p shardlab-web -p oracle --lib --target").arg(WASM_TARGET))?;
+    run(cargo("build -p shardlab-web -p shardlab-conformance --lib --target").arg(WASM_TARGET))?;
     let dist = target_dir().join("xtask/oracle");
     shell::recreate_dir(&dist)?;
     let mut bind = command("wasm-bindgen");
-    bind.arg(target_dir().join(WASM_TARGET).join("debug/oracle.wasm"));
+    bind.arg(target_dir().join(WASM_TARGET).join("debug/shardlab_conformance.wasm"));
+    bind.args(["--out-name", "oracle"]);
     run(bind.args(["--target", "web", "--no-typescript", "--out-dir"]).arg(&dist))?;
     Ok(dist)
 }

@@ -11,10 +11,10 @@ use shardlab::labs::transactions::hermitage::{ANOMALIES, cell, known_difference}
 use shardlab::labs::transactions::inspect::{DatabaseView, database};
 use shardlab::labs::transactions::level::{LEVELS, PRODUCTS};
 use shardlab::session::Session;
+use shardlab_cli_support::fs;
+use shardlab_cli_support::terminal::format_table;
 
 use super::{IsolationError, listing};
-use crate::fs;
-use crate::scenario::report::format_table;
 
 /// Hermitage's product names and the corresponding scenario keywords.
 const PRODUCT_KEYWORDS: [(&str, &str); 8] = [

@@ -1,4 +1,4 @@
-//! `shardlab isolation`: replays PostgreSQL's isolation tests and Hermitage.
+//! `shardlab conformance isolation`: replays PostgreSQL's isolation tests and Hermitage.
 //!
 //! A PostgreSQL spec defines sessions whose steps are `(name, SQL)` pairs. A *permutation* is one
 //! interleaving of those steps. A *listing* is a Hermitage test's SQL transcript.
@@ -15,11 +15,11 @@ use shardlab::sql::parse::parse;
 use shardlab::sql::parse::statement::Statement;
 use shardlab::sql::value::Row;
 use shardlab::sql::{Dialect, Progress, Reply, SqlError, SqlResult, SqlState};
+use shardlab_cli_support::fs;
 
 pub use self::database::Backend;
 use self::database::Database;
 use self::spec::{IsolationSpec, Permutation, StepOutcome};
-use crate::fs;
 
 /// Isolation tests could not be run.
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +43,7 @@ enum Unsupported {
     Step(String),
 }
 
-/// Arguments of `shardlab isolation`.
+/// Arguments of `shardlab conformance isolation`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct IsolationArgs {
     /// Shard counts to run each specification with.

@@ -1,4 +1,4 @@
-//! `shardlab node`: a Maelstrom node on standard input and output, running the same state machines
+//! `shardlab conformance node`: a Maelstrom node on standard input and output, running the same state machines
 //! as the simulator.
 //!
 //! Maelstrom is Jepsen's test harness, which exchanges JSON messages with node processes. Each
@@ -46,7 +46,7 @@ pub enum NodeError {
     Output(#[source] std::io::Error),
 }
 
-/// Arguments of `shardlab node`.
+/// Arguments of `shardlab conformance node`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct NodeArgs {
     /// Read mode: log, index, lease, follower, session, monotonic or local.

@@ -9,8 +9,8 @@ use shardlab::base::hash::{
     random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
 };
 
-use crate::ComputedFields;
-use crate::vector::{TestVector, VectorError, decode_hex, encode_hex};
+use super::ComputedFields;
+use super::vector::{TestVector, VectorError, decode_hex, encode_hex};
 
 fn computed_field(field: &str, value: impl Into<Value>) -> (String, Value) {
     (field.to_owned(), value.into())

@@ -13,8 +13,8 @@ use shardlab::ids::{
     IdComponents, IdGenerator, IdScheme, decode, snowflake, timestamp, ulid, uuid,
 };
 
-use crate::ComputedFields;
-use crate::vector::{TestVector, VectorError, decode_hex, encode_hex, parse_number};
+use super::ComputedFields;
+use super::vector::{TestVector, VectorError, decode_hex, encode_hex, parse_number};
 
 pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let kind = vector.text("kind")?.to_ascii_lowercase();

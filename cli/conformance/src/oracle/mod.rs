@@ -17,7 +17,7 @@ use vector::{TestVector, VectorError};
 /// Field names and the values that the engine computes for them.
 pub(crate) type ComputedFields = Vec<(String, Value)>;
 
-/// Checks one test vector; see the crate documentation for the protocol.
+/// Checks one test vector; see the module documentation for the protocol.
 #[must_use]
 #[cfg_attr(target_arch = "wasm32", wasm_bindgen::prelude::wasm_bindgen)]
 pub fn check_vector(request: &str) -> String {

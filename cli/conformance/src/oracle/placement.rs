@@ -12,8 +12,8 @@ use shardlab::placement::maglev::populate;
 use shardlab::placement::preset::ketama_points;
 use shardlab::placement::slots::redis_slot;
 
-use crate::ComputedFields;
-use crate::vector::{TestVector, VectorError, encode_hex, parse_number};
+use super::ComputedFields;
+use super::vector::{TestVector, VectorError, encode_hex, parse_number};
 
 /// Bounds the time spent filling a table.
 const MAX_MAGLEV_SIZE: u64 = 10_000_000;

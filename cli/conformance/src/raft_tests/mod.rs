@@ -1,4 +1,4 @@
-//! `shardlab raft-tests`: runs etcd's data-driven tests of Raft quorums and membership changes.
+//! `shardlab conformance raft-tests`: runs etcd's data-driven tests of Raft quorums and membership changes.
 //!
 //! A test file is a list of *entries*, each a command with its input and expected output.
 
@@ -8,9 +8,9 @@ mod quorum;
 
 use std::path::PathBuf;
 
-pub use parser::{ParseError, TestFile};
+use shardlab_cli_support::fs;
 
-use crate::fs;
+pub use parser::{ParseError, TestFile};
 
 /// A test file could not be loaded.
 #[derive(Debug, thiserror::Error)]
@@ -42,7 +42,7 @@ fn unexpected(expected: &'static str, found: &str) -> EntryError {
     EntryError::Unexpected { expected, found: found.into() }
 }
 
-/// Arguments of `shardlab raft-tests`.
+/// Arguments of `shardlab conformance raft-tests`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct RaftTestArgs {
     /// Test files, or directories of `.txt` files.

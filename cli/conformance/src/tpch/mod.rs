@@ -1,4 +1,4 @@
-//! `shardlab tpch`: runs TPC-H on sharded tables and compares with DuckDB.
+//! `shardlab conformance tpch`: runs TPC-H on sharded tables and compares with DuckDB.
 
 pub mod duckdb;
 
@@ -6,12 +6,28 @@ use std::fmt::Display;
 use std::time::Instant;
 
 use shardlab::sql::value::Row;
-use shardlab::sql::{Cluster, Dialect, Reply, Value};
+use shardlab::sql::{Cluster, Dialect, Reply, SqlError, Value};
+use shardlab_cli_support::sql::{
+    DialectArg, Placement, ShardCountError, StatementError, copy, execute, settings,
+};
 use tpchgen::{csv, generators};
 
-use super::{DialectArg, Placement, SqlCommandError, execute, import, settings};
-
 const SCHEMA: &str = include_str!("schema.sql");
+
+/// The benchmark could not be run.
+#[derive(Debug, thiserror::Error)]
+pub enum TpchError {
+    #[error(transparent)]
+    Statement(#[from] StatementError),
+    #[error(transparent)]
+    ShardCount(#[from] ShardCountError),
+    #[error("expected a scale factor from 0.01 to 0.4, found {0}")]
+    Scale(f64),
+    #[error("cannot load table `{table}`: {error}")]
+    Load { table: &'static str, error: SqlError },
+    #[error("cannot run DuckDB")]
+    DuckDb(#[source] std::io::Error),
+}
 
 /// The name of each table, and its rows as CSV.
 pub type Tables = [(&'static str, String); 8];
@@ -27,7 +43,7 @@ pub enum ShardKey {
     Part,
 }
 
-/// Arguments of `shardlab tpch`.
+/// Arguments of `shardlab conformance tpch`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct TpchArgs {
     /// The scale factor, from 0.01 (60,000 line items) to 0.4.
@@ -51,9 +67,9 @@ fn lines(rows: impl Iterator<Item = impl Display>) -> String {
 }
 
 /// Generates the same rows as dbgen.
-pub fn generate(scale: f64) -> Result<Tables, SqlCommandError> {
+pub fn generate(scale: f64) -> Result<Tables, TpchError> {
     if !(0.01..=0.4).contains(&scale) {
-        return Err(SqlCommandError::Scale(scale));
+        return Err(TpchError::Scale(scale));
     }
     macro_rules! rows {
         ($generator:ident, $record:ident) => {
@@ -74,7 +90,7 @@ pub fn generate(scale: f64) -> Result<Tables, SqlCommandError> {
 }
 
 /// Creates the tables and fills them.
-pub fn load(cluster: &mut Cluster, tables: &Tables, key: ShardKey) -> Result<(), SqlCommandError> {
+pub fn load(cluster: &mut Cluster, tables: &Tables, key: ShardKey) -> Result<(), TpchError> {
     // Each table is loaded by one statement, whose size the scale factor already bounds.
     let memory_limit = cluster.set_memory_limit(u64::MAX);
     let result = load_without_limit(cluster, tables, key);
@@ -86,11 +102,11 @@ fn load_without_limit(
     cluster: &mut Cluster,
     tables: &Tables,
     key: ShardKey,
-) -> Result<(), SqlCommandError> {
+) -> Result<(), TpchError> {
     run_query(cluster, SCHEMA)?;
     for (name, text) in tables {
-        import::copy(cluster, name, /* columns */ &[], text.clone())
-            .map_err(|error| SqlCommandError::Load { table: name, error })?;
+        copy(cluster, name, /* columns */ &[], text.clone())
+            .map_err(|error| TpchError::Load { table: name, error })?;
     }
     let reshard = match key {
         // `SCHEMA` already shards by order.
@@ -101,7 +117,7 @@ fn load_without_limit(
     run_query(cluster, reshard).map(drop)
 }
 
-fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlCommandError> {
+fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, TpchError> {
     Ok(execute(cluster, text)?.pop().unwrap_or_default())
 }
 
@@ -129,10 +145,10 @@ pub fn first_mismatch(actual: &[Row], expected: &[String]) -> Option<String> {
 }
 
 /// Returns `false` if a result differs from DuckDB's.
-pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
+pub fn tpch(args: &TpchArgs) -> Result<bool, TpchError> {
     let (tables, mut duckdb_results, mut passed) = (generate(args.scale)?, Vec::new(), true);
     if duckdb::is_installed() {
-        duckdb_results = duckdb::run_queries(&tables).map_err(SqlCommandError::DuckDb)?;
+        duckdb_results = duckdb::run_queries(&tables).map_err(TpchError::DuckDb)?;
     } else {
         eprintln!("skipped the comparison: the Python module `duckdb` is not installed");
     }

@@ -1,14 +1,15 @@
 //! A test vector file: a JSON object with a `vectors` array and shared header fields.
 //!
-//! The `oracle` crate recomputes a vector's fields with the engine. Its response is `ok N` for N
+//! The [`oracle`] module recomputes a vector's fields with the engine. Its response is `ok N` for N
 //! matching fields, `differs ...` for a mismatch, or `unknown ...` if it cannot read the vector.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use shardlab_cli_support::fs;
 
 use super::VectorError;
-use crate::fs;
+use crate::oracle;
 
 #[derive(Debug, Clone)]
 pub struct VectorFile {

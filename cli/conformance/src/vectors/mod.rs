@@ -1,12 +1,12 @@
-//! `shardlab vectors`: checks Shardlab's algorithms, such as hashes, against published vectors.
+//! `shardlab conformance vectors`: checks Shardlab's algorithms, such as hashes, against published vectors.
 
 mod file;
 
 use std::path::PathBuf;
 
-pub use file::{VectorFile, VectorReport};
+use shardlab_cli_support::fs;
 
-use crate::fs;
+pub use file::{VectorFile, VectorReport};
 
 /// A vector file could not be checked.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +23,7 @@ pub enum VectorError {
     Unrecognized { path: PathBuf, first_response: String },
 }
 
-/// Arguments of `shardlab vectors`.
+/// Arguments of `shardlab conformance vectors`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct VectorsArgs {
     /// Vector files, or directories of `.json` files.

@@ -1,0 +1,9 @@
+//! Helpers that the subcommands of `shardlab` share.
+//!
+//! They form a crate of their own because both `shardlab-cli` and `shardlab-conformance` need them,
+//! and the former depends on the latter.
+
+pub mod error;
+pub mod fs;
+pub mod sql;
+pub mod terminal;
