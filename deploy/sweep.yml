@@ -1,7 +1,6 @@
 # Runs a sweep as a GitHub Actions matrix. Copy this file to .github/workflows/ and trigger it manually.
 #
-# GitLab (`parallel: 20`), CircleCI (`parallelism`), Buildkite (`parallelism`), Bitbucket, Semaphore and Azure
-# Pipelines set job index variables that `shardlab sweep` detects automatically.
+# The same pattern works in any CI system: number the jobs from 1 to N, and pass `--part K/N` to each.
 name: Sweep
 
 on:
@@ -25,11 +24,10 @@ jobs:
       # Keep the other jobs running if one fails; "Re-run failed jobs" retries only that one.
       fail-fast: false
       matrix:
-        part: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
+        part: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]
     env:
-      # GitHub Actions exposes the job index and total only in expressions.
-      SHARDLAB_PART_INDEX: ${{ strategy.job-index }}
-      SHARDLAB_PART_COUNT: ${{ strategy.job-total }}
+      PART: ${{ matrix.part }}
+      PART_COUNT: ${{ strategy.job-total }}
       SCENARIO: ${{ inputs.scenario }}
       SEEDS: ${{ inputs.seeds }}
     steps:
@@ -37,13 +35,13 @@ jobs:
       - run: cargo build --locked --profile fast --package shardlab-cli
       # Exit code 1 reports a failing seed and does not fail the job.
       - run: >-
-          target/fast/shardlab sweep "$SCENARIO" --seeds "$SEEDS" --json
-          > "part-$SHARDLAB_PART_INDEX.jsonl"
+          target/fast/shardlab sweep "$SCENARIO" --seeds "$SEEDS" --part "$PART/$PART_COUNT" --json
+          > "part-$PART.jsonl"
           || { code=$?; test $code -eq 1 || exit $code; }
       - uses: actions/upload-artifact@v4
         with:
-          name: part-${{ strategy.job-index }}
-          path: part-${{ strategy.job-index }}.jsonl
+          name: part-${{ matrix.part }}
+          path: part-${{ matrix.part }}.jsonl
           overwrite: true
 
   merge:

@@ -1,82 +1,51 @@
-//! Reads from the environment which part of a sweep this process should run.
-//! A sweep runs a range of seeds; part `K/N` takes every Nth seed, starting with the Kth.
+//! Works out which part of a sweep a task of a Slurm or Kubernetes job array should run.
 //!
-//! A job array scheduler runs one command as many tasks and passes each its index in an environment
-//! variable. Set `SHARDLAB_PART_COUNT` if the scheduler does not provide the task count, and also
-//! `SHARDLAB_PART_INDEX` if it provides no index.
+//! A *job array* starts the same command many times, and passes each task its index in an
+//! environment variable. Task `i` of `N`, counted from 0, runs part `i + 1` of `N`. For example,
+//! the pod with `JOB_COMPLETION_INDEX=2` and `SHARDLAB_PART_COUNT=4` runs part 3/4.
+//!
+//! The difficulty is to learn `N`. Kubernetes does not pass it, so the user sets
+//! `SHARDLAB_PART_COUNT`. Slurm passes the bounds of the array, but they shrink when only some
+//! tasks are resubmitted. A wrong `N` would silently skip seeds, so variables that are incomplete
+//! or contradict each other are an error. Other schedulers must pass `--part K/N` themselves.
 
 use super::seed::SweepPart;
+
+/// The total number of parts, which the user sets.
+const PART_COUNT: &str = "SHARDLAB_PART_COUNT";
+/// The zero-based index of a pod in an indexed Job.
+const KUBERNETES_INDEX: &str = "JOB_COMPLETION_INDEX";
+const SLURM_ID: &str = "SLURM_ARRAY_TASK_ID";
+const SLURM_MIN: &str = "SLURM_ARRAY_TASK_MIN";
+const SLURM_MAX: &str = "SLURM_ARRAY_TASK_MAX";
+const SLURM_STEP: &str = "SLURM_ARRAY_TASK_STEP";
+const SLURM_COUNT: &str = "SLURM_ARRAY_TASK_COUNT";
+
+const SLURM_HINT: &str =
+    "number the tasks from 0 and set SHARDLAB_PART_COUNT to their total, or pass --part K/N";
 
 /// The environment does not identify exactly one part.
 #[derive(Debug, thiserror::Error)]
 pub enum JobArrayError {
     #[error("{name}: expected a non-negative integer, found `{value}`")]
     NotANumber { name: String, value: String, source: std::num::ParseIntError },
-    #[error("{0}: expected at least one part, found 0")]
-    ZeroCount(&'static str),
-    #[error("{set} is set but {missing} is not set; set {missing} or pass --part K/N")]
-    MissingVariable { set: &'static str, missing: &'static str },
-    #[error("{variables}: the parts are numbered {first} to {last}")]
-    OutOfRange { variables: String, first: u64, last: u64 },
+    #[error("{PART_COUNT}: expected at least one part, found 0")]
+    ZeroCount,
+    #[error("{KUBERNETES_INDEX} is set without a count; set {PART_COUNT} or pass --part K/N")]
+    MissingCount,
+    #[error("{PART_COUNT} is set outside a Slurm or Kubernetes job array; pass --part K/N")]
+    MissingIndex,
+    #[error("{variables}: the parts are numbered 0 to {last}")]
+    OutOfRange { variables: String, last: u64 },
     #[error("{} selects part {}, but {} selects part {}; pass --part K/N", .0.source, .0.part, .1.source, .1.part)]
     ConflictingParts(DetectedPart, DetectedPart),
-    #[error("{} implies {} parts, but {PART_COUNT_VAR}={count}; pass --part K/N", found.source, found.part.count)]
-    ConflictingCount { found: DetectedPart, count: u64 },
-    #[error("SLURM_ARRAY_TASK_MAX={max}, but {PART_COUNT_VAR}={count}; number the tasks 0-{}", count - 1)]
+    #[error("{SLURM_MAX}={max}, but {PART_COUNT}={count}; number the tasks 0-{}", count - 1)]
     SlurmTooManyTasks { max: u64, count: u64 },
     #[error("cannot infer the array size of Slurm task {task}; {SLURM_HINT}")]
     SlurmUnknownSize { task: u64 },
     #[error("Slurm task {task} is not in a regular array {low}-{high}:{step}; {SLURM_HINT}")]
     SlurmIrregular { task: u64, low: u64, high: u64, step: u64 },
 }
-
-const SLURM_HINT: &str =
-    "number the tasks from 0 and set SHARDLAB_PART_COUNT to their total, or pass --part K/N";
-
-/// The index of this part, counted from 0.
-const PART_INDEX_VAR: &str = "SHARDLAB_PART_INDEX";
-/// How many parts there are.
-const PART_COUNT_VAR: &str = "SHARDLAB_PART_COUNT";
-/// A Kubernetes indexed Job provides a zero-based index but no count.
-const KUBERNETES_INDEX_VAR: &str = "JOB_COMPLETION_INDEX";
-
-/// The variables of a scheduler that gives both the index and the count.
-struct SchedulerVars {
-    index: &'static str,
-    count: &'static str,
-    /// The index of the first part.
-    first_index: u64,
-}
-
-/// CI matrices and job arrays, with the variables that their manuals name.
-const SCHEDULERS: [SchedulerVars; 8] = [
-    // GitLab
-    SchedulerVars { index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first_index: 1 },
-    SchedulerVars { index: "CIRCLE_NODE_INDEX", count: "CIRCLE_NODE_TOTAL", first_index: 0 },
-    SchedulerVars {
-        index: "BUILDKITE_PARALLEL_JOB",
-        count: "BUILDKITE_PARALLEL_JOB_COUNT",
-        first_index: 0,
-    },
-    SchedulerVars {
-        index: "BITBUCKET_PARALLEL_STEP",
-        count: "BITBUCKET_PARALLEL_STEP_COUNT",
-        first_index: 0,
-    },
-    SchedulerVars { index: "SEMAPHORE_JOB_INDEX", count: "SEMAPHORE_JOB_COUNT", first_index: 1 },
-    // Azure Pipelines
-    SchedulerVars {
-        index: "SYSTEM_JOBPOSITIONINPHASE",
-        count: "SYSTEM_TOTALJOBSINPHASE",
-        first_index: 1,
-    },
-    SchedulerVars {
-        index: "AWS_BATCH_JOB_ARRAY_INDEX",
-        count: "AWS_BATCH_JOB_ARRAY_SIZE",
-        first_index: 0,
-    },
-    SchedulerVars { index: "CLOUD_RUN_TASK_INDEX", count: "CLOUD_RUN_TASK_COUNT", first_index: 0 },
-];
 
 /// A part, and the variables that it was taken from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,186 +55,99 @@ pub struct DetectedPart {
     pub source: String,
 }
 
-/// Returns `None` outside a job array, and an error for conflicting or incomplete variables.
-pub fn detect_part(
-    environment: impl Fn(&str) -> Option<String>,
+impl DetectedPart {
+    fn from_index(index: u64, count: u64, source: String) -> Result<Self, JobArrayError> {
+        if index >= count {
+            return Err(JobArrayError::OutOfRange { variables: source, last: count - 1 });
+        }
+        Ok(Self { part: SweepPart { number: index + 1, count }, source })
+    }
+}
+
+/// Looks up an environment variable by name.
+type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// Returns `None` outside a job array.
+pub fn detect_part(environment: Environment<'_>) -> Result<Option<DetectedPart>, JobArrayError> {
+    let part_count = number(environment, PART_COUNT)?;
+    if part_count == Some(0) {
+        return Err(JobArrayError::ZeroCount);
+    }
+    match (kubernetes_part(environment, part_count)?, slurm_part(environment, part_count)?) {
+        (Some(kubernetes), Some(slurm)) if kubernetes.part != slurm.part => {
+            Err(JobArrayError::ConflictingParts(kubernetes, slurm))
+        }
+        (None, None) if part_count.is_some_and(|count| count > 1) => {
+            Err(JobArrayError::MissingIndex)
+        }
+        (kubernetes, slurm) => Ok(kubernetes.or(slurm)),
+    }
+}
+
+/// Returns `None` if the variable is unset or empty.
+fn number(environment: Environment<'_>, name: &str) -> Result<Option<u64>, JobArrayError> {
+    let Some(value) = environment(name).filter(|value| !value.trim().is_empty()) else {
+        return Ok(None);
+    };
+    match value.trim().parse() {
+        Ok(number) => Ok(Some(number)),
+        Err(source) => Err(JobArrayError::NotANumber { name: name.into(), value, source }),
+    }
+}
+
+fn kubernetes_part(
+    environment: Environment<'_>,
+    part_count: Option<u64>,
 ) -> Result<Option<DetectedPart>, JobArrayError> {
-    let variables = Variables(&environment);
-    let detected =
-        [variables.explicit()?, variables.kubernetes()?, variables.slurm()?].into_iter().flatten();
-    let scheduler_parts = SCHEDULERS
-        .iter()
-        .map(|scheduler| variables.scheduler(scheduler))
-        .collect::<Result<Vec<_>, _>>()?;
-    let mut detected = detected.chain(scheduler_parts.into_iter().flatten());
-    let Some(first) = detected.next() else { return variables.without_index() };
-    if let Some(other) = detected.find(|other| other.part != first.part) {
-        return Err(JobArrayError::ConflictingParts(first, other));
-    }
-    variables.validate_count(first).map(Some)
+    let Some(index) = number(environment, KUBERNETES_INDEX)? else { return Ok(None) };
+    let count = part_count.ok_or(JobArrayError::MissingCount)?;
+    let source = format!("{KUBERNETES_INDEX}={index} {PART_COUNT}={count}");
+    DetectedPart::from_index(index, count, source).map(Some)
 }
 
-/// Parses environment variables obtained from a lookup function.
-struct Variables<'e, E>(&'e E);
-
-impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
-    /// An empty variable counts as unset.
-    fn number(&self, name: &str) -> Result<Option<u64>, JobArrayError> {
-        let Some(text) = (self.0)(name).filter(|text| !text.trim().is_empty()) else {
-            return Ok(None);
-        };
-        let invalid =
-            |source| JobArrayError::NotANumber { name: name.into(), value: text.clone(), source };
-        text.trim().parse().map(Some).map_err(invalid)
+/// With a `part_count`, the task ID is the index of the part. This stays right when only some tasks
+/// are resubmitted.
+fn slurm_part(
+    environment: Environment<'_>,
+    part_count: Option<u64>,
+) -> Result<Option<DetectedPart>, JobArrayError> {
+    let Some(task) = number(environment, SLURM_ID)? else { return Ok(None) };
+    let Some(count) = part_count else { return infer_slurm_part(environment, task).map(Some) };
+    if let Some(max) = number(environment, SLURM_MAX)?.filter(|max| *max >= count) {
+        return Err(JobArrayError::SlurmTooManyTasks { max, count });
     }
-
-    fn explicit_count(&self) -> Result<Option<u64>, JobArrayError> {
-        match self.number(PART_COUNT_VAR)? {
-            Some(0) => Err(JobArrayError::ZeroCount(PART_COUNT_VAR)),
-            count => Ok(count),
-        }
-    }
-
-    /// Reads `SHARDLAB_PART_INDEX` and `SHARDLAB_PART_COUNT`.
-    fn explicit(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        let Some(index) = self.number(PART_INDEX_VAR)? else { return Ok(None) };
-        let Some(count) = self.explicit_count()? else {
-            return Err(JobArrayError::MissingVariable {
-                set: PART_INDEX_VAR,
-                missing: PART_COUNT_VAR,
-            });
-        };
-        part_from_index(
-            index,
-            /* first_index */ 0,
-            count,
-            format!("{PART_INDEX_VAR}={index} {PART_COUNT_VAR}={count}"),
-        )
-        .map(Some)
-    }
-
-    fn kubernetes(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        let Some(index) = self.number(KUBERNETES_INDEX_VAR)? else { return Ok(None) };
-        let Some(count) = self.explicit_count()? else {
-            return Err(JobArrayError::MissingVariable {
-                set: KUBERNETES_INDEX_VAR,
-                missing: PART_COUNT_VAR,
-            });
-        };
-        part_from_index(
-            index,
-            /* first_index */ 0,
-            count,
-            format!("{KUBERNETES_INDEX_VAR}={index} {PART_COUNT_VAR}={count}"),
-        )
-        .map(Some)
-    }
-
-    /// Infers the part from the array's bounds and step. If only some tasks are resubmitted, Slurm
-    /// reports the bounds of that subset, which would select the wrong part. `SHARDLAB_PART_COUNT`
-    /// avoids this: when it is set, the task ID is used directly as the zero-based part index.
-    fn slurm(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        let var_name = |suffix: &str| format!("SLURM_ARRAY_TASK_{suffix}");
-        let (id, min, max) = (var_name("ID"), var_name("MIN"), var_name("MAX"));
-        let Some(task) = self.number(&id)? else { return Ok(None) };
-        let (low, high) = (self.number(&min)?, self.number(&max)?);
-        if let Some(count) = self.explicit_count()? {
-            let source = format!("{id}={task} {PART_COUNT_VAR}={count}");
-            if let Some(high) = high.filter(|high| *high >= count) {
-                return Err(JobArrayError::SlurmTooManyTasks { max: high, count });
-            }
-            return part_from_index(task, /* first_index */ 0, count, source).map(Some);
-        }
-        let (step, count) = (self.number(&var_name("STEP"))?, self.number(&var_name("COUNT"))?);
-        let unknown_size = || JobArrayError::SlurmUnknownSize { task };
-        let (Some(low), Some(high)) = (low, high) else { return Err(unknown_size()) };
-        let step = step.unwrap_or(1);
-        // A regular array has every ID `low`, `low + step`, ... up to `high`, unlike `3,7,8`.
-        let is_regular = step > 0
-            && (low..=high).contains(&task)
-            && (task - low) % step == 0
-            && count.is_none_or(|count| count.checked_sub(1) == Some((high - low) / step));
-        if !is_regular {
-            return Err(JobArrayError::SlurmIrregular { task, low, high, step });
-        }
-        // Arrays normally start at 0 or 1, so a lone higher ID was probably resubmitted.
-        if low == high && low > 1 {
-            return Err(unknown_size());
-        }
-        let source = format!("{id}={task} {min}={low} {max}={high}");
-        part_from_index(
-            (task - low) / step,
-            /* first_index */ 0,
-            ((high - low) / step).saturating_add(1),
-            source,
-        )
-        .map(Some)
-    }
-
-    fn scheduler(&self, scheduler: &SchedulerVars) -> Result<Option<DetectedPart>, JobArrayError> {
-        match (self.number(scheduler.index)?, self.number(scheduler.count)?) {
-            (None, None) => Ok(None),
-            (_, Some(0)) => Err(JobArrayError::ZeroCount(scheduler.count)),
-            // Many schedulers set a count of 1 for jobs that are not parallel.
-            (_, Some(1)) => Ok(None),
-            (Some(index), None) => match self.explicit_count()? {
-                Some(count) => {
-                    let source = format!("{}={index} {PART_COUNT_VAR}={count}", scheduler.index);
-                    part_from_index(index, scheduler.first_index, count, source).map(Some)
-                }
-                None => Err(JobArrayError::MissingVariable {
-                    set: scheduler.index,
-                    missing: scheduler.count,
-                }),
-            },
-            (None, Some(_)) => Err(JobArrayError::MissingVariable {
-                set: scheduler.count,
-                missing: scheduler.index,
-            }),
-            (Some(index), Some(count)) => {
-                let source = format!("{}={index} {}={count}", scheduler.index, scheduler.count);
-                part_from_index(index, scheduler.first_index, count, source).map(Some)
-            }
-        }
-    }
-
-    /// A count above one requires an index.
-    fn without_index(&self) -> Result<Option<DetectedPart>, JobArrayError> {
-        match self.explicit_count()? {
-            None | Some(1) => Ok(None),
-            Some(_) => {
-                Err(JobArrayError::MissingVariable { set: PART_COUNT_VAR, missing: PART_INDEX_VAR })
-            }
-        }
-    }
-
-    /// Rejects a part that conflicts with `SHARDLAB_PART_COUNT`.
-    fn validate_count(&self, found: DetectedPart) -> Result<DetectedPart, JobArrayError> {
-        match self.explicit_count()? {
-            Some(count) if count != found.part.count => {
-                Err(JobArrayError::ConflictingCount { found, count })
-            }
-            _ => Ok(found),
-        }
-    }
+    let source = format!("{SLURM_ID}={task} {PART_COUNT}={count}");
+    DetectedPart::from_index(task, count, source).map(Some)
 }
 
-/// Converts a scheduler's index, counted from `first`.
-fn part_from_index(
-    scheduler_index: u64,
-    first_index: u64,
-    count: u64,
-    source: String,
+/// Infers the part from the bounds and step of the array. In `--array=10-18:4`, for example, task
+/// 14 is the second of three.
+fn infer_slurm_part(
+    environment: Environment<'_>,
+    task: u64,
 ) -> Result<DetectedPart, JobArrayError> {
-    match scheduler_index.checked_sub(first_index) {
-        Some(index) if index < count => {
-            Ok(DetectedPart { part: SweepPart { number: index + 1, count }, source })
-        }
-        _ => {
-            let last = first_index.saturating_add(count - 1);
-            Err(JobArrayError::OutOfRange { variables: source, first: first_index, last })
-        }
+    let (Some(low), Some(high)) =
+        (number(environment, SLURM_MIN)?, number(environment, SLURM_MAX)?)
+    else {
+        return Err(JobArrayError::SlurmUnknownSize { task });
+    };
+    let step = number(environment, SLURM_STEP)?.unwrap_or(1);
+    let task_count = number(environment, SLURM_COUNT)?;
+    // A regular array has every ID `low`, `low + step`, ... up to `high`, unlike `3,7,8`.
+    let is_regular = step > 0
+        && (low..=high).contains(&task)
+        && (task - low).is_multiple_of(step)
+        && task_count.is_none_or(|count| count.checked_sub(1) == Some((high - low) / step));
+    if !is_regular {
+        return Err(JobArrayError::SlurmIrregular { task, low, high, step });
     }
+    // Arrays normally start at 0 or 1, so a lone higher ID was probably resubmitted.
+    if low == high && low > 1 {
+        return Err(JobArrayError::SlurmUnknownSize { task });
+    }
+    let (index, last_index) = ((task - low) / step, (high - low) / step);
+    let source = format!("{SLURM_ID}={task} {SLURM_MIN}={low} {SLURM_MAX}={high}");
+    DetectedPart::from_index(index, last_index.saturating_add(1), source)
 }
 
 #[cfg(test)]
@@ -296,10 +178,10 @@ mod tests {
         let lookup = |name: &str| {
             let mut assignments =
                 variables.split_whitespace().filter_map(|assignment| assignment.split_once('='));
-            assignments.find(|(it, _)| *it == name).map(|(_, value)| value.to_owned())
+            assignments.find(|(variable, _)| *variable == name).map(|(_, value)| value.to_owned())
         };
-        detect_part(lookup)
-            .map(|found| found.map_or_else(|| "none".into(), |it| it.part.to_string()))
+        detect_part(&lookup)
+            .map(|found| found.map_or_else(|| "none".into(), |found| found.part.to_string()))
     }
 
     #[test]
@@ -308,7 +190,6 @@ mod tests {
             ("", "none"),
             ("JOB_COMPLETION_INDEX=0 SHARDLAB_PART_COUNT=20", "1/20"),
             ("JOB_COMPLETION_INDEX=19 SHARDLAB_PART_COUNT=20", "20/20"),
-            ("SHARDLAB_PART_INDEX=3 SHARDLAB_PART_COUNT=8", "4/8"),
             ("SHARDLAB_PART_COUNT=1", "none"),
             (slurm!(3, 0, 15, 16, 1), "4/16"),
             (slurm!(1, 1, 5, 5, 1), "1/5"),
@@ -317,24 +198,8 @@ mod tests {
             (slurm!(12, 0, 15, 4, 4), "4/4"),
             (slurm!(0, 0, 0, 1, 1), "1/1"),
             ("SLURM_ARRAY_TASK_ID=2 SLURM_ARRAY_TASK_MIN=1 SLURM_ARRAY_TASK_MAX=4", "2/4"),
-            ("CI_NODE_INDEX=1 CI_NODE_TOTAL=4", "1/4"),
-            ("CI_NODE_INDEX=4 CI_NODE_TOTAL=4", "4/4"),
-            ("CI_NODE_TOTAL=1", "none"),
-            ("CIRCLE_NODE_INDEX=0 CIRCLE_NODE_TOTAL=4", "1/4"),
-            ("CIRCLE_NODE_INDEX=0 CIRCLE_NODE_TOTAL=1", "none"),
-            ("BUILDKITE_PARALLEL_JOB=9 BUILDKITE_PARALLEL_JOB_COUNT=10", "10/10"),
-            ("BITBUCKET_PARALLEL_STEP=1 BITBUCKET_PARALLEL_STEP_COUNT=3", "2/3"),
-            ("SEMAPHORE_JOB_INDEX=1 SEMAPHORE_JOB_COUNT=3", "1/3"),
-            ("SYSTEM_JOBPOSITIONINPHASE=2 SYSTEM_TOTALJOBSINPHASE=3", "2/3"),
-            ("AWS_BATCH_JOB_ARRAY_INDEX=2 AWS_BATCH_JOB_ARRAY_SIZE=3", "3/3"),
-            ("CLOUD_RUN_TASK_INDEX=2 CLOUD_RUN_TASK_COUNT=3", "3/3"),
-            ("CI_NODE_INDEX=2 SHARDLAB_PART_COUNT=4", "2/4"),
-            (
-                "CI_NODE_INDEX=18446744073709551615 CI_NODE_TOTAL=18446744073709551615",
-                "18446744073709551615/18446744073709551615",
-            ),
             // Sources that agree do not conflict.
-            ("CI_NODE_INDEX=2 CI_NODE_TOTAL=4 SHARDLAB_PART_INDEX=1 SHARDLAB_PART_COUNT=4", "2/4"),
+            ("JOB_COMPLETION_INDEX=1 SLURM_ARRAY_TASK_ID=1 SHARDLAB_PART_COUNT=4", "2/4"),
         ] {
             assert_eq!(detect(variables).unwrap(), part, "{variables}");
         }
@@ -359,26 +224,19 @@ mod tests {
         for (variables, expected) in [
             ("JOB_COMPLETION_INDEX=3", "set SHARDLAB_PART_COUNT"),
             ("JOB_COMPLETION_INDEX=20 SHARDLAB_PART_COUNT=20", "numbered 0 to 19"),
-            ("SHARDLAB_PART_INDEX=3", "set SHARDLAB_PART_COUNT"),
-            ("SHARDLAB_PART_COUNT=5", "set SHARDLAB_PART_INDEX"),
-            ("SHARDLAB_PART_INDEX=0 SHARDLAB_PART_COUNT=0", "at least one part"),
+            ("SHARDLAB_PART_COUNT=5", "outside a Slurm or Kubernetes job array"),
+            ("JOB_COMPLETION_INDEX=0 SHARDLAB_PART_COUNT=0", "at least one part"),
             ("SLURM_ARRAY_TASK_ID=3", "set SHARDLAB_PART_COUNT"),
             (concat!(slurm!(3, 1, 20, 20, 1), " SHARDLAB_PART_COUNT=20"), "number the tasks 0-19"),
             (slurm!(3, 0, 8, 3, 4), "not in a regular array"),
             (slurm!(3, 0, 8, 9, 0), "not in a regular array"),
             (slurm!(3, 4, 2, 9, 1), "not in a regular array"),
-            ("CI_NODE_INDEX=0 CI_NODE_TOTAL=4", "numbered 1 to 4"),
-            ("CI_NODE_INDEX=5 CI_NODE_TOTAL=4", "numbered 1 to 4"),
-            ("CI_NODE_INDEX=1 CI_NODE_TOTAL=0", "at least one part"),
-            ("CI_NODE_TOTAL=4", "CI_NODE_INDEX is not set"),
-            ("CIRCLE_NODE_INDEX=one CIRCLE_NODE_TOTAL=4", "expected a non-negative integer"),
-            ("CIRCLE_NODE_INDEX=-1 CIRCLE_NODE_TOTAL=4", "expected a non-negative integer"),
-            ("CI_NODE_INDEX=2 CI_NODE_TOTAL=4 SHARDLAB_PART_COUNT=5", "SHARDLAB_PART_COUNT=5"),
+            ("JOB_COMPLETION_INDEX=one SHARDLAB_PART_COUNT=4", "expected a non-negative integer"),
+            ("JOB_COMPLETION_INDEX=-1 SHARDLAB_PART_COUNT=4", "expected a non-negative integer"),
             (
-                "CI_NODE_INDEX=2 CI_NODE_TOTAL=4 CIRCLE_NODE_INDEX=2 CIRCLE_NODE_TOTAL=4",
-                "selects part 2/4, but CIRCLE_NODE_INDEX=2 CIRCLE_NODE_TOTAL=4 selects part 3/4",
+                "JOB_COMPLETION_INDEX=1 SLURM_ARRAY_TASK_ID=2 SHARDLAB_PART_COUNT=4",
+                "selects part 2/4, but SLURM_ARRAY_TASK_ID=2 SHARDLAB_PART_COUNT=4 selects part 3/4",
             ),
-            ("CI_NODE_INDEX=2", "CI_NODE_TOTAL is not set"),
         ] {
             let message = format_chain(&detect(variables).unwrap_err());
             assert!(message.contains(expected), "{variables}: {message}");

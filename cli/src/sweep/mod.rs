@@ -1,7 +1,7 @@
 //! `shardlab sweep`: one scenario with many seeds, on all cores.
 //!
-//! The seeds can be divided into *parts* that run on separate machines, such as the jobs of a CI
-//! matrix (a *job array*). `shardlab merge` combines their results.
+//! The seeds can be divided into *parts* that run on separate machines, such as the tasks of a
+//! Slurm job array. `shardlab merge` combines their results.
 //!
 //! A seed without failures is *undecided* if an expectation got no verdict, and *untested* if the
 //! run never exercised an invariant.
@@ -49,8 +49,8 @@ pub struct SweepArgs {
     /// Half-open range of seeds, such as `1..1000`.
     #[arg(long)]
     seeds: SeedRange,
-    /// Run only part `K/N` of the seeds. By default the part is read from the environment:
-    /// Kubernetes, Slurm, a CI matrix, or `SHARDLAB_PART_INDEX` (from 0) and `SHARDLAB_PART_COUNT`.
+    /// Run only part `K/N` of the seeds. In a Slurm or Kubernetes job array, the part follows from
+    /// the task's index and `SHARDLAB_PART_COUNT`.
     #[arg(long)]
     part: Option<SweepPart>,
     /// Print one line of JSON per seed, in order, for `shardlab merge`.
@@ -134,7 +134,7 @@ fn resolve_part(explicit: Option<SweepPart>) -> Result<SweepPart, SweepError> {
     if let Some(part) = explicit {
         return Ok(part);
     }
-    let Some(detected) = job_array::detect_part(|name| std::env::var(name).ok())? else {
+    let Some(detected) = job_array::detect_part(&|name| std::env::var(name).ok())? else {
         return Ok(SweepPart::WHOLE);
     };
     eprintln!("part {} of the seeds, selected by {}", detected.part, detected.source);

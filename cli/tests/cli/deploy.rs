@@ -166,51 +166,51 @@ fn slurm_array_supports_resubmission() {
 #[test]
 fn github_matrix_matches_full_sweep() {
     let (folder, workflow) = (create_work_dir("matrix"), read_deploy_file("sweep.yml"));
-    for declared in ["INDEX: ${{ strategy.job-index }}", "COUNT: ${{ strategy.job-total }}"] {
-        assert!(workflow.contains(&format!("SHARDLAB_PART_{declared}")), "no {declared}");
+    for declared in ["PART: ${{ matrix.part }}", "PART_COUNT: ${{ strategy.job-total }}"] {
+        assert!(workflow.contains(declared), "no {declared}");
     }
     let list = workflow.split_once("part: [").and_then(|(_, rest)| rest.split_once(']'));
-    let count = list.map_or(0, |(list, _)| list.split(',').count());
+    let parts: Vec<&str> = list.expect("the matrix lists the parts").0.split(", ").collect();
     // The sweep step is located by the end of the comment above it.
     let command = folded_block_after(&workflow, "does not fail the job.\n      - run: >-");
     let command = command.replace("target/fast/shardlab", "shardlab");
-    for index in 0..count {
+    for &part in &parts {
         let variables = [
-            ("SHARDLAB_PART_INDEX", index.to_string()),
-            ("SHARDLAB_PART_COUNT", count.to_string()),
+            ("PART", part.to_owned()),
+            ("PART_COUNT", parts.len().to_string()),
             ("SCENARIO", "scenario.lab".to_owned()),
             ("SEEDS", SEEDS.to_owned()),
         ];
         assert_success(&run_program(&folder, "bash", &["-e", "-c", &command], &variables));
     }
-    assert_merge_matches_full_sweep(&folder, count);
+    assert_merge_matches_full_sweep(&folder, parts.len());
 }
 
 #[test]
 fn part_flag_overrides_environment_and_conflicts_fail() {
     let folder = create_work_dir("explicit-part");
     let sweep = ["sweep", "scenario.lab", "--seeds", SEEDS, "--json"];
-    let gitlab_env = [("CI_NODE_INDEX", "2".to_owned()), ("CI_NODE_TOTAL", "4".to_owned())];
+    let pod_env =
+        [("JOB_COMPLETION_INDEX", "1".to_owned()), ("SHARDLAB_PART_COUNT", "4".to_owned())];
     let lines = |output: &Output| output.stdout.iter().filter(|byte| **byte == b'\n').count();
-    let detected = run_program(&folder, BINARY, &sweep, &gitlab_env);
+    let detected = run_program(&folder, BINARY, &sweep, &pod_env);
     // One JSON line per seed; the second of four parts has 12 of the 49 seeds.
     assert_eq!(lines(&detected), 12);
     let stderr = String::from_utf8_lossy(&detected.stderr);
     assert!(
-        stderr.contains("part 2/4 of the seeds, selected by CI_NODE_INDEX=2 CI_NODE_TOTAL=4"),
+        stderr.contains("part 2/4 of the seeds, selected by JOB_COMPLETION_INDEX=1"),
         "{stderr}"
     );
     let explicit =
-        run_program(&folder, BINARY, &[&sweep[..], &["--part", "1/1"]].concat(), &gitlab_env);
+        run_program(&folder, BINARY, &[&sweep[..], &["--part", "1/1"]].concat(), &pod_env);
     assert_eq!(lines(&explicit), 49);
-    // Kubernetes counts from 0 and GitLab from 1, so the same index selects different parts.
-    let mut conflicting_env = gitlab_env.to_vec();
-    conflicting_env
-        .extend([("JOB_COMPLETION_INDEX", "2".into()), ("SHARDLAB_PART_COUNT", "4".into())]);
+    // A Slurm task with another index contradicts Kubernetes.
+    let mut conflicting_env = pod_env.to_vec();
+    conflicting_env.push(("SLURM_ARRAY_TASK_ID", "2".into()));
     let rejected = run_program(&folder, BINARY, &sweep, &conflicting_env);
     let stderr = String::from_utf8_lossy(&rejected.stderr);
     assert!(
-        stderr.contains("JOB_COMPLETION_INDEX=2") && stderr.contains("selects part 2/4"),
+        stderr.contains("SLURM_ARRAY_TASK_ID=2") && stderr.contains("selects part 2/4"),
         "{stderr}"
     );
     assert_eq!(rejected.status.code(), Some(2));
