@@ -28,6 +28,7 @@ jobs:
         run: >-
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/servers"
           --override-channels --channel conda-forge mongodb=8 valkey-server=9 etcd=3.4
+      - run: cargo xtask corpora
       - run: PATH="$PATH:$RUNNER_TEMP/servers/bin" cargo xtask test --full
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -27,6 +27,6 @@ fn bundled_histories_match_known_verdicts() {
 fn external_histories_match_known_verdicts() {
     match KnownHistory::external() {
         Some(histories) => assert_verdicts(&histories),
-        None => report_skipped("../shared/outside/histories is missing"),
+        None => report_skipped("`histories` is not in SHARDLAB_CORPORA; see CONTRIBUTING.md"),
     }
 }

@@ -1,7 +1,8 @@
 //! Replays PostgreSQL's isolation specs, if a copy exists, in process and on the replicated cluster.
 
 use shardlab_conformance::isolation::{Backend, SpecResults, load_spec, run_spec};
-use shardlab_testkit::{report_skipped, scale};
+use shardlab_test_scale::corpora;
+use shardlab_testkit::scale;
 
 /// The specs whose every permutation must give PostgreSQL's output.
 const EXACT_SPECS: [&str; 15] = [
@@ -24,11 +25,7 @@ const EXACT_SPECS: [&str; 15] = [
 
 /// Runs every `step`th permutation on three shards, and also returns their number.
 fn replay(name: &str, replicated: bool, step: usize) -> Option<(SpecResults, usize)> {
-    let folder = harness::paths::root().join("../shared/outside/pg-isolation/specs");
-    if !folder.is_dir() {
-        report_skipped("../shared/outside/pg-isolation is missing");
-        return None;
-    }
+    let folder = corpora::find_or_skip("pg-isolation/specs")?;
     let (spec, permutations) = load_spec(&folder.join(format!("{name}.spec")), name).expect(name);
     // The first permutation is usually serial.
     let first = permutations.len() / 2 % step;

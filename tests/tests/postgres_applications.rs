@@ -4,15 +4,17 @@ use harness::compatibility::application_directories;
 use harness::postgres::Server;
 use shardlab_compat::applications;
 use shardlab_compat::grade::Grade;
+use shardlab_test_scale::corpora;
 use shardlab_testkit::report_skipped;
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn no_statement_differs_silently() {
-    let directories =
-        application_directories(&harness::paths::root().join("../shared/outside/schemas"));
+    let Some(corpus) = corpora::find_or_skip("schemas") else { return };
+    let directories = application_directories(&corpus);
     if directories.is_empty() {
-        return report_skipped("../shared/outside/schemas is missing");
+        // The recorded statements have no public source, so a download lacks them.
+        return report_skipped("no schema in SHARDLAB_CORPORA has a `statements.csv`");
     }
     let server = match Server::start() {
         Ok(server) => server,

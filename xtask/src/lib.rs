@@ -1,5 +1,7 @@
-//! Locates and installs external tools. Shared by `cargo xtask` and the end-to-end tests.
+//! Locates and installs external tools and test data. Shared by `cargo xtask` and the end-to-end
+//! tests.
 
 pub mod browser;
+pub mod corpora;
 pub mod shell;
 pub mod tools;

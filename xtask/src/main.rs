@@ -52,6 +52,8 @@ enum Task {
         #[arg(long)]
         full: bool,
     },
+    /// Download other projects' test data into $SHARDLAB_CORPORA (by default `target/corpora`).
+    Corpora,
     /// Trunk's post-build hook.
     #[command(hide = true)]
     PostBuild,
@@ -67,6 +69,7 @@ fn main() -> Result<()> {
         Task::Screenshots { args } => task::screenshots(&args),
         Task::Previews { all } => task::previews(all),
         Task::Setup { full } => task::setup(full),
+        Task::Corpora => xtask::corpora::download(),
         Task::PostBuild => post_build::run(&PathBuf::from(std::env::var("TRUNK_STAGING_DIR")?)),
     }
 }

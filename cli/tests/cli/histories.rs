@@ -12,7 +12,7 @@ use std::time::Instant;
 use serde_json::Value;
 use shardlab_cli::fs;
 use shardlab_conformance::oracle;
-use shardlab_test_scale::report_skipped;
+use shardlab_test_scale::corpora;
 
 /// Checks a history of the given format within `budget` search steps and returns the report.
 fn check(format: &str, text: &str, budget: u64) -> Value {
@@ -160,10 +160,7 @@ fn malformed_history_exits_2_with_location() {
 
 #[test]
 fn finds_anomalies_in_elle_histories() {
-    let folder = crate::root().join("../shared/outside/histories/elle");
-    if !folder.is_dir() {
-        return report_skipped("../shared/outside/histories is missing");
-    }
+    let Some(folder) = corpora::find_or_skip("histories/elle") else { return };
     for (file, expected) in [
         ("list-append__g0-cycle", &["G0"][..]),
         ("list-append__g1a-aborted-read", &["G1a"]),

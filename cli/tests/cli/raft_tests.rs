@@ -1,10 +1,10 @@
 //! Data-driven quorum and membership tests: ours, and etcd's if available.
 
-use std::io::Write as _;
 use std::path::Path;
 
 use shardlab_cli::fs;
 use shardlab_conformance::raft_tests::{TestFile, check, files};
+use shardlab_test_scale::corpora;
 
 fn read(path: &Path) -> TestFile {
     let text = fs::read(path).expect("the file is readable");
@@ -23,14 +23,7 @@ fn golden_files_pass() {
 
 #[test]
 fn etcd_files_pass_if_present() {
-    // etcd's files are not part of this repository; they are expected next to the checkout.
-    let folder = crate::root().join("../shared/outside/raft");
-    if !folder.is_dir() {
-        // Bypasses the test harness's output capture.
-        let folder = folder.display();
-        let _ = writeln!(std::io::stderr(), "skipped etcd's test files: {folder} is missing");
-        return;
-    }
+    let Some(folder) = corpora::find_or_skip("raft") else { return };
     for path in files(&[folder]).expect("etcd's test files exist") {
         assert_eq!(check(&read(&path)), [], "{}", path.display());
     }

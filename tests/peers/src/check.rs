@@ -6,12 +6,13 @@
 //! Porcupine runs on one CPU and is timed by process CPU time, to include its garbage collector; its
 //! time for a round is a mean over repeated checks. Without Porcupine, recorded baselines are used.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use rustix::time::{ClockId, clock_gettime};
 use shardlab::check::reader::Format;
 use shardlab::check::{Budget, History, LinearizabilityChecker, ModelKind, Verdict};
+use shardlab_test_scale::corpora;
 
 use crate::generated::{CLIENTS, OPERATIONS, WORKLOADS, Workload, generate_pair};
 use crate::measure::report_target;
@@ -180,7 +181,7 @@ impl Case {
 }
 
 fn external_cases() -> Vec<Case> {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/histories");
+    let Some(dir) = corpora::find("histories") else { return Vec::new() };
     let files = |kind: &str| {
         let mut files: Vec<PathBuf> = std::fs::read_dir(dir.join(kind))
             .into_iter()

@@ -10,6 +10,7 @@ use rusqlite::Connection;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Settings};
 use shardlab_conformance::slt;
+use shardlab_test_scale::corpora;
 use sqlparser::ast::{BinaryOperator, Expr, visit_expressions_mut};
 use sqlparser::dialect::SQLiteDialect;
 use sqlparser::parser::Parser;
@@ -90,10 +91,9 @@ fn normalized_ast(text: &str) -> Option<String> {
 /// Returns whether both comparisons met their targets.
 pub(crate) fn sqllogictest() -> bool {
     let mut paths = Vec::new();
-    collect_test_files(
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/slt"),
-        &mut paths,
-    );
+    if let Some(dir) = corpora::find("slt") {
+        collect_test_files(&dir, &mut paths);
+    }
     if paths.is_empty() {
         println!("skipped: sqllogictest corpus not found");
         return true;

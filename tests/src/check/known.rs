@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use shardlab_cli::check::LinearizabilityReport;
+use shardlab_test_scale::corpora;
 
 use crate::oracle_client::OracleClient;
 use crate::paths;
@@ -36,7 +37,7 @@ impl KnownHistory {
     /// The third-party corpus, or `None` if it is not available.
     #[must_use]
     pub fn external() -> Option<Vec<Self>> {
-        let dir = paths::root().join("../shared/outside/histories");
+        let dir = corpora::find("histories")?;
         let load_dir = |format: &str, subdir: &str, linearizable: &dyn Fn(&str) -> bool| {
             let files = paths::files(&dir.join(subdir)).into_iter();
             let known = files.map(|file| {
@@ -52,7 +53,7 @@ impl KnownHistory {
             load_dir("porcupine-kv", "kv", &|name| name.contains("ok")),
             load_dir("knossos-cas", "knossos", &|name| name.starts_with("memstress")),
         ];
-        dir.is_dir().then(|| found.concat())
+        Some(found.concat())
     }
 
     /// Describes the mismatch if our checker differs from the known verdict. `checker_client` calls the

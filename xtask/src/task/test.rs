@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use xtask::browser::{Browser, Engine};
 use xtask::shell::{self, cargo, root, target_dir};
-use xtask::tools;
+use xtask::{corpora, tools};
 
 use super::{NO_STD_TARGET, WASM_TARGET, build, harness, value_name};
 
@@ -23,7 +23,7 @@ pub(crate) struct Options {
     /// Run only these parts.
     parts: Vec<Part>,
     /// Also run many more seeds, comparisons with other databases, Firefox and WebKit, and every
-    /// end-to-end flow on the release build of the page.
+    /// end-to-end flow on the release build of the page. Needs `cargo xtask corpora`.
     #[arg(long)]
     full: bool,
     /// Browsers to test in. Defaults to Chromium, plus Firefox and WebKit with --full.
@@ -74,6 +74,10 @@ impl Options {
 
 /// Runs all selected parts, even after a failure, and ends with a summary.
 pub(crate) fn run(options: &Options) -> Result<()> {
+    // Tests skip a corpus that is missing, which must not pass for a full run.
+    if options.full && (options.includes(Part::Native) || options.includes(Part::Vectors)) {
+        corpora::ensure_complete()?;
+    }
     let started = Instant::now();
     let mut runner = Runner { options, report: Report::default() };
     let (mut summary, mut failed_parts) = (Vec::new(), Vec::new());

@@ -1,4 +1,4 @@
-//! Controls how much work randomized tests do.
+//! Controls how much work randomized tests do, and locates the [`corpora`].
 //!
 //! | `SHARDLAB_TEST_SCALE` | Meaning |
 //! | --- | --- |
@@ -9,6 +9,8 @@
 //! `SHARDLAB_TEST_SEED=7` restricts sweeps to one seed, to replay a failure.
 //!
 //! This crate is separate from the test kit so that foundation crates need not build the runtime.
+
+pub mod corpora;
 
 use std::fmt::Display;
 use std::io::{self, Write as _};

@@ -3,8 +3,8 @@
 use shardlab_advisor::export::{export, quote::identifier};
 use shardlab_advisor::model::{Design, Export, Options, Placement, Schema, TableDesign, Target};
 use shardlab_advisor::{Advisor, input::read_all};
-use shardlab_test_scale::report_skipped;
-use std::{fs, path::Path};
+use shardlab_test_scale::corpora;
+use std::fs;
 
 /// Brings the longest names to PostgreSQL's limit of 63 bytes.
 pub(super) const HOSTILE: &str = "\"'`\\ $body$;--\n$(false)<b>|%s.*/:X\n\\q\nééééééééé";
@@ -69,8 +69,7 @@ pub(super) fn fixture(suffix: &'static str) -> Case {
 
 /// The hostile fixture, then the advice for every schema of the corpus.
 pub(super) fn all(target: Target) -> impl Iterator<Item = Case> {
-    let corpus = Path::new("../../../shared/outside/schemas");
-    let entries = fs::read_dir(corpus).inspect_err(|_| report_skipped("the corpus is missing"));
+    let entries = corpora::find_or_skip("schemas").map(|corpus| fs::read_dir(corpus).unwrap());
     let mut paths: Vec<_> = entries.into_iter().flatten().map(|it| it.unwrap().path()).collect();
     paths.sort();
     let schemas =

@@ -3,7 +3,7 @@
 use super::{advise, best, outline};
 use shardlab_advisor::input::read_all;
 use shardlab_advisor::model::{Design, Input};
-use shardlab_test_scale::report_skipped;
+use shardlab_test_scale::corpora;
 use std::{fs, path::Path};
 
 const CASES: [&str; 9] = [
@@ -38,10 +38,11 @@ fn matches(design: &Design, truth: &[&str]) -> bool {
 }
 
 fn score(files: &[&str]) {
-    let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/schemas");
-    if !corpus.exists() {
-        return report_skipped("../shared is missing");
+    // The known keys and the recorded workloads have no public source, so a download lacks them.
+    if corpora::find_or_skip("schemas/tpcc/truth.csv").is_none() {
+        return;
     }
+    let corpus = corpora::find("schemas").unwrap();
     let (mut published, mut inferred) = <(Score, Score)>::default();
     for case in CASES {
         let advisor = advise(read(&corpus.join(case), files));
