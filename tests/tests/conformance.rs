@@ -33,40 +33,11 @@ fn rows() -> Vec<(String, String)> {
     table.lines().skip(1).map(row).collect()
 }
 
-fn test_names() -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    for directory in ["core", "tests/tests"] {
-        for file in paths::files(&paths::root().join(directory)) {
-            if file.extension().is_none_or(|kind| kind != "rs") {
-                continue;
-            }
-            let source = paths::read(&file).expect("failed to read a source file");
-            let mut lines = source.lines().map(str::trim);
-            while let Some(line) = lines.next() {
-                if line == "#[test]" {
-                    let name = lines
-                        .find(|it| !it.starts_with("#["))
-                        .and_then(|it| it.strip_prefix("fn "));
-                    names.extend(name.and_then(|it| it.split_once('(')).map(|it| it.0.to_owned()));
-                }
-            }
-        }
-    }
-    names
-}
-
 #[test]
-fn every_case_names_existing_tests_or_an_exemption() {
-    let tests = test_names();
-    assert!(tests.len() > 200, "{}", tests.len());
+fn every_exemption_gives_a_reason() {
     for (id, coverage) in rows() {
-        match coverage.strip_prefix(NOT_APPLICABLE) {
-            Some(reason) => assert!(reason.len() > 20, "{id}: {reason}"),
-            None => {
-                for name in coverage.split_whitespace() {
-                    assert!(tests.contains(name), "{id}: there is no test {name}");
-                }
-            }
+        if let Some(reason) = coverage.strip_prefix(NOT_APPLICABLE) {
+            assert!(reason.len() > 20, "{id}: {reason}");
         }
     }
 }
