@@ -1,8 +1,9 @@
 //! Computes the Hermitage table: which isolation level of which product prevents which anomaly.
 //!
 //! The tests and published results are from Martin Kleppmann's Hermitage (CC BY 4.0). The original
-//! varies the steps by product; here all products run the same ones. `cargo lab isolation` replays
-//! the original files. A *product* is a DBMS whose behaviour we model, such as MySQL.
+//! varies the steps by product; here all products run the same ones. The original files are
+//! replayed by `cargo lab conformance isolation`. A *product* is a DBMS whose behaviour we model,
+//! such as MySQL.
 
 use super::inspect::DatabaseView;
 use super::level;
