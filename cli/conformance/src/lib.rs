@@ -2,7 +2,7 @@
 //!
 //! Our own tests share our misunderstandings, and other people's do not. Each module reads one
 //! suite in its original format, runs it on the engine and compares with the published results.
-//! The suites are not part of this repository; `cargo xtask corpora` downloads them.
+//! The suites are not part of this repository; `cargo xtask corpora` downloads most of them.
 //!
 //! | Module | Suite |
 //! | --- | --- |
