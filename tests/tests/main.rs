@@ -6,6 +6,7 @@ mod conformance;
 mod course;
 mod cross_lab;
 mod docs;
+mod excerpts;
 mod fuzz;
 mod gallery;
 mod golden;
