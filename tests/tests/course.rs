@@ -77,9 +77,28 @@ fn every_syllabus_item_is_covered() {
     assert!(missing.is_empty(), "{missing:?}");
 }
 
+/// The path of the link to each chapter of the guided tour, such as `tour/raft`.
+fn tour_chapters() -> Vec<String> {
+    let files = paths::files(&paths::root().join("docs/design/tour"));
+    let names = files.iter().filter_map(|file| file.file_name()?.to_str()?.strip_suffix(".md"));
+    names.filter(|name| *name != "README").map(|name| format!("tour/{name}")).collect()
+}
+
+#[test]
+fn some_lesson_links_to_each_chapter_of_the_tour() {
+    let sections = sections();
+    let lessons = sections.iter().filter(|(path, _)| path.starts_with("lessons/"));
+    let prose: String = lessons.flat_map(|(_, section)| section.prose()).collect();
+    for chapter in tour_chapters() {
+        assert!(prose.contains(&format!("](#learn/{chapter})")), "no lesson links to {chapter}");
+    }
+}
+
 #[test]
 fn links_are_unique_and_resolve() {
-    let (sections, mut paths) = (sections(), BTreeSet::from(["challenges", "interview"]));
+    let (sections, chapters) = (sections(), tour_chapters());
+    let mut paths = BTreeSet::from(["challenges", "interview", "tour"]);
+    paths.extend(chapters.iter().map(String::as_str));
     sections.iter().for_each(|(path, _)| assert!(paths.insert(path), "{path} is repeated"));
     for (path, section) in &sections {
         let texts = section.prose().chain(section.task().map(|it| &*it.explanation));

@@ -26,7 +26,11 @@ pub(super) fn completes_a_lesson(ctx: &mut TestContext<'_>) -> Result<(), String
 
     pass_task(window)?;
     ctx.reopen("#learn")?;
-    window.find(COMPLETE).map(drop)
+    window.find(COMPLETE)?;
+
+    ctx.reopen("#learn/tour")?;
+    window.click(".learn-tour li a[href='#learn/tour/raft']")?;
+    window.wait_until("document.title.startsWith('Raft')").map(drop)
 }
 
 pub(super) fn survives_storage_and_network_failures(

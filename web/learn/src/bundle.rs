@@ -1,6 +1,6 @@
-//! Fetches the two bundles that `xtask/src/task/course.rs` builds: the course's documents and the
-//! source files that they cite. Each bundle is a JSON object that maps names to text, so a new
-//! lesson needs no recompilation.
+//! Fetches the two bundles that `xtask/src/task/course.rs` builds: the course's documents, and the
+//! source files and chapters of the guided tour that they cite. Each bundle is a JSON object that
+//! maps names to text, so a new lesson needs no recompilation.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;

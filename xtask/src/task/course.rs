@@ -6,7 +6,8 @@ use anyhow::Result;
 use serde_json::json;
 use xtask::shell::{self, root};
 
-/// Two named JSON objects from path to text: the documents, and the source files that they cite.
+/// Two named JSON objects from path to text. The first has the documents. The second has the source
+/// files and the chapters of the guided tour that they cite, which the page fetches only on demand.
 pub(super) fn bundles() -> Result<[(&'static str, String); 2]> {
     let directory = root().join("static/course");
     let mut documents = BTreeMap::new();
@@ -16,9 +17,33 @@ pub(super) fn bundles() -> Result<[(&'static str, String); 2]> {
         }
     }
     let paths = documents.values().flat_map(|text| text.lines()).filter_map(cited_file);
-    let sources: BTreeMap<_, _> =
-        paths.filter_map(|path| Some((path, shell::read(&root().join(path)).ok()?))).collect();
+    let mut sources: BTreeMap<_, _> = paths
+        .filter_map(|path| Some((path.to_owned(), shell::read(&root().join(path)).ok()?)))
+        .collect();
+    sources.extend(tour_chapters()?);
     Ok([("course", json!(documents).to_string()), ("sources", json!(sources).to_string())])
+}
+
+/// The Markdown of each chapter by its path within the course, such as `tour/raft`. The chapters
+/// link to each other by file name, so those links are rewritten to lead to their pages.
+fn tour_chapters() -> Result<BTreeMap<String, String>> {
+    let (mut chapters, mut links) = (BTreeMap::new(), Vec::new());
+    for file in shell::files(&root().join("docs/design/tour"))? {
+        let file_name = file.file_name().unwrap_or_default().to_string_lossy();
+        let path = match file_name.strip_suffix(".md") {
+            Some("README") => "tour".to_owned(),
+            Some(name) => format!("tour/{name}"),
+            None => continue,
+        };
+        links.push((format!("]({file_name})"), format!("](#learn/{path})")));
+        chapters.insert(path, shell::read(&file)?);
+    }
+    for markdown in chapters.values_mut() {
+        for (file_link, page_link) in &links {
+            *markdown = markdown.replace(file_link, page_link);
+        }
+    }
+    Ok(chapters)
 }
 
 /// Accepts only the engine's Rust files, so that a lesson cannot publish any other file.

@@ -12,13 +12,14 @@ use crate::prose::inline;
 use crate::store::{self, PROGRESS};
 
 /// The path and label of each index page that the home page links to.
-const INDEXES: [(&str, &str); 6] = [
+const INDEXES: [(&str, &str); 7] = [
     ("interview", "Interview questions"),
     ("challenges", "Design challenges"),
     ("mistakes", "Mistakes"),
     ("comparisons", "Comparisons"),
     ("claims", "Claims ledger"),
     ("glossary", "Glossary"),
+    ("tour", "Guided tour of the source"),
 ];
 
 pub(super) fn page(library: &'static Library, index: &'static Document) -> AnyView {

@@ -2,10 +2,11 @@
 //!
 //! `open` chooses the page for a path. `home` lists the lessons and challenges, `indexes` lists the
 //! sections of the other documents, and the crate's `step` module shows a single section. The error
-//! pages and the viewer for cited source files are here.
+//! pages and the viewer for cited source files are here, and `tour` shows the guided tour.
 
 mod home;
 mod indexes;
+mod tour;
 
 use leptos::prelude::*;
 use shardlab_ui::url;
@@ -22,6 +23,9 @@ pub(crate) fn open(library: &'static Library, path: &str) -> AnyView {
     let path = if path.is_empty() { "index" } else { path };
     if let Some(file) = path.strip_prefix("source/") {
         return source(file.to_owned());
+    }
+    if path == "tour" || path.starts_with("tour/") {
+        return tour::chapter(path.to_owned());
     }
     // The path names either a document or a step of one, so both possible IDs are checked for a
     // parse error.
