@@ -1,7 +1,7 @@
 //! The code excerpts in the guided tour match the files that they quote.
 //!
-//! Every `rust` code fence in `docs/design/tour` is an excerpt. Its first line is a comment with the
-//! path of the quoted file, and a line `// ...` stands for any amount of omitted code. These
+//! Every `rust` code fence in `docs/design/tour` is an excerpt. Its first line is a comment with
+//! the path of the quoted file, and a line `// ...` stands for any amount of omitted code. These
 //! omissions divide an excerpt into *passages*. Each passage must occur in the file as consecutive
 //! lines, and after the previous passage.
 //!
